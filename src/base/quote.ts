@@ -1,0 +1,9 @@
+const lengthMax = 80;
+
+/** Quotes user input for an error message: truncated, with invisible characters escaped. */
+export function quote(text: string): string {
+  const shown = text
+    .slice(0, lengthMax)
+    .replace(/[\p{C}\p{Zl}\p{Zp}]/gu, (match) => `\\u{${match.codePointAt(0)?.toString(16)}}`);
+  return `"${shown}${text.length > lengthMax ? '…' : ''}"`;
+}

@@ -1,0 +1,58 @@
+/** Reads small user-supplied files, enforcing a size limit before anything is parsed. */
+import { closeSync, openSync, readSync } from 'node:fs';
+import { QuorateError } from '../base/quorate-error.ts';
+import { toUtf8 } from './text-encoding.ts';
+
+const mebibyte = 1024 * 1024;
+const chunkBytes = 64 * 1024;
+
+/** Limit for config, users, replicas and certificate files: about 40,000 users. */
+const textFileBytesMax = 4 * mebibyte;
+
+/**
+ * Reads a UTF-8 or UTF-16 file, drops the BOM and converts line endings to LF. Invalid UTF-8 becomes
+ * U+FFFD, so a legacy encoding is harmless in comments and parsers can reject it elsewhere.
+ *
+ * @throws QuorateError CONFIGURATION if the file is unreadable, too large or binary.
+ */
+export function readTextFile(path: string, bytesMax: number = textFileBytesMax): string {
+  const bytes = readFileUpTo(path, bytesMax);
+  if (bytes === undefined) {
+    const message = `${path} is too large: the limit is ${bytesMax / mebibyte} MiB`;
+    throw new QuorateError('CONFIGURATION', { path, bytesMax }, message);
+  }
+  const text = toUtf8(bytes, path).toString().replace(/\r\n?/g, '\n');
+  const nul = text.indexOf('\0');
+  if (nul === -1) return text;
+  const line = text.slice(0, nul).split('\n').length;
+  const message = `${path}:${line}: found a NUL byte; the file is binary or mixes encodings`;
+  throw new QuorateError('CONFIGURATION', { path, line }, message);
+}
+
+/**
+ * Reads a file, or standard input (0). Counts bytes as they arrive, because pipes have no size.
+ *
+ * @returns `undefined` if the input is longer than `bytesMax`.
+ * @throws QuorateError CONFIGURATION if the input is unreadable.
+ */
+export function readFileUpTo(source: string | 0, bytesMax: number): Buffer | undefined {
+  let descriptor = 0;
+  try {
+    if (source !== 0) descriptor = openSync(source, 'r');
+    const scratch = Buffer.allocUnsafe(chunkBytes);
+    const chunks: Buffer[] = [];
+    for (let length = 0; length <= bytesMax; ) {
+      const count = readSync(descriptor, scratch);
+      if (count === 0) return Buffer.concat(chunks);
+      chunks.push(Buffer.from(scratch.subarray(0, count)));
+      length += count;
+    }
+    return undefined;
+  } catch (error: unknown) {
+    const path = source === 0 ? 'standard input' : source;
+    const { reason } = QuorateError.from(error).details;
+    throw new QuorateError('CONFIGURATION', { path }, `cannot read ${path}: ${reason}`);
+  } finally {
+    if (descriptor !== 0) closeSync(descriptor);
+  }
+}

@@ -1,0 +1,56 @@
+import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
+import { after, describe, it } from 'node:test';
+import { toUtf8Stream } from '../../src/runtime/text-encoding.ts';
+import { readTextFile } from '../../src/runtime/text-file.ts';
+
+const folder = mkdtempSync(join(tmpdir(), 'quorate-text-'));
+const path = join(folder, 'input.txt');
+after(() => rmSync(folder, { recursive: true }));
+
+function read(content: Buffer | string): string {
+  writeFileSync(path, content);
+  return readTextFile(path);
+}
+
+const text = 'café 🙂\n\n\ufeff日本\n';
+const encodings: Record<string, Buffer> = {
+  'UTF-8': Buffer.from(text),
+  'UTF-8 with a BOM': Buffer.from(`\ufeff${text}`),
+  'UTF-16LE': Buffer.from(text, 'utf16le'),
+  'UTF-16LE with a BOM': Buffer.from(`\ufeff${text}`, 'utf16le'),
+  'UTF-16BE': Buffer.from(text, 'utf16le').swap16(),
+  'UTF-16BE with a BOM': Buffer.from(`\ufeff${text}`, 'utf16le').swap16(),
+};
+
+describe('text files', () => {
+  for (const [name, bytes] of Object.entries(encodings)) {
+    it(`decodes ${name}, whole and byte by byte`, async () => {
+      assert.equal(read(bytes), text);
+      const chunks = Readable.from([...bytes].map((byte) => Buffer.of(byte)));
+      assert.equal(String(await buffer(toUtf8Stream(chunks, path))), text);
+    });
+  }
+
+  it('normalizes line endings and reads files shorter than a BOM', () => {
+    assert.deepEqual(['a\r\nb\rc\n', 'a', '', '\ufeff'].map(read), ['a\nb\nc\n', 'a', '', '']);
+  });
+
+  it('names the cause when a file cannot be decoded', () => {
+    assert.throws(() => read(Buffer.from('fffe610062', 'hex')), /invalid UTF-16/);
+    assert.throws(() => read(Buffer.from('fffe000061000000', 'hex')), /UTF-32/);
+    assert.throws(() => read('first\ns\0e\0'), /input\.txt:2: found a NUL byte/);
+    assert.throws(() => readTextFile(folder), /cannot read .*EISDIR/);
+  });
+
+  it('accepts a file at the size limit and rejects one more byte', () => {
+    const limit = 4 * 1024 * 1024;
+    assert.equal(read('x'.repeat(limit)).length, limit);
+    truncateSync(path, limit + 1);
+    assert.throws(() => readTextFile(path), /too large: the limit is 4 MiB/);
+  });
+});
