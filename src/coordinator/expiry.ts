@@ -45,5 +45,5 @@ type Clocks = Pick<CoordinatorContext, 'clock' | 'clockMonitor'>;
 /** The time of day; `undefined` if this node's clock cannot be trusted. */
 export function trustedTimeMs({ clock, clockMonitor }: Clocks): number | undefined {
   const now = readClock(clock);
-  return clockMonitor.mayJudgeTimes(now) ? now.realtimeMs : undefined;
+  return clockMonitor.isTrusted(now) ? now.realtimeMs : undefined;
 }

@@ -1,55 +1,79 @@
 /**
- * Judges this node's clock against the clocks of the others, as seen in pings. Pure: callers pass
- * the times in.
+ * Compares this node's wall clock with its peers' clocks, using ping samples. Pure: callers pass
+ * the time in.
  *
- * Last-write-wins levels (ONE, TWO, THREE) trust clocks, so a node coordinates such writes only
- * after it has compared its clock with a majority of the other nodes, and again whenever its real
- * time has jumped against its monotonic time. A node whose clock is far from the median of the live
- * ones coordinates no writes at any level. With only two clocks nobody can tell which one is wrong,
- * so that just raises an alarm.
+ * A clock is trusted when a majority of the nodes, including this one, agrees with it. A sample
+ * locates the peer's clock only to within half the round trip, so a peer disagrees only if the
+ * whole interval exceeds the skew limit. A step of the local clock invalidates every sample.
  */
 
-/** A node whose clock is further than this from the median coordinates no writes. */
+/** Maximum tolerated clock skew. */
 export const clockApartMsMax = 250;
-/** Samples with a longer round trip say no more than that a clock is far away, if it is. */
-const sampleRoundTripMsMax = 100;
-/** If real time moves this much against monotonic time, it was set, not adjusted gradually. */
+/** A slower sample can prove that clocks disagree, but not that they agree. */
+const sampleRoundTripMsMax = 600;
+/** A change of this size between wall and monotonic time is a step rather than a slew. */
 const clockStepMsMin = 50;
+/** Uncertainty that a sample gains per millisecond of age. */
+const sampleAgingRate = 0.01;
+/** Time after a start or step within which every reachable peer has answered a ping. */
+const samplingMs = 1_500;
 
 const clocksForMedianMin = 3;
 
+/** `apart` blocks all writes; `uncompared` blocks last-write-wins writes (ONE, TWO, THREE). */
 export type ClockVerdict = 'agrees' | 'uncompared' | 'apart';
 
-/** A pair of readings of one node's two clocks at one moment. */
+/** Simultaneous readings of a node's wall clock and monotonic clock. */
 export interface ClockReading {
   readonly realtimeMs: number;
   readonly monotonicMs: number;
 }
 
-export class ClockMonitor {
-  #majority = 0;
-  readonly #aheadMs = new Map<string, number>();
-  /** How far each clock was ahead in its last comparison since the last step, live node or not. */
-  readonly #compared = new Map<string, number>();
-  #stepBaseMs: number;
-  /** Whether this node's clock is far from the median; `undefined` until it is judged again. */
-  #isApart: boolean | undefined;
+interface Sample {
+  readonly aheadMs: number;
+  readonly uncertaintyMs: number;
+  readonly takenAtMs: number;
+  readonly isLive: boolean;
+}
 
-  /** @param otherNodes how many other nodes the ring has. */
+interface Assessment {
+  readonly isApart: boolean;
+  readonly hasMajority: boolean;
+  /** Whether enough reachable nodes agree to form a quorum of one key's replicas. */
+  readonly hasReplicaQuorum: boolean;
+  /** Offset of the time on which a majority agrees, with or without this node. */
+  readonly majorityAheadMs: number | undefined;
+}
+
+export class ClockMonitor {
+  #nodeCount: number;
+  #replicaCount: number;
+  /** The best recent sample of each peer since the last local step. */
+  readonly #samples = new Map<string, Sample>();
+  #stepBaseMs: number;
+  #samplingSinceMs: number;
+  #assessment: Assessment | undefined;
+
+  /** @param otherNodes number of other nodes in the ring. */
   constructor(start: ClockReading, otherNodes: number) {
-    this.#stepBaseMs = start.realtimeMs - start.monotonicMs;
-    this.expect(otherNodes);
+    this.#stepBaseMs = baseMs(start);
+    this.#samplingSinceMs = start.monotonicMs;
+    this.#nodeCount = otherNodes + 1;
+    this.#replicaCount = this.#nodeCount;
   }
 
-  /** The ring has another number of other nodes now. */
-  expect(otherNodes: number): void {
-    this.#majority = otherNodes === 0 ? 0 : Math.floor(otherNodes / 2) + 1;
+  /** Updates the ring's nodes, including this one. Removed nodes no longer count. */
+  followRing(nodes: readonly string[], replicaCount: number): void {
+    this.#nodeCount = nodes.length;
+    this.#replicaCount = replicaCount;
+    for (const node of this.#samples.keys()) if (!nodes.includes(node)) this.#samples.delete(node);
+    this.#assessment = undefined;
   }
 
   /**
-   * Takes a ping's result: the other node's real time, read between `sent` and `received`.
+   * Records a peer's wall time, read between `sent` and `received`.
    *
-   * @returns whether the sample counts.
+   * @returns whether the sample is usable.
    */
   addSample(
     node: string,
@@ -58,91 +82,133 @@ export class ClockMonitor {
     received: ClockReading,
   ): boolean {
     const roundTripMs = received.monotonicMs - sent.monotonicMs;
-    const stepMs =
-      received.realtimeMs - received.monotonicMs - (sent.realtimeMs - sent.monotonicMs);
-    const aheadMs = otherRealtimeMs - (sent.realtimeMs + roundTripMs / 2);
-    const isApartForSure = Math.abs(aheadMs) - roundTripMs / 2 > clockApartMsMax;
-    if (roundTripMs > sampleRoundTripMsMax && !isApartForSure) return false;
-    if (Math.abs(stepMs) >= clockStepMsMin) return false;
-    this.noticeStep(received);
-    this.#stepBaseMs = received.realtimeMs - received.monotonicMs;
-    this.#aheadMs.set(node, aheadMs);
-    this.#compared.set(node, aheadMs);
-    this.#isApart = undefined;
+    const sample: Sample = {
+      aheadMs: otherRealtimeMs - (sent.realtimeMs + roundTripMs / 2),
+      uncertaintyMs: roundTripMs / 2,
+      takenAtMs: received.monotonicMs,
+      isLive: true,
+    };
+    if (roundTripMs > sampleRoundTripMsMax && isNear(sample, 0)) return false;
+    if (Math.abs(baseMs(received) - baseMs(sent)) >= clockStepMsMin) return false;
+    this.#noticeStep(received);
+    this.#stepBaseMs = baseMs(received);
+    const previous = this.#samples.get(node);
+    if (previous?.isLive && isMorePrecise(previous, sample)) return true;
+    this.#samples.set(node, sample);
+    this.#assessment = undefined;
     return true;
   }
 
-  /** Forgets the clock of a node that is no longer live. */
+  /** Marks a peer unreachable. Its last sample still counts for or against the local clock. */
   forget(node: string): void {
-    this.#aheadMs.delete(node);
-    this.#isApart = undefined;
+    const sample = this.#samples.get(node);
+    if (sample !== undefined) this.#samples.set(node, { ...sample, isLive: false });
+    this.#assessment = undefined;
   }
 
-  /** How far a node's clock is ahead of this one's in milliseconds; `undefined` if not known. */
+  /** How far a live peer's clock is ahead of the local one; `undefined` if unknown. */
   aheadMs(node: string): number | undefined {
-    return this.#aheadMs.get(node);
+    const sample = this.#samples.get(node);
+    return sample?.isLive ? sample.aheadMs : undefined;
   }
 
-  /**
-   * Checks whether this node's clock has jumped since the last sample, which voids all comparisons.
-   *
-   * @returns whether there was one.
-   */
-  noticeStep(now: ClockReading): boolean {
-    const base = now.realtimeMs - now.monotonicMs;
-    if (Math.abs(base - this.#stepBaseMs) < clockStepMsMin) return false;
-    this.#stepBaseMs = base;
-    this.#compared.clear();
-    this.#aheadMs.clear();
-    this.#isApart = undefined;
-    return true;
-  }
-
-  /** Judges this node's clock. `apart` forbids all writes, `uncompared` those that trust clocks. */
   verdict(now: ClockReading): ClockVerdict {
-    this.noticeStep(now);
-    this.#isApart ??= this.#isFarFromMedian();
-    if (this.#isApart) return 'apart';
-    return this.#compared.size >= this.#majority ? 'agrees' : 'uncompared';
+    const { isApart, hasMajority } = this.#assess(now);
+    if (isApart) return 'apart';
+    // Neither node of a two-node cluster can be outvoted, so skew there only blocks expiry.
+    const isComparedPair = this.#nodeCount === 2 && this.#samples.size === 1;
+    return hasMajority || isComparedPair ? 'agrees' : 'uncompared';
   }
 
-  #isFarFromMedian(): boolean {
-    // A wrong clock does not become right just because the others are out of reach.
-    const others = this.#aheadMs.size + 1 >= clocksForMedianMin ? this.#aheadMs : this.#compared;
-    const isJudged = others.size + 1 >= clocksForMedianMin;
-    return isJudged && distanceFromMedianMs([...others.values()]) > clockApartMsMax;
+  /** Whether a majority of all nodes confirms the clock, as garbage collection requires. */
+  mayJudgeTimes(now: ClockReading): boolean {
+    const { isApart, hasMajority } = this.#assess(now);
+    return hasMajority && !isApart;
   }
 
   /**
-   * Whether this node's clock may set and judge expiry times: it must agree with the others. With
-   * only one other node the two must agree, since either may be the wrong one.
+   * Whether requests may set and evaluate TTLs. A key can have a quorum while most nodes are down,
+   * so a majority of the reachable nodes suffices if it is as large as a replica quorum.
    */
-  mayJudgeTimes(now: ClockReading): boolean {
-    if (this.verdict(now) !== 'agrees') return false;
-    const aheadMs = [...this.#compared.values()];
-    return aheadMs.length !== 1 || aheadMs.every((ms) => Math.abs(ms) <= clockApartMsMax);
+  isTrusted(now: ClockReading): boolean {
+    const { isApart, hasMajority, hasReplicaQuorum } = this.#assess(now);
+    const hasSampledAll = now.monotonicMs - this.#samplingSinceMs >= samplingMs;
+    return !isApart && (hasMajority || (hasReplicaQuorum && hasSampledAll));
   }
 
-  /** How far this node's clock is ahead of the others in milliseconds; negative if behind. */
+  /** The wall time on which the cluster agrees, even if the local clock is wrong. */
+  agreedTimeMs(now: ClockReading): number | undefined {
+    if (this.isTrusted(now)) return now.realtimeMs;
+    const { majorityAheadMs } = this.#assess(now);
+    return majorityAheadMs === undefined ? undefined : now.realtimeMs + majorityAheadMs;
+  }
+
+  /** How far the local clock is ahead of the peers' median; negative if behind. */
   aheadOfOthersMs(): number {
-    return -medianMs([...this.#compared.values()]);
+    return -median([...this.#samples.values()].map(({ aheadMs }) => aheadMs));
   }
 
-  /** Whether only two clocks are known and they are far apart: an operator should look. */
+  /** Whether the only live peer disagrees, so that either clock may be the wrong one. */
   isAlarming(): boolean {
-    if (this.#aheadMs.size !== 1) return false;
-    return [...this.#aheadMs.values()].some((aheadMs) => Math.abs(aheadMs) > clockApartMsMax);
+    const live = [...this.#samples.values()].filter(({ isLive }) => isLive);
+    return live.length === 1 && countNear(live, 0) === 0;
+  }
+
+  #noticeStep(now: ClockReading): void {
+    if (Math.abs(baseMs(now) - this.#stepBaseMs) < clockStepMsMin) return;
+    this.#stepBaseMs = baseMs(now);
+    this.#samplingSinceMs = now.monotonicMs;
+    this.#samples.clear();
+    this.#assessment = undefined;
+  }
+
+  #assess(now: ClockReading): Assessment {
+    this.#noticeStep(now);
+    if (this.#assessment !== undefined) return this.#assessment;
+    const all = [localSample, ...this.#samples.values()];
+    const live = all.filter(({ isLive }) => isLive);
+    // A wrong clock does not become right because its peers are unreachable.
+    const voters = live.length >= clocksForMedianMin ? live : all;
+    const medianMs = voters.length >= clocksForMedianMin ? median(voters.map(provenAheadMs)) : 0;
+    const isMajorityNear = (aheadMs: number) => countNear(all, aheadMs) > this.#nodeCount / 2;
+    this.#assessment = {
+      isApart: Math.abs(medianMs) > clockApartMsMax,
+      hasMajority: isMajorityNear(0) || isMajorityNear(medianMs),
+      hasReplicaQuorum: countNear(live, 0) > Math.max(this.#replicaCount, live.length) / 2,
+      majorityAheadMs: isMajorityNear(medianMs) ? medianMs : undefined,
+    };
+    return this.#assessment;
   }
 }
 
-/** How far this node's clock, which is 0, is from the median of all clocks. */
-function distanceFromMedianMs(aheadMs: readonly number[]): number {
-  return Math.abs(medianMs([0, ...aheadMs]));
+const localSample: Sample = { aheadMs: 0, uncertaintyMs: 0, takenAtMs: 0, isLive: true };
+
+function baseMs({ realtimeMs, monotonicMs }: ClockReading): number {
+  return realtimeMs - monotonicMs;
 }
 
-function medianMs(aheadMs: readonly number[]): number {
-  const clocks = [...aheadMs].sort((left, right) => left - right);
-  const upper = clocks[Math.floor(clocks.length / 2)] ?? 0;
-  const lower = clocks[Math.floor((clocks.length - 1) / 2)] ?? 0;
+/** The offset closest to zero that is consistent with the sample. */
+function provenAheadMs({ aheadMs, uncertaintyMs }: Sample): number {
+  return Math.sign(aheadMs) * Math.max(0, Math.abs(aheadMs) - uncertaintyMs);
+}
+
+function isNear(sample: Sample, aheadMs: number): boolean {
+  return Math.abs(sample.aheadMs - aheadMs) - sample.uncertaintyMs <= clockApartMsMax;
+}
+
+function countNear(samples: readonly Sample[], aheadMs: number): number {
+  return samples.filter((sample) => isNear(sample, aheadMs)).length;
+}
+
+/** Whether the older interval lies inside the newer one: a slow ping must not hide known skew. */
+function isMorePrecise(older: Sample, newer: Sample): boolean {
+  const agedMs = older.uncertaintyMs + (newer.takenAtMs - older.takenAtMs) * sampleAgingRate;
+  return Math.abs(older.aheadMs - newer.aheadMs) + agedMs < newer.uncertaintyMs;
+}
+
+function median(values: readonly number[]): number {
+  const sorted = [...values].sort((left, right) => left - right);
+  const upper = sorted[Math.floor(sorted.length / 2)] ?? 0;
+  const lower = sorted[Math.floor((sorted.length - 1) / 2)] ?? 0;
   return (upper + lower) / 2;
 }

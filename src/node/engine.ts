@@ -355,7 +355,7 @@ export class Engine {
   /** Nodes have joined the ring, or left it. */
   #followNodes(nodes: readonly string[]): void {
     if (this.#isStopped) return;
-    this.clockMonitor.expect(nodes.length - 1);
+    this.clockMonitor.followRing(nodes, this.ring.current.preferenceList(0).length);
     for (const target of nodes) {
       if (this.#healers.has(target)) continue;
       const healer = this.#newHealer(target);

@@ -39,7 +39,7 @@ class PingedNode {
   }
 
   /** A ping of a node whose clock is ahead by so much. */
-  ping(node: string, aheadMs: number, roundTripMs = 2, stepMs = 0): boolean {
+  ping(node: string, aheadMs: number, roundTripMs = 0, stepMs = 0): boolean {
     const sent = this.now;
     this.pass(roundTripMs);
     const other = sent.realtimeMs + roundTripMs / 2 + aheadMs;
@@ -49,12 +49,12 @@ class PingedNode {
 }
 
 describe('ClockMonitor, before it trusts its clock,', () => {
-  it('waits until a majority of the other nodes was compared', () => {
+  it('waits until a majority, including itself, agrees', () => {
     for (const [others, needed] of [
       [1, 1],
-      [2, 2],
+      [2, 1],
       [3, 2],
-      [4, 3],
+      [4, 2],
     ] as const) {
       const node = new PingedNode(others);
       for (let compared = 0; compared < needed; compared++) {
@@ -76,12 +76,12 @@ describe('ClockMonitor, before it trusts its clock,', () => {
     assert.equal(new PingedNode(0).verdict(), 'agrees');
   });
 
-  it('does not count a sample with a round trip over 100 ms', () => {
+  it('does not count a sample with a round trip over 600 ms', () => {
     const node = new PingedNode(1);
-    assert.equal(node.ping('b', 0, 101), false);
+    assert.equal(node.ping('b', 0, 601), false);
     assert.equal(node.verdict(), 'uncompared');
     assert.equal(node.monitor.aheadMs('b'), undefined);
-    assert.equal(node.ping('b', 0, 100), true);
+    assert.equal(node.ping('b', 0, 600), true);
     assert.equal(node.verdict(), 'agrees');
   });
 
@@ -120,8 +120,8 @@ describe('ClockMonitor, after a step of its time of day,', () => {
       assert.equal(node.monitor.aheadMs('b'), undefined);
       node.ping('b', -stepMs);
       assert.equal(node.verdict(), 'uncompared');
-      node.ping('c', 0);
-      assert.equal(node.verdict(), 'agrees');
+      node.ping('c', -stepMs);
+      assert.equal(node.verdict(), Math.abs(stepMs) > 250 ? 'apart' : 'agrees');
     });
   }
 
@@ -258,5 +258,45 @@ describe('ClockMonitor, against the median,', () => {
     oneOfTwo.ping('b', -251);
     assert.deepEqual([oneOfTwo.verdict(), oneOfTwo.mayJudgeTimes()], ['agrees', false]);
     assert.equal(new PingedNode(0).mayJudgeTimes(), true);
+  });
+});
+
+describe('ClockMonitor with slow links or missing peers', () => {
+  it('allows half the round trip as uncertainty', () => {
+    const node = new PingedNode(2);
+    node.ping('b', 400, 300);
+    assert.equal(node.mayJudgeTimes(), true);
+    node.ping('b', 401, 300);
+    assert.equal(node.mayJudgeTimes(), false);
+  });
+
+  it('does not let a slow sample hide skew that a fast sample proved', () => {
+    const node = new PingedNode(2);
+    node.ping('b', 300, 2);
+    node.ping('b', 300, 400);
+    assert.equal(node.mayJudgeTimes(), false);
+  });
+
+  it('does not trust the median of three clocks that all disagree', () => {
+    const node = new PingedNode(2);
+    node.ping('b', 60_000);
+    node.ping('c', -60_000);
+    assert.equal(node.monitor.isTrusted(node.now), false);
+  });
+
+  it('accepts a replica quorum for requests but not for garbage collection', () => {
+    const node = new PingedNode(4);
+    node.monitor.followRing(['a', 'b', 'c', 'd', 'e'], 3);
+    node.ping('b', 0);
+    assert.equal(node.monitor.isTrusted(node.now), false, 'other peers may still answer');
+    node.pass(1_500);
+    assert.deepEqual([node.monitor.isTrusted(node.now), node.mayJudgeTimes()], [true, false]);
+  });
+
+  it('ignores nodes that have left the ring', () => {
+    const node = new PingedNode(2);
+    node.ping('b', 0);
+    node.monitor.followRing(['a', 'c', 'd'], 3);
+    assert.equal(node.verdict(), 'uncompared');
   });
 });

@@ -37,5 +37,6 @@ describe('one wrong clock', () => {
     cluster.host('replica0').skewMs = 0;
     await cluster.time.advance(30_000);
     await cluster.put('replica1', 7, 'b');
+    for (const node of cluster.names) assert.equal(await cluster.get(node, 7, 'ALL'), 'b');
   });
 });
