@@ -1,4 +1,5 @@
 import { frameBytesMax } from '../base/limits.ts';
+import type { Release } from '../model/capabilities.ts';
 import type { NodeNews } from '../model/node-news.ts';
 import type { ReplicaReply, ReplicaRequest, ReplicaStanding } from '../model/replica-messages.ts';
 import type { Ring } from '../model/ring.ts';
@@ -23,6 +24,8 @@ export interface Hello {
   readonly clockMs: number;
   readonly data: DataOrigin;
   readonly standing: ReplicaStanding;
+  /** Absent from the handshake of version 0.1.0. */
+  readonly release?: Release;
 }
 
 /** The data that a node has; `data-history.ts` has the rules. */

@@ -1,3 +1,5 @@
+import { capabilities, type Release } from '../model/capabilities.ts';
+import { programVersion } from '../runtime/program-version.ts';
 import { shortId } from '../runtime/random.ts';
 import type { DataFault } from './data-history.ts';
 import type { Hello, Refusal } from './frames.ts';
@@ -16,8 +18,11 @@ import type { Hello, Refusal } from './frames.ts';
  * learned from nodes that it called itself.
  */
 
-/** The version of the protocol between nodes. */
+/** Peers must agree on this number, so raising it prevents rolling upgrades. Add a capability instead. */
 export const protocolVersion = 6;
+
+/** The release that this program announces to its peers. */
+export const ownRelease: Release = { version: programVersion(), capabilities };
 
 /**
  * Judges a node that calls or answers. The quorums of two nodes whose rings have nothing in common might

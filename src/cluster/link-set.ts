@@ -1,4 +1,5 @@
 import { assert } from '../base/assert.ts';
+import { CapabilityGate, type Release } from '../model/capabilities.ts';
 import type { ClockMonitor } from '../model/clock-monitor.ts';
 import type { NodeNews } from '../model/node-news.ts';
 import type { ReplicaStanding } from '../model/replica-messages.ts';
@@ -14,6 +15,7 @@ import {
 import type { FrameChannel, FrameDialer, Hello, Refusal, ResponseFrame } from './frames.ts';
 import {
   judgeHello,
+  ownRelease,
   protocolVersion,
   refuseData,
   refuseImpostor,
@@ -42,6 +44,8 @@ export interface LinkSetContext extends PeerLinkContext {
   readonly register?: ClusterRegister | undefined;
   /** How to reach each other node. */
   readonly dialerOf: (node: string) => FrameDialer;
+  /** Overrides the announced release, to simulate a mixed-version cluster. */
+  readonly release?: Release | undefined;
 }
 
 /** A node that has not answered by then counts as down, no longer as unknown. */
@@ -51,6 +55,8 @@ const confirmMsMax = 1_500;
 const noStanding: ReplicaStanding = { servesReads: false, takesWrites: false };
 
 export class LinkSet {
+  readonly capabilities: CapabilityGate;
+  readonly #release: Release;
   readonly #context: LinkSetContext;
   readonly #links = new Map<string, PeerLink>();
   readonly #sessions = new Set<PeerSession>();
@@ -69,6 +75,9 @@ export class LinkSet {
 
   constructor(context: LinkSetContext) {
     this.#context = context;
+    this.#release = context.release ?? ownRelease;
+    this.capabilities = new CapabilityGate(context.ring);
+    this.capabilities.record(context.node, this.#release);
     this.#followRing();
     for (const peer of this.#links.keys()) this.#unknown.add(peer);
     context.ring.onChange(() => {
@@ -191,6 +200,7 @@ export class LinkSet {
     for (const [peer, link] of this.#links) {
       if (nodes.includes(peer)) continue;
       this.#links.delete(peer);
+      this.capabilities.forget(peer);
       link.stop();
       for (const session of [...this.#sessions]) {
         if (session.peer?.node === peer) session.close();
@@ -256,6 +266,7 @@ export class LinkSet {
       clockMs: this.#context.clock.realtimeMs(),
       data: this.#context.ownData.origin,
       standing: this.#context.service.standing,
+      release: this.#release,
     };
   }
 
@@ -293,6 +304,7 @@ export class LinkSet {
     for (const other of [...this.#sessions]) {
       if (other !== session && other.peer?.node === hello.node) other.close();
     }
+    this.capabilities.record(hello.node, hello.release);
     this.#welcome(hello, session);
   }
 
@@ -312,13 +324,14 @@ export class LinkSet {
     session.refuse(refusal);
   }
 
-  #onWelcome({ node, incarnation, data }: Hello, replaced: readonly string[]): void {
+  #onWelcome({ node, incarnation, data, release }: Hello, replaced: readonly string[]): void {
     const { membership, ownData, peerData } = this.#context;
     const known = peerData.knownOf(node);
     const learned = learnData(data, known);
     if (learned !== undefined && learned !== known) peerData.remember(node, learned);
     if (ownData.origin.isRebuilding) ownData.addReplaced(replaced);
     this.#accepted.set(node, incarnation);
+    this.capabilities.record(node, release);
     membership.reportIncarnation(node, incarnation);
     this.#joining.look();
   }

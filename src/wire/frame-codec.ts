@@ -257,7 +257,7 @@ const refusalReasons = {
 
 const reasonsByNumber = invert<RefusedFor>(refusalReasons);
 
-function helloToWire({ data, ringOrigin, ...hello }: Hello): WireHello {
+function helloToWire({ data, ringOrigin, release, ...hello }: Hello): WireHello {
   return {
     ...hello,
     ringDigest: ringOrigin,
@@ -268,6 +268,7 @@ function helloToWire({ data, ringOrigin, ...hello }: Hello): WireHello {
     marks: [...data.marks],
     stream: 0n,
     formerDataIds: [],
+    release: release && { version: release.version, capabilities: [...release.capabilities] },
   };
 }
 
@@ -284,6 +285,7 @@ function helloFromWire(wire: WireHello): Hello {
     clockMs: Number(wire.clockMs),
     data: { id, isRebuilding, replaced, marks },
     standing: wire.standing ?? noStanding,
+    ...(wire.release && { release: wire.release }),
   };
 }
 

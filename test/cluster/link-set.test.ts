@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { beforeEach, describe, it } from 'node:test';
 import type { KnownData, OwnData } from '../../src/cluster/data-history.ts';
 import type { Hello, ResponseFrame } from '../../src/cluster/frames.ts';
+import { ownRelease } from '../../src/cluster/handshake.ts';
 import { LinkSet } from '../../src/cluster/link-set.ts';
 import { StaticMembership } from '../../src/cluster/membership.ts';
 import { ClockMonitor } from '../../src/model/clock-monitor.ts';
@@ -114,13 +115,34 @@ describe('LinkSet', () => {
 
   it('dials each other node of the ring with the same hello that it answers with', () => {
     void links.start();
-    const said = { incarnation: 100n, ringOrigin: ring.digest(), data: dataOf('1-a') };
+    const said = {
+      incarnation: 100n,
+      ringOrigin: ring.digest(),
+      data: dataOf('1-a'),
+      release: ownRelease,
+    };
     const [sent] = dialerTo('c').stream.channel.sent;
     assert.equal(sent?.kind, 'hello');
     assert.deepEqual({ ...sent.hello, clockMs: 0 }, helloOf('a', said));
     const [answer] = call(hello('b')).channel.take('welcome');
     assert.deepEqual({ ...answer?.hello, clockMs: 0 }, helloOf('a', said));
     assert.equal(links.linkTo('a'), undefined);
+  });
+
+  it('enables a capability only while every member announces it', () => {
+    void links.start();
+    const gate = links.capabilities;
+    const later = { version: '9.0.0', capabilities: ['future', 'release-info'] };
+    dialerTo('b').answer(welcomeOf({ ...hello('b'), release: later }));
+    assert.equal(gate.supports('b', 'release-info'), true);
+    assert.deepEqual([gate.versionOf('c'), gate.allSupport('release-info')], [undefined, false]);
+    call({ ...hello('c'), release: later }, false);
+    assert.equal(gate.versionOf('c'), undefined, 'an unverified caller is ignored');
+    call({ ...hello('c'), release: later });
+    assert.deepEqual([gate.versionOf('c'), gate.allSupport('release-info')], ['9.0.0', true]);
+    // The node rolls back to the release that announces nothing.
+    welcome('c', 2n);
+    assert.deepEqual([gate.versionOf('c'), gate.allSupport('release-info')], ['0.1.0', false]);
   });
 
   it('serves a caller only when the node of its name says that the call is its own', async () => {

@@ -137,6 +137,16 @@ export interface Hello {
   formerDataIds: string[];
   /** The epoch of its ring. */
   epoch: number;
+  /** The software that the node runs. Version 0.1.0 omits it. */
+  release: Release | undefined;
+}
+
+/** The software that a node runs. */
+export interface Release {
+  /** The package version, for display only. */
+  version: string;
+  /** The optional features that the node supports. Receivers ignore unknown names. */
+  capabilities: string[];
 }
 
 /** Who holds what, and what is being changed of that. */
@@ -1410,6 +1420,7 @@ function createBaseHello(): Hello {
     isRebuilding: false,
     formerDataIds: [],
     epoch: 0,
+    release: undefined,
   };
 }
 
@@ -1475,6 +1486,9 @@ export const Hello: MessageFns<Hello> = {
     }
     if (message.epoch !== 0) {
       writer.uint32(128).uint32(message.epoch);
+    }
+    if (message.release !== undefined) {
+      Release.encode(message.release, writer.uint32(138).fork()).join();
     }
     return writer;
   },
@@ -1622,6 +1636,14 @@ export const Hello: MessageFns<Hello> = {
             message.epoch = reader.uint32();
             continue;
           }
+          case 17: {
+            if (tag !== 138) {
+              break;
+            }
+
+            message.release = Release.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1658,6 +1680,76 @@ export const Hello: MessageFns<Hello> = {
     message.isRebuilding = object.isRebuilding ?? false;
     message.formerDataIds = object.formerDataIds?.map((e) => e) || [];
     message.epoch = object.epoch ?? 0;
+    message.release = (object.release !== undefined && object.release !== null)
+      ? Release.fromPartial(object.release)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseRelease(): Release {
+  return { version: "", capabilities: [] };
+}
+
+export const Release: MessageFns<Release> = {
+  encode(message: Release, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.version !== "") {
+      writer.uint32(10).string(message.version);
+    }
+    for (const v of message.capabilities) {
+      writer.uint32(18).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Release {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRelease();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.version = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.capabilities.push(reader.string());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<Release>): Release {
+    return Release.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<Release>): Release {
+    const message = createBaseRelease();
+    message.version = object.version ?? "";
+    message.capabilities = object.capabilities?.map((e) => e) || [];
     return message;
   },
 };

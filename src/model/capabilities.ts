@@ -1,0 +1,64 @@
+import type { RingView } from './ring.ts';
+
+/**
+ * Feature negotiation for rolling upgrades. The peer protocol number never changes; each node
+ * announces its version and capabilities in the handshake instead. A peer fails an unknown
+ * operation, ignores an unknown request field and closes the link on an unknown frame, so a sender
+ * must check the gate before it relies on any of them.
+ */
+
+/** The capabilities of this release. The names go on the wire: never rename or reuse one. */
+export const capabilities = [
+  // The handshake carries the node's version and capabilities.
+  'release-info',
+] as const;
+
+export type Capability = (typeof capabilities)[number];
+
+/** The software that a node runs. */
+export interface Release {
+  readonly version: string;
+  /** May include names from a later release. */
+  readonly capabilities: readonly string[];
+}
+
+/** The only release that speaks this peer protocol without announcing itself. */
+export const unannouncedRelease: Release = { version: '0.1.0', capabilities: [] };
+
+/**
+ * Tracks the release of each ring member, as of its latest handshake with this process. A rollback
+ * withdraws capabilities, so callers check on every use instead of caching the result.
+ */
+export class CapabilityGate {
+  readonly #ring: RingView;
+  readonly #releases = new Map<string, Release>();
+
+  constructor(ring: RingView) {
+    this.#ring = ring;
+  }
+
+  /** Whether a node announced a capability. False for a node not seen since this process started. */
+  supports(node: string, capability: Capability): boolean {
+    return this.#releases.get(node)?.capabilities.includes(capability) === true;
+  }
+
+  /** Whether every ring member, including those that are down or own no tokens, announced it. */
+  allSupport(capability: Capability): boolean {
+    return this.#ring.current.nodes.every((node) => this.supports(node, capability));
+  }
+
+  /** The last version that a node announced; `undefined` if it has not been seen. */
+  versionOf(node: string): string | undefined {
+    return this.#releases.get(node)?.version;
+  }
+
+  /** Records a verified handshake. */
+  record(node: string, release: Release = unannouncedRelease): void {
+    this.#releases.set(node, release);
+  }
+
+  /** Forgets a node that left the ring: another node may join under its name. */
+  forget(node: string): void {
+    this.#releases.delete(node);
+  }
+}
