@@ -47,6 +47,12 @@ export function denied(directory: string, name: string): QuorateError {
   return refusal('unusable', directory, sentence);
 }
 
+/** The integrity check did not finish, so the state of the data is unknown. */
+export function unchecked(directory: string, cause: string): QuorateError {
+  const message = `was not opened because its integrity check ${cause}. No corruption was found: check the machine's memory and disk, then try again without --rebuild.`;
+  return refusal('unusable', directory, message);
+}
+
 function isFull(error: unknown): boolean {
   if (error instanceof StorageError) return error.code === 'NO_SPACE';
   return error instanceof Error && 'code' in error && error.code === 'ENOSPC';
