@@ -1,5 +1,6 @@
 import { decodeText, encodeText, formatHex, parseHex } from '../base/bytes.ts';
 import { metaKeys } from '../storage/directory/identity.ts';
+import { metaChanges, readMeta } from '../storage/meta-rows.ts';
 import type { Tables } from '../storage/tables.ts';
 
 /** How far a rebuild has come. */
@@ -27,15 +28,14 @@ export class RebuildProgress {
 
   /** What was saved last; `undefined` before the first time. */
   read(): RebuildState | undefined {
-    const bytes = this.#directory.tables.get('meta', metaKeys.rebuildProgress);
-    return bytes && decode(bytes);
+    return readProgress(this.#directory.tables);
   }
 
   /** Settles when it is durable. */
   save({ ringDigest, sources, keysCopied }: RebuildState): Promise<void> {
     const rows = [...sources].map(([name, { next, isDone }]) => [name, formatHex(next), isDone]);
     const value = encodeText(JSON.stringify({ ringDigest, keysCopied, sources: rows }));
-    return this.#directory.tables.write([{ table: 'meta', key: metaKeys.rebuildProgress, value }]);
+    return this.#directory.tables.write(metaChanges(metaKeys.rebuildProgress, value));
   }
 
   /** Ends the rebuild and forgets its progress; settles when that is durable. */
@@ -45,8 +45,10 @@ export class RebuildProgress {
 }
 
 /** If the bytes cannot be read the copy starts over, which is always safe. */
-function decode(bytes: Uint8Array): RebuildState | undefined {
+function readProgress(tables: Tables): RebuildState | undefined {
   try {
+    const bytes = readMeta(tables, metaKeys.rebuildProgress);
+    if (bytes === undefined) return undefined;
     const { ringDigest, keysCopied, sources } = JSON.parse(decodeText(bytes) ?? '');
     const entries = (sources as readonly [string, string, boolean][]).map(
       ([name, next, isDone]) =>

@@ -1,6 +1,7 @@
 import { decodeText, encodeText } from '../base/bytes.ts';
 import type { KnownData, PeerDataBook } from '../cluster/data-history.ts';
 import { metaKeys } from '../storage/directory/identity.ts';
+import { metaChanges, readMeta } from '../storage/meta-rows.ts';
 import { StorageError } from '../storage/storage-error.ts';
 import type { Tables } from '../storage/tables.ts';
 
@@ -23,7 +24,7 @@ export class DurablePeerData implements PeerDataBook {
 
   knownOf(node: string): KnownData | undefined {
     if (this.#unwritten.has(node)) return this.#unwritten.get(node);
-    const bytes = this.#tables.get('meta', keyOf(node));
+    const bytes = readMeta(this.#tables, keyOf(node));
     return bytes && decode(decodeText(bytes) ?? '');
   }
 
@@ -38,7 +39,7 @@ export class DurablePeerData implements PeerDataBook {
   #write(node: string, known: KnownData | undefined): void {
     const value = known && encode(known);
     try {
-      this.#tables.writeNow([{ table: 'meta', key: keyOf(node), value }]);
+      this.#tables.writeNow(metaChanges(keyOf(node), value));
       this.#unwritten.delete(node);
     } catch (error: unknown) {
       if (!(error instanceof StorageError)) throw error;

@@ -1,11 +1,12 @@
 import { assert } from '../base/assert.ts';
-import { asBuffer, bytesToMapKey, encodeText, mapKeyToBytes } from '../base/bytes.ts';
+import { asBuffer, bytesToMapKey, mapKeyToBytes } from '../base/bytes.ts';
 import type { Latencies } from '../base/latencies.ts';
 import type { KeyRange } from '../model/key-range.ts';
 import type { Clock, Timer } from '../runtime/clock.ts';
 import { GroupCommit } from './group-commit.ts';
 import { changesBytes, type Journal } from './journal.ts';
 import { visitMerged } from './merged-visit.ts';
+import { checkpointKey, metaChanges, readMeta } from './meta-rows.ts';
 import { emptySortedMap, entriesWithin, type SortedMap } from './sorted-map.ts';
 import type { StorageError } from './storage-error.ts';
 import {
@@ -39,6 +40,8 @@ export class JournaledTables implements Tables {
   readonly #recent: ReadonlyMap<TableName, SortedMap<Uint8Array | undefined>> = new Map(
     tableNames.map((name) => [name, emptySortedMap()]),
   );
+  /** The newest frame whose changes are in memory. The journal's own counter advances earlier. */
+  #appliedFrame = 0;
   #moveTimer: Timer | undefined;
   #lastMove = Promise.resolve();
   /** Why the tables beneath take no writes, if they do not. */
@@ -176,6 +179,7 @@ export class JournaledTables implements Tables {
   }
 
   #show(changes: readonly Change[]): void {
+    this.#appliedFrame = this.#journal.newest;
     for (const { table, key, value } of changes) {
       this.#recentOf(table).set(bytesToMapKey(key), value);
     }
@@ -206,7 +210,7 @@ export class JournaledTables implements Tables {
   }
 
   async #moveNow(others: readonly Change[]): Promise<void> {
-    const { newest } = this.#journal;
+    const newest = this.#appliedFrame;
     const recent: Change[] = [];
     for (const [table, map] of this.#recent) {
       map.forEachPair((mapKey, value) => {
@@ -214,7 +218,7 @@ export class JournaledTables implements Tables {
       });
     }
     if (recent.length + others.length === 0) return;
-    await this.#base.write([...recent, ...others, movedMark(newest)]);
+    await this.#base.write([...recent, ...others, ...movedMark(newest)]);
     this.#journal.release(newest);
     for (const { table, key, value } of recent) {
       const map = this.#recentOf(table);
@@ -232,18 +236,17 @@ export class JournaledTables implements Tables {
 
 /** The newest frame of a journal whose changes, and those of all before it, are in some tables. */
 export function movedFrame(base: Pick<Tables, 'get'>): number {
-  const bytes = base.get('meta', movedKey);
+  const bytes = readMeta(base, checkpointKey);
   return bytes === undefined ? 0 : asBuffer(bytes).readUIntLE(0, frameNumberBytes);
 }
 
 /** @param frame `undefined` for tables that begin with a new journal. */
-export function movedMark(frame: number | undefined): Change {
+export function movedMark(frame: number | undefined): readonly Change[] {
   const value = frame === undefined ? undefined : Buffer.alloc(frameNumberBytes);
   value?.writeUIntLE(frame ?? 0, 0, frameNumberBytes);
-  return { table: 'meta', key: movedKey, value };
+  return metaChanges(checkpointKey, value);
 }
 
-const movedKey = encodeText('moved from the journal');
 const frameNumberBytes = 6;
 const moveEveryMs = 200;
 /** Each takes some microseconds, and nodes tell each other several times a second how much they have. */

@@ -1,4 +1,5 @@
 import { decodeText, encodeText } from '../base/bytes.ts';
+import { metaChanges, readMeta } from './meta-rows.ts';
 import type { Tables } from './tables.ts';
 
 /** Moments that outlive the process, by node: in milliseconds since 1970. People look at them, and little else. */
@@ -11,8 +12,7 @@ export class KeptTimes {
   constructor(tables: Pick<Tables, 'get' | 'write'>, name: string) {
     this.#tables = tables;
     this.#rowKey = encodeText(name);
-    const bytes = tables.get('meta', this.#rowKey);
-    this.#times = bytes === undefined ? new Map() : decode(bytes);
+    this.#times = read(tables, this.#rowKey);
   }
 
   of(node: string): number | undefined {
@@ -25,14 +25,15 @@ export class KeptTimes {
     if (ms === undefined) this.#times.delete(node);
     else this.#times.set(node, ms);
     const value = encodeText(JSON.stringify([...this.#times]));
-    this.#tables.write([{ table: 'meta', key: this.#rowKey, value }]).catch(() => undefined);
+    this.#tables.write(metaChanges(this.#rowKey, value)).catch(() => undefined);
   }
 }
 
 /** Damaged times are forgotten: they are no reason for a node not to start. */
-function decode(bytes: Uint8Array): Map<string, number> {
+function read(tables: Pick<Tables, 'get'>, rowKey: Uint8Array): Map<string, number> {
   try {
-    return new Map(JSON.parse(decodeText(bytes) ?? '') as [string, number][]);
+    const bytes = readMeta(tables, rowKey);
+    return new Map(bytes && (JSON.parse(decodeText(bytes) ?? '') as [string, number][]));
   } catch {
     return new Map();
   }

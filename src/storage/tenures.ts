@@ -1,6 +1,7 @@
 import { decodeText, encodeText } from '../base/bytes.ts';
 import type { Token } from '../model/partitioner.ts';
 import type { Ring } from '../model/ring.ts';
+import { metaChanges, readMeta } from './meta-rows.ts';
 import type { Tables } from './tables.ts';
 
 /** What this node has of a token that it holds or has held. */
@@ -22,14 +23,14 @@ export class Tenures {
   /** @param first the ring that the data was begun with: nothing else is noted until that has changed. */
   constructor(node: string, tables: Tables, first: Ring) {
     this.#tables = tables;
-    const bytes = tables.get('meta', tenuresKey);
+    const bytes = readMeta(tables, tenuresKey);
     this.#tenures = new Map(
       bytes === undefined
         ? first
             .tokensHeld(node)
             .tokens()
             .map((token) => [token, { enteredAt: 0, isWhole: true }])
-        : (JSON.parse(decodeText(bytes) ?? '[]') as readonly [Token, Tenure][]),
+        : decode(bytes),
     );
   }
 
@@ -54,8 +55,7 @@ export class Tenures {
       else tenures.set(token, tenure);
     }
     this.#tenures = tenures;
-    const value = encodeText(JSON.stringify([...tenures]));
-    await this.#tables.write([{ table: 'meta', key: tenuresKey, value }]);
+    await this.#tables.write(metaChanges(tenuresKey, encode(tenures)));
   }
 }
 
@@ -65,3 +65,21 @@ export function enteredAt(ring: Ring, node: string, token: Token): number {
 }
 
 const tenuresKey = encodeText('tenures');
+
+/** The stored form of one token. Its member names are part of the data format. */
+type StoredToken = readonly [number, { readonly enteredAt: number; readonly isWhole: boolean }];
+
+function encode(states: ReadonlyMap<Token, Tenure>): Uint8Array {
+  const stored = [...states].map(
+    ([token, state]): StoredToken => [
+      token,
+      { enteredAt: state.enteredAt, isWhole: state.isWhole },
+    ],
+  );
+  return encodeText(JSON.stringify(stored));
+}
+
+function decode(bytes: Uint8Array): readonly (readonly [Token, Tenure])[] {
+  const stored: readonly StoredToken[] = JSON.parse(decodeText(bytes) ?? '');
+  return stored.map(([token, row]) => [token, { enteredAt: row.enteredAt, isWhole: row.isWhole }]);
+}

@@ -194,6 +194,30 @@ describe('a data directory', () => {
     await refuses(directory, sentence, { restore: true });
   });
 
+  it('is refused if a metadata row fails its checksum, and can be rebuilt', async () => {
+    const directory = copy();
+    const database = new LmdbTables(components, join(directory, 'data.mdb'));
+    const stored = Buffer.from(database.get('meta', metaKeys.identity) ?? []).toString();
+    const value = Buffer.from(stored.replace('"format":5', '"format":4'));
+    database.writeNow([{ table: 'meta', key: metaKeys.identity, value }]);
+    await database.close();
+    await refuses(directory, /corrupt metadata row, "identity".*--rebuild/);
+    const rebuilt = await open(directory, { rebuild: true });
+    assert.equal(rebuilt.isRebuilding, true);
+    await rebuilt.close();
+  });
+
+  it('is not reported as corrupt if the integrity check is killed', async () => {
+    const directory = copy();
+    const { NODE_OPTIONS = '' } = process.env;
+    process.env['NODE_OPTIONS'] = '--import=data:text/javascript,process.kill(process.pid,9)';
+    try {
+      await refuses(directory, /killed by SIGKILL.*try again/, { rebuild: true });
+    } finally {
+      process.env['NODE_OPTIONS'] = NODE_OPTIONS;
+    }
+  });
+
   it('is opened as it was before there was a journal', async () => {
     const directory = copy((at) => rmSync(join(at, 'journal')));
     const former = new LmdbTables(components, join(directory, 'data.mdb'));

@@ -54,6 +54,48 @@ const keptSectors = {
 };
 
 describe('a journal in front of tables', () => {
+  for (const microtasks of [0, 1, 2, 3, 4]) {
+    it(`keeps a write whose flush ends ${microtasks} microtasks after a checkpoint is requested`, async () => {
+      const clock = new SystemClock();
+      const bytes = Journal.blank(owner, 64 * 1024);
+      const base = new MemoryTables({ clock });
+      let checkpoint: Promise<void> | undefined;
+      const file: JournalFile = {
+        read: () => bytes,
+        close: async () => undefined,
+        write: (frame, position) =>
+          new Promise((resolve) =>
+            setImmediate(async () => {
+              bytes.set(frame, position);
+              if (microtasks === 0) resolve();
+              if (tables.count('data') > 0) checkpoint = tables.moveAll();
+              for (let turn = 1; turn < microtasks; turn++) await Promise.resolve();
+              resolve();
+            }),
+          ),
+      };
+      const tables = open(clock, file, base);
+      for (const key of [encodeText('a'), encodeText('b')]) {
+        await tables.write([{ table: 'data', key, value: key }]);
+      }
+      await checkpoint;
+      assert.equal(open(clock, file, base).count('data'), 2);
+    });
+  }
+
+  it('calls fdatasync on macOS, and fails the write if the flush fails', async () => {
+    const path = join(folder.path, 'darwin.journal');
+    DiskJournalFile.create(path, new Uint8Array(2));
+    const file = new DiskJournalFile(path, 'darwin');
+    await file.write(Uint8Array.of(7), 1);
+    assert.deepEqual([...file.read()], [0, 7]);
+    await file.close();
+    // The null device accepts writes but cannot be flushed.
+    const device = new DiskJournalFile('/dev/null', 'darwin');
+    await assert.rejects(device.write(Uint8Array.of(7), 0), { syscall: 'fdatasync' });
+    await device.close();
+  });
+
   it('has every acknowledged write after each power cut, or a newer one', async () => {
     const lives = fc.array(fc.tuple(fc.array(arbitraryWrite, { maxLength: 40 }), arbitraryCut), {
       minLength: 1,

@@ -13,6 +13,7 @@ import { DiskStateFile, type StateFormat } from '../disk-state-file.ts';
 import { type KeptRing, lostRing, noKeptRing, ringFormat } from '../durable-ring.ts';
 import type { JournaledTables } from '../journaled-tables.ts';
 import { LmdbTables } from '../lmdb-tables.ts';
+import { metaChanges } from '../meta-rows.ts';
 import {
   initialNodeState,
   type NodeState,
@@ -178,8 +179,7 @@ export class DataDirectory {
     const found = value && (decodeText(value) ?? '');
     if (found === ringOrigin) return;
     if (found === undefined || this.tables.count('data') + this.tables.count('hints') === 0) {
-      const note = { table: 'meta', key: metaKeys.ring, value: encodeText(ringOrigin) } as const;
-      return this.tables.write([note]);
+      return this.tables.write(metaChanges(metaKeys.ring, encodeText(ringOrigin)));
     }
     await this.close();
     throw refusal.otherRing(this.#path, found, ringOrigin);

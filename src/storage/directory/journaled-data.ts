@@ -6,6 +6,8 @@ import { DiskJournalFile } from '../disk-journal-file.ts';
 import { Journal } from '../journal.ts';
 import { JournaledTables, movedFrame } from '../journaled-tables.ts';
 import type { LmdbTables } from '../lmdb-tables.ts';
+import { metaRows, upgradeRow } from '../meta-rows.ts';
+import type { Change } from '../tables.ts';
 import { journalFileName } from './files.ts';
 import { damaged } from './refusal.ts';
 
@@ -28,11 +30,29 @@ export async function openJournal(
   const path = join(directory, journalFileName);
   const file = existsSync(path) ? new DiskJournalFile(path) : undefined;
   const opened = file && Journal.open(file, ownerOf(dataId), movedFrame(database));
-  if (opened !== undefined) return new JournaledTables(components, database, opened);
+  if (opened !== undefined) {
+    addMissingChecksums(database);
+    const changes = opened.changes.flatMap(withChecksum);
+    return new JournaledTables(components, database, { journal: opened.journal, changes });
+  }
   await file?.close();
   await database.close();
   const fault = file === undefined ? 'missing' : 'damaged';
   throw damaged(directory, `the file ${journalFileName} is ${fault}`);
+}
+
+function addMissingChecksums(database: LmdbTables): void {
+  const changes = metaRows(database).flatMap(upgradeRow);
+  // On a full disk the rows stay readable as they are, and a later start upgrades them.
+  if (changes.length > 0 && database.state === 'open') database.writeNow(changes);
+}
+
+/** The journal may hold metadata that an earlier release wrote. */
+function withChecksum(change: Change): readonly Change[] {
+  const { table, key, value } = change;
+  return table === 'meta' && value !== undefined
+    ? [change, ...upgradeRow({ key, value })]
+    : [change];
 }
 
 function ownerOf(dataId: string): Uint8Array {

@@ -6,10 +6,12 @@
  *
  *     node probe-main.js <file of the database>
  */
+
 import { type Database, open } from 'lmdb';
 import { SystemClock } from '../../runtime/system-clock.ts';
+import { findCorruptRow } from '../meta-rows.ts';
 import { tableNames } from '../tables.ts';
-import { decodeIdentity, type Identity, metaKeys } from './identity.ts';
+import { decodeIdentity, metaKeys } from './identity.ts';
 import { lookAtLmdbFile } from './lmdb-file.ts';
 import type { Finding } from './probe.ts';
 
@@ -23,10 +25,10 @@ const clock = new SystemClock();
 const endMs = clock.monotonicMs() + lookMsMax;
 const isOver = () => clock.monotonicMs() > endMs;
 const { fault } = lookAtLmdbFile(path, { leavesMax, isOver });
-const finding: Finding = fault === undefined ? { identity: await readWithLmdb() } : { fault };
+const finding: Finding = fault === undefined ? await readWithLmdb() : { fault };
 process.stdout.write(`${JSON.stringify(finding)}\n`);
 
-async function readWithLmdb(): Promise<Identity | undefined> {
+async function readWithLmdb(): Promise<Finding> {
   const encodings = { keyEncoding: 'binary', encoding: 'binary' } as const;
   const environment = open<Buffer, Uint8Array>({ path, ...encodings, readOnly: true });
   const tables = tableNames.flatMap((name) => {
@@ -44,6 +46,9 @@ async function readWithLmdb(): Promise<Identity | undefined> {
   }
   const meta = tables.find(({ name }) => name === 'meta')?.table;
   const bytes = meta?.get(metaKeys.identity);
+  const corrupt = findCorruptRow([...(meta?.getRange() ?? [])]);
   await environment.close();
-  return bytes === undefined ? undefined : decodeIdentity(bytes);
+  if (corrupt !== undefined)
+    return { fault: `has a corrupt metadata row, ${JSON.stringify(corrupt)}` };
+  return { identity: bytes && decodeIdentity(bytes) };
 }

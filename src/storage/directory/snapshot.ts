@@ -14,6 +14,7 @@ import { noKeptRing, ringFormat } from '../durable-ring.ts';
 import { decodeHint, encodeHint } from '../hint-row.ts';
 import { movedMark } from '../journaled-tables.ts';
 import { LmdbTables } from '../lmdb-tables.ts';
+import { metaChanges } from '../meta-rows.ts';
 import { type NodeState, nodeStateFormat, noProvenance } from '../node-state.ts';
 import { decodeRecord, encodeRecord } from '../record-format.ts';
 import type { Change, Entry, TableName, Tables } from '../tables.ts';
@@ -165,10 +166,10 @@ async function writeIdentity(
     // That is a look at every record, and whoever writes a snapshot serves meanwhile.
     if (identity.snapshotMs === undefined) makeOrdinary(tables);
     tables.writeNow([
-      { table: 'meta', key: metaKeys.identity, value: encodeIdentity(identity) },
+      ...metaChanges(metaKeys.identity, encodeIdentity(identity)),
       // The floors of snapshots of different moments would contradict each other.
       { table: 'meta', key: floorsKey, value: undefined },
-      movedMark(undefined),
+      ...movedMark(undefined),
       ...peers.map((key) => ({ table: 'meta', key, value: undefined }) as const),
     ]);
   } finally {
