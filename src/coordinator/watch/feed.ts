@@ -181,9 +181,10 @@ export class Feed {
       const since = places.get(follower.node);
       if (since === undefined) continue;
       asked++;
-      void follower.catchUp(watcher, since).then((isTold) => {
+      const checks = [follower.catchUp(watcher, since), follower.retainsExpiriesSince(timeMs)];
+      void Promise.all(checks).then((results) => {
         asked--;
-        if (isTold) told.add(follower.node);
+        if (results.every(Boolean)) told.add(follower.node);
         this.#onNews();
       });
     }

@@ -1,7 +1,9 @@
 import { bytesToMapKey } from '../../base/bytes.ts';
+import { FloorClocks } from '../../model/floor-clocks.ts';
 import { type KeyRange, rangeBehind } from '../../model/key-range.ts';
 import type { ChangePosition, ReplicaReply, ReplicaRequest } from '../../model/replica-messages.ts';
 import type { TokenSet } from '../../model/token-set.ts';
+import { clockToMs } from '../../model/version.ts';
 import { sleep } from '../../runtime/clock.ts';
 import type { NodeContext } from '../../runtime/node-context.ts';
 import type { ReplicaDirectory } from '../ports.ts';
@@ -84,6 +86,19 @@ export class ReplicaFollower {
       since = reply.position;
     }
     return false;
+  }
+
+  /**
+   * Whether every watched record that expired after a time still exists. GC leaves no trace of an
+   * expiry. A replica's closed timestamp bounds the GC thresholds of all replicas of its token.
+   */
+  async retainsExpiriesSince(timeMs: number): Promise<boolean> {
+    const { ring, tokens } = this.#context;
+    const reply = await this.#ask({ operation: 'read-seals' });
+    if (reply?.outcome !== 'floors') return false;
+    const closed = FloorClocks.fromBytes(reply.floors);
+    const watched = ring.current.tokensHeld(this.node).common(tokens).tokens();
+    return watched.every((token) => clockToMs(closed.of(token)) <= timeMs);
   }
 
   /** @returns how long to rest before the next question. */
