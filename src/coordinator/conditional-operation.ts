@@ -146,7 +146,7 @@ export class ConditionalOperation {
       });
     }
     const outcome = this.#outcomeOn(newest);
-    if (outcome.kind !== 'write') return this.#prepare();
+    if (outcome.kind !== 'write' || this.#isOwn(newest.record)) return this.#prepare();
     this.#proposer = new Proposer(ballot, this.#plan.quorums, nodes, byVersion);
     this.#epoch = epoch;
     this.#write(newest, outcome);
@@ -241,13 +241,15 @@ export class ConditionalOperation {
   }
 
   #judge(base: Base): void {
-    // It is there: whoever sent it has not heard of that.
-    const isDone = base.record?.origin?.requestId === this.#request.requestId;
-    if (isDone) return this.#confirm(base.record);
+    if (this.#isOwn(base.record)) return this.#confirm(base.record);
     const outcome = this.#outcomeOn(base);
     if (outcome.kind === 'write') this.#write(base, outcome);
     else if (outcome.kind === 'unjudged') this.#failToJudge();
     else this.#read((result) => this.#onRead(result));
+  }
+
+  #isOwn(record: VersionedValue | undefined): boolean {
+    return record?.origin?.requestId === this.#request.requestId;
   }
 
   #outcomeOn(base: Base): Outcome {
@@ -305,8 +307,7 @@ export class ConditionalOperation {
     const promised = { ballot: proposer.ballot, epoch: this.#epoch };
     const { key } = this.#plan;
     const request = { operation: 'accept', ...promised, key, proposal: record } as const;
-    const isOwn = record.origin?.requestId === this.#request.requestId;
-    const ballots = isOwn ? this.#ownBallots : new OwnBallots(false);
+    const ballots = this.#isOwn(record) ? this.#ownBallots : new OwnBallots(false);
     new Acceptance(request, {
       own: this.#context.node,
       plan: this.#plan,
@@ -407,9 +408,8 @@ export class ConditionalOperation {
   /** The condition did not hold for what a majority had; now it is known what everybody sees. */
   #onRead(current: ReadResult): void {
     const { record, explanation } = current;
-    const { change, requestId } = this.#request;
-    // It is there: whoever sent it has not heard of that.
-    if (record?.origin?.requestId === requestId) return this.#succeed(record, explanation);
+    const { change } = this.#request;
+    if (this.#isOwn(record)) return this.#succeed(record, explanation);
     // The read has decided what has expired.
     const base = { version: record?.version, record, isWhole: true };
     if (applyChange(change, base, 0, undefined).kind !== 'unmet') return this.#prepare();

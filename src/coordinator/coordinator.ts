@@ -67,7 +67,7 @@ export class Coordinator {
   #bytesInFlight = 0;
   #openWrites = 0;
   #isAccepting = false;
-  #onIdle: (() => void) | undefined;
+  readonly #idleWaiters: (() => void)[] = [];
   readonly #lines: KeyLines;
   readonly #turns: KeyTurns;
   readonly #listContext: ListContext;
@@ -121,9 +121,7 @@ export class Coordinator {
   /** Resolves once the coordinator is idle. */
   idle(): Promise<void> {
     if (this.isIdle) return Promise.resolve();
-    return new Promise((resolve) => {
-      this.#onIdle = resolve;
-    });
+    return new Promise((resolve) => this.#idleWaiters.push(resolve));
   }
 
   /**
@@ -342,7 +340,7 @@ export class Coordinator {
   }
 
   #tellIdle(): void {
-    if (this.isIdle) this.#onIdle?.();
+    while (this.isIdle && this.#idleWaiters.length > 0) this.#idleWaiters.shift()?.();
   }
 
   #run<Result>(

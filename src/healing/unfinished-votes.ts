@@ -1,13 +1,8 @@
 import { bytesToMapKey } from '../base/bytes.ts';
 import { requestLifeMsMax } from '../base/limits.ts';
 import { TokenSet } from '../model/token-set.ts';
-import {
-  compareVersions,
-  floorVersion,
-  formatVersion,
-  newerVersion,
-  type Version,
-} from '../model/version.ts';
+import { compareVersions, formatVersion, type Version } from '../model/version.ts';
+import { visibleVersion } from '../replica/visible-version.ts';
 import type { Timer } from '../runtime/clock.ts';
 import type { NodeContext } from '../runtime/node-context.ts';
 import type { DebtLedger } from '../storage/debt-ledger.ts';
@@ -111,7 +106,7 @@ export class UnfinishedVotes {
     const token = ring.current.partitioner.tokenOf(key);
     try {
       const newest = await finish(key);
-      const held = newerVersion(storage.versionOf(key), floorVersion(floors.floorOf(token)));
+      const held = visibleVersion(storage, key, floors.floorOf(token));
       // Nobody keeps a hint for what this replica had acknowledged before it ended.
       const isBehind = storage.isDoubted(key) && compareVersions(held, newest) < 0;
       if (isBehind) await ledger.mark(node, TokenSet.of([token]));

@@ -13,6 +13,7 @@ import type { Clock } from '../runtime/clock.ts';
 import type { NodeContext } from '../runtime/node-context.ts';
 import type { Storage } from '../storage/storage.ts';
 import type { TokenFloors } from '../storage/token-floors.ts';
+import { visibleVersion } from './visible-version.ts';
 
 /** The read side of a replica. For absent keys it answers with the floor of their token. */
 export interface ReplicaReadsContext extends NodeContext {
@@ -82,12 +83,8 @@ export class ReplicaReads {
       const version = newerVersion(newerVersion(newest, made), floor);
       return { outcome: 'ok', version, record: undefined, clockMs };
     }
-    const held = this.#storage.versionOf(key);
-    if (compareVersions(held, floor) > 0) {
-      return { outcome: 'ok', version: held, record: undefined, clockMs };
-    }
-    const record = held && this.#visible(token, this.#storage.get(key));
-    return { outcome: 'ok', version: record?.version ?? floor, record: undefined, clockMs };
+    const version = visibleVersion(this.#storage, key, this.#floors.floorOf(token));
+    return { outcome: 'ok', version, record: undefined, clockMs };
   }
 
   /**

@@ -18,7 +18,6 @@ import { TokenSet } from '../model/token-set.ts';
 import {
   clockToMs,
   compareVersions,
-  floorVersion,
   isFloorVersion,
   laterClock,
   newerVersion,
@@ -33,6 +32,7 @@ import { StorageError } from '../storage/storage-error.ts';
 import type { TokenFloors } from '../storage/token-floors.ts';
 import type { Admission } from './admission.ts';
 import type { ReplicaReads } from './replica-reads.ts';
+import { visibleVersion } from './visible-version.ts';
 
 /**
  * A replica's part in deciding which conditional write comes next for a key: an acceptor of Paxos with
@@ -47,6 +47,7 @@ export interface VoterContext extends NodeContext {
   readonly floors: TokenFloors;
   readonly promises: Promises;
   readonly outcomes: Outcomes;
+  readonly arrivals: { isWhole(token: Token): boolean };
 }
 
 type PrepareRequest = Extract<VoteRequest, { readonly operation: 'prepare' }>;
@@ -84,7 +85,7 @@ export class Voter {
    * @throws QuorateError RECORD_DAMAGED.
    */
   prepare(token: Token, request: PrepareRequest): ReplicaReply | Promise<ReplicaReply> {
-    const { clock, promises, storage } = this.#context;
+    const { clock, floors, promises, storage } = this.#context;
     const { key, ballot, condition, judgedAtMs, attempt } = request;
     const { version, record } = this.#reads.read(token, { operation: 'read-value', key });
     const answer = {
@@ -107,7 +108,8 @@ export class Voter {
     const known = isForgone
       ? 'never'
       : attempt && this.#knowledgeOf(key, attempt, record, ballot.node);
-    const promise = { ...answer, isPromised: true, proposal, known };
+    const pending = proposal && restamped(proposal, version, floors.floorOf(token));
+    const promise = { ...answer, isPromised: true, proposal: pending, known };
     const durable = promises.promise(key, ballot);
     return durable === undefined ? promise : durable.then(() => promise, failure);
   }
@@ -118,7 +120,7 @@ export class Voter {
    * @throws QuorateError RECORD_DAMAGED.
    */
   accept(token: Token, request: AcceptRequest): ReplicaReply | Promise<ReplicaReply> {
-    const { clock, floors, outcomes, promises, storage } = this.#context;
+    const { arrivals, clock, floors, outcomes, promises, storage } = this.#context;
     const { key, ballot, proposal: record } = request;
     // Only a forged attempt has a version from later than it was made: no put could ever replace that.
     const recordClock = laterClock(record.version.clock, madeAt(record));
@@ -127,10 +129,16 @@ export class Voter {
     const before = storage.proposalOf(key);
     const promised = this.#promisedOf(key, before);
     if (!mayAccept(promised, ballot)) return { outcome: 'outvoted', promised };
+    const threshold = floors.floorOf(token);
+    const isOldChain = record.version.clock <= threshold;
+    const visible = isOldChain ? visibleVersion(storage, key, threshold) : undefined;
     // What is on its way to the disk counts: it may have been acknowledged by the time this is.
-    const newest = newerVersion(storage.newestVersionOf(key), floorVersion(floors.floorOf(token)));
+    const newest = newerVersion(storage.newestVersionOf(key), visible);
     if (compareVersions(newest, record.version) >= 0) return refused('superseded');
-    if (!this.#admission.wouldAdmit(token, key, record)) return refused('below-floor');
+    // A bootstrapping replica may not have the base yet. The old replicas, whose majority must also
+    // accept, make this check for it.
+    const isAdmitted = this.#admission.wouldAdmit(token, key, record) || !arrivals.isWhole(token);
+    if (!isAdmitted) return refused('below-floor');
     const proposal = { ballot, record };
     if (!isSameRequest(before, proposal) && !isSucceededBy(before, proposal, byVersion)) {
       return refused('superseded');
@@ -212,6 +220,18 @@ function isOfTry(proposal: Proposal | undefined, attempt: EarlierTry | undefined
   const { version, origin } = proposal?.record ?? {};
   if (version === undefined || compareVersions(version, attempt?.version) !== 0) return false;
   return origin?.requestId === attempt?.requestId;
+}
+
+/**
+ * Moves the write time of a pending proposal up to the GC threshold. Replicas reject records made below
+ * the threshold, so the proposal could never complete and would block its key. No replica stores it with
+ * the original time: the GC round would have copied that record here.
+ */
+function restamped(proposal: Proposal, held: Version | undefined, gcThreshold: bigint): Proposal {
+  const { record } = proposal;
+  if (record.origin === undefined || record.origin.madeAt >= gcThreshold) return proposal;
+  if (compareVersions(record.version, held) <= 0) return proposal;
+  return { ...proposal, record: { ...record, origin: { ...record.origin, madeAt: gcThreshold } } };
 }
 
 function isSameRequest(before: Proposal | undefined, { record }: Proposal): boolean {
