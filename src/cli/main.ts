@@ -2,6 +2,7 @@
  * The `quorate` command: when imported, it reads `process.argv`, runs the command and sets the
  * exit code. If the reader closes the pipe early, as `head` does, it ends quietly.
  */
+
 import { QuorateError } from '../base/quorate-error.ts';
 import { settingsOfEnvironment } from '../model/settings.ts';
 import { programVersion } from '../runtime/program-version.ts';
@@ -10,6 +11,7 @@ import { certificatesCommand } from './certificates-command.ts';
 import { clientCommands } from './client-commands.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { runWords } from './command-line.ts';
+import { compactCommand } from './compact-command.ts';
 import { consoleCommand } from './console/console-command.ts';
 import { describeError, type ExitCode, exitCodeOf, exitCodes, exitCodesHelp } from './exit-code.ts';
 import { replicaCommand } from './replica-command.ts';
@@ -46,6 +48,7 @@ async function runCommand(words: readonly string[]): Promise<ExitCode> {
       commands: [
         clusterCommand,
         replicaCommand,
+        compactCommand,
         certificatesCommand,
         userCommand,
         consoleCommand,

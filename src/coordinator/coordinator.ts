@@ -188,7 +188,7 @@ export class Coordinator {
   write(request: WriteRequest): Promise<WriteResult> {
     const bytes = recordBytes(request.key, undefined) + (request.value?.bytes.length ?? 0);
     return this.#run(bytes, (resolve, reject) => {
-      const plan = this.#plan(request);
+      const plan = this.#plan(request, request.value === undefined);
       const isAsking = plan.isLinearizable && request.version === undefined;
       if (isAsking) requireReplicas(plan, plan.readable);
       requireWritable(plan);
@@ -267,7 +267,8 @@ export class Coordinator {
     const { random } = this.#context;
     const mapKey = bytesToMapKey(request.key);
     try {
-      const plan = this.#plan(request);
+      const { change } = request;
+      const plan = this.#plan(request, change.kind === 'write' && change.value === undefined);
       const voters = votersOf(plan);
       requireWritable(plan);
       requireReplicas(plan, voters);
@@ -387,9 +388,9 @@ export class Coordinator {
     this.#tellIdle();
   }
 
-  #plan(request: Pick<ReadRequest, 'key' | 'level'>): ReplicaPlan {
+  #plan(request: Pick<ReadRequest, 'key' | 'level'>, isDelete = false): ReplicaPlan {
     const { ring, replicas } = this.#context;
-    const plan = planReplicas(ring.current, replicas, request.key, request.level);
+    const plan = planReplicas(ring.current, replicas, request.key, request.level, isDelete);
     this.calls[plan.token] = (this.calls[plan.token] ?? 0) + 1;
     for (const { nodes, required } of plan.quorums) {
       if (required <= nodes.length) continue;

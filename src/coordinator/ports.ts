@@ -28,7 +28,7 @@ export interface ReplicaDirectory {
   /** Whether the node is reachable and answers reads: not while it rebuilds its disk. */
   servesReads(node: string): boolean;
   /** Whether the node is reachable and accepts writes: not while its disk is full. */
-  takesWrites(node: string): boolean;
+  takesWrites(node: string, isDelete?: boolean): boolean;
   /** How far away a node is, for sorting; this node comes first. Infinite while the node answers no pings. */
   distanceMs(node: string): number;
 }

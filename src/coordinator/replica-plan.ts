@@ -18,6 +18,8 @@ export interface ReplicaPlan {
   readonly required: number;
   /** The same, with those whose answers count. While the token is joint its next replicas have to answer too. */
   readonly quorums: readonly Quorum[];
+  /** Whether the request stores a tombstone, which a replica with a full disk still accepts. */
+  readonly isDelete?: boolean;
   readonly ringEpoch: number;
   /** The key's preference list; while the token is joint followed by those that enter. */
   readonly replicas: readonly string[];
@@ -30,7 +32,7 @@ export interface ReplicaPlan {
 /** What each node can do now, and how far away it is. */
 export interface LivenessView {
   servesReads(node: string): boolean;
-  takesWrites(node: string): boolean;
+  takesWrites(node: string, isDelete?: boolean): boolean;
   distanceMs(node: string): number;
 }
 
@@ -40,6 +42,7 @@ export function planReplicas(
   liveness: LivenessView,
   key: Uint8Array,
   level: ConsistencyLevel,
+  isDelete = false,
 ): ReplicaPlan {
   const token = ring.partitioner.tokenOf(key);
   const { replicas: nodes, next } = ring.placeOf(token);
@@ -55,10 +58,11 @@ export function planReplicas(
     isLinearizable: isLinearizable(level),
     required: requiredAcks(level, nodes.length),
     quorums,
+    isDelete,
     ringEpoch: ring.epoch,
     replicas,
     readable: filter(answering, (node) => liveness.servesReads(node)),
-    writable: filter(nearest, (node) => liveness.takesWrites(node)),
+    writable: filter(nearest, (node) => liveness.takesWrites(node, isDelete)),
   };
 }
 
@@ -99,20 +103,22 @@ export function askingFirst(plan: ReplicaPlan, node: string | undefined): Replic
 /** Plans a request again if the ring has changed since; `undefined` if it has not. */
 export function planAgain(
   { ring, replicas }: { readonly ring: RingView; readonly replicas: LivenessView },
-  { key, level, ringEpoch }: ReplicaPlan,
+  { key, level, ringEpoch, isDelete }: ReplicaPlan,
 ): ReplicaPlan | undefined {
   const { current } = ring;
-  return current.epoch > ringEpoch ? planReplicas(current, replicas, key, level) : undefined;
+  return current.epoch > ringEpoch
+    ? planReplicas(current, replicas, key, level, isDelete)
+    : undefined;
 }
 
 /**
  * Whether this node reaches too few of the replicas now. Then it is better for a request to end early: its client
  * may reach a node that is not cut off.
  */
-export function isCutOff({ quorums }: ReplicaPlan, replicas: LivenessView): boolean {
+export function isCutOff({ quorums, isDelete }: ReplicaPlan, replicas: LivenessView): boolean {
   const isReached = (node: string) =>
     replicas.servesReads(node) &&
-    replicas.takesWrites(node) &&
+    replicas.takesWrites(node, isDelete) &&
     replicas.distanceMs(node) < Number.POSITIVE_INFINITY;
   return !isMet(quorums, isReached);
 }

@@ -6,6 +6,7 @@ import { FloorClocks, noFloors } from '../model/floor-clocks.ts';
 import { clockDriftMsMax } from '../model/hybrid-clock.ts';
 import type { Token } from '../model/partitioner.ts';
 import {
+  canStore,
   type KeyedVersion,
   type ReclaimRequest,
   type ReplicaReply,
@@ -171,9 +172,10 @@ export class ReclaimMember {
     const ageMs = shortLivedAgeMs(this.#context.tombstoneAgeMs);
     if (clock > floorClock(time.realtimeMs() + clockDriftMsMax, ageMs)) return false;
     const isReplica = tokens.tokens().some((token) => ring.current.holds(node, token));
-    const { servesReads, takesWrites } = replica.standing;
+    const { standing } = replica;
     const isSure = this.#context.storage.doubtedKeys().length === 0;
-    const isAble = this.#context.isDurable && servesReads && takesWrites && isSure;
+    const isAble =
+      this.#context.isDurable && standing.servesReads && canStore(standing, true) && isSure;
     if (ring.current.change !== undefined) return false;
     if ((isReplica && !isAble) || !ledger.isClear(tokens, clock)) return false;
     this.#rounds.set(id, {

@@ -56,7 +56,7 @@ import { reclaimWalk } from './reclaim-walk.ts';
  * a record back below the floor, from a source whose floor is as high as the own seal.
  *
  * A damaged record holds rounds up, since a copy from its replica fails. A rebuilding replica and
- * one whose disk is full take no part, nor does a node in memory. It works with any number of
+ * one whose disk reserve is exhausted take no part, nor does a node in memory. It works with any number of
  * replicas; one alone copies nothing.
  */
 export interface TombstoneReclaimContext extends NodeContext {
@@ -293,7 +293,7 @@ export class TombstoneReclaim {
   #areAllThere(): boolean {
     const { replicas, ring } = this.#context;
     return ring.current.nodes.every(
-      (node) => replicas.servesReads(node) && replicas.takesWrites(node),
+      (node) => replicas.servesReads(node) && replicas.takesWrites(node, true),
     );
   }
 

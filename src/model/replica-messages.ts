@@ -308,6 +308,8 @@ export interface ReplicaStanding {
   readonly servesReads: boolean;
   /** Whether it accepts writes: not while its disk is full. */
   readonly takesWrites: boolean;
+  /** The disk is full, but the replica still stores tombstones in its reserve. */
+  readonly takesOnlyDeletes?: boolean | undefined;
 }
 
 /** A key with its current version. */
@@ -468,4 +470,9 @@ export function isOverdue(reply: ReplicaReply): boolean {
 /** Whether the replicas of the token have changed since the request was planned. */
 export function isStale(reply: ReplicaReply): boolean {
   return reply.outcome === 'refused' && reply.reason === 'stale-ring';
+}
+
+/** Whether a replica can store a write. Deletes may use the disk reserve. */
+export function canStore(status: ReplicaStanding, isDelete: boolean): boolean {
+  return status.takesWrites || (isDelete && status.takesOnlyDeletes === true);
 }

@@ -53,8 +53,8 @@ export interface Disk {
   readonly snapshots?: Snapshots;
   /** Measures it; `undefined` for one in memory. */
   measure(): Promise<DiskNumbers | undefined>;
-  /** Calls back when the disk is full, and when it has room again. */
-  onRoom(listener: (hasRoom: boolean) => void): void;
+  /** Reports each change of the disk space, and the current state at once unless space is available. */
+  onSpace(listener: (space: DiskSpace) => void): void;
   /**
    * Closes it once everything asked for is durable.
    *
@@ -62,6 +62,9 @@ export interface Disk {
    */
   close(isClean: boolean): Promise<void>;
 }
+
+/** Whether a disk has space for all writes, only for deletes, or for none. */
+export type DiskSpace = 'available' | 'reserve-only' | 'exhausted';
 
 /** Writes copies of what a node keeps. */
 interface Snapshots {
@@ -140,10 +143,7 @@ export async function openDisk(
       },
     }),
     measure: async () => directory.measure?.(),
-    onRoom: (listener) =>
-      tables.onState((tablesState) => {
-        if (tablesState !== 'failed') listener(tablesState === 'open');
-      }),
+    onSpace: (listener) => watchSpace(tables, listener),
     close: async (isClean) => {
       await storage.close();
       await ledger.settled();
@@ -153,4 +153,14 @@ export async function openDisk(
       await directory.close();
     },
   };
+}
+
+function watchSpace(tables: Tables, listener: (space: DiskSpace) => void): void {
+  const report = () => {
+    if (tables.state === 'read-only') listener('exhausted');
+    if (tables.state === 'open') listener(tables.reserve?.isRaised ? 'reserve-only' : 'available');
+  };
+  tables.onState(report);
+  tables.reserve?.onChange(report);
+  if (tables.state === 'open' && tables.reserve?.isRaised) report();
 }

@@ -34,7 +34,7 @@ import type { NodeContext } from '../runtime/node-context.ts';
 import type { DebtLedger } from '../storage/debt-ledger.ts';
 import type { Storage } from '../storage/storage.ts';
 import type { TokenFloors } from '../storage/token-floors.ts';
-import type { Disk } from './disk.ts';
+import type { Disk, DiskSpace } from './disk.ts';
 import { LoadMeter } from './load-meter.ts';
 import { NodeReplicaDirectory } from './replica-directory.ts';
 
@@ -183,7 +183,7 @@ export class Engine {
     this.dailyComparison = new DailyComparison({ ...healing, copier: this.copier });
     this.scrubber = new Scrubber(shared);
     this.#newHealer = (target) => new Healer(healing, target);
-    disk.onRoom((hasRoom) => this.#onRoom(hasRoom));
+    disk.onSpace((space) => this.#onSpace(space));
     this.#readRepair = new ReadRepair(clock, this.#replicas);
     const helpers = { hints: disk.ledger, readRepair: this.#readRepair };
     this.coordinator = new Coordinator({ ...healing, ...helpers });
@@ -302,7 +302,7 @@ export class Engine {
     const healed = [...this.#healers.values()].map((healer) => healer.stop());
     this.links.stop();
     // What waits for tokens that this node was entering gets an answer now.
-    this.#replica.setStanding({ servesReads: false, takesWrites: false });
+    this.#replica.setStanding({ servesReads: false, takesWrites: false, takesOnlyDeletes: false });
     this.#readRepair.stop();
     this.scrubber.stop();
     await Promise.all([
@@ -341,15 +341,17 @@ export class Engine {
     };
   }
 
-  #onRoom(hasRoom: boolean): void {
+  #onSpace(space: DiskSpace): void {
     const { logger } = this.context;
-    if (hasRoom) logger.info('the disk has room again: this node takes writes');
+    const takesWrites = space === 'available';
+    const takesOnlyDeletes = space === 'reserve-only';
+    if (takesWrites) logger.info('the disk has room again: this node takes writes');
     else
       logger.error(
-        'the disk is full: this node answers reads, and takes no writes until it has room',
+        `the disk is full: this node answers reads${takesOnlyDeletes ? ' and deletes' : ''} only`,
       );
-    this.#replica.setStanding({ takesWrites: hasRoom });
-    if (hasRoom) this.#heal();
+    this.#replica.setStanding({ takesWrites, takesOnlyDeletes });
+    if (takesWrites) this.#heal();
   }
 
   /** Nodes have joined the ring, or left it. */

@@ -1,7 +1,7 @@
 import type { LinkSet } from '../cluster/link-set.ts';
 import type { ReplicaService } from '../cluster/peer-session.ts';
 import type { ReplicaClient, ReplicaDirectory } from '../coordinator/ports.ts';
-import { refused } from '../model/replica-messages.ts';
+import { canStore, refused } from '../model/replica-messages.ts';
 import { OwnReplica } from './own-replica.ts';
 
 /** The replicas as the coordinator sees them: the node's own, called directly, and the peers. */
@@ -25,8 +25,8 @@ export class NodeReplicaDirectory implements ReplicaDirectory {
     return this.#links.standingOf(node).servesReads;
   }
 
-  takesWrites(node: string): boolean {
-    return this.#links.standingOf(node).takesWrites;
+  takesWrites(node: string, isDelete = false): boolean {
+    return canStore(this.#links.standingOf(node), isDelete);
   }
 
   distanceMs(node: string): number {

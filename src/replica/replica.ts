@@ -1,6 +1,7 @@
 import { type HybridClock, isFromTheFuture, isTooFarAhead } from '../model/hybrid-clock.ts';
 import type { Token } from '../model/partitioner.ts';
 import {
+  canStore,
   type ReclaimRequest,
   type ReplicaReply,
   type ReplicaRequest,
@@ -257,6 +258,7 @@ export class Replica {
   keepCopy(key: Uint8Array, record: VersionedValue, isTrusted: boolean): Promise<boolean> {
     const token = this.#ring.current.partitioner.tokenOf(key);
     if (!this.#admission.admits(token, key, record, isTrusted)) return Promise.resolve(true);
+    if (this.#standing.takesOnlyDeletes && record.value) return Promise.resolve(false);
     return this.#store(key, record).then(({ outcome }) => outcome === 'ok');
   }
 
@@ -309,7 +311,7 @@ export class Replica {
   /** Why a write is refused; `undefined` if it is not. */
   #refusal(token: Token, request: StoreRequest): ReplicaReply | undefined {
     const { operation, key, record, isHeld = false } = request;
-    if (!this.#standing.takesWrites) return refused('read-only');
+    if (!canStore(this.#standing, record.value === undefined)) return refused('read-only');
     // Together with a node that slept through a change it would acknowledge for a ring that is gone.
     if (this.#ring.isUncertain) return refused('rebuilding');
     const { version } = record;
@@ -335,13 +337,13 @@ export class Replica {
     request: Exclude<ReplicaRequest, PlainRequest | RingRequest | TurnRequest>,
   ): ReplicaReply | Promise<ReplicaReply> {
     if (isReclaim(request)) return this.#reclaim.answer(request);
-    const { servesReads, takesWrites } = this.#standing;
-    if (!servesReads) return refused('rebuilding');
+    if (!this.#standing.servesReads) return refused('rebuilding');
     if (request.operation === 'read-slice') return this.#slices.read(request);
     if (request.operation === 'list-proposals') return this.#voter.list(request);
     const token = this.#ring.current.partitioner.tokenOf(request.key);
     if (!this.#ring.current.holds(this.#node, token)) return refused('not-a-replica');
-    if (!takesWrites) return refused('read-only');
+    const hasNoValue = request.operation === 'prepare' || request.proposal.value === undefined;
+    if (!canStore(this.#standing, hasNoValue)) return refused('read-only');
     try {
       return request.operation === 'prepare'
         ? this.#voter.prepare(token, request)

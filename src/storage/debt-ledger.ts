@@ -138,7 +138,11 @@ export class DebtLedger {
     const bytes = recordBytes(key, record);
     const addedBytes = bytes - (current?.bytes ?? 0);
     const isFull = current === undefined && kept.hints.size >= hintsPerTargetMax;
-    if (isFull || kept.bytes + addedBytes > hintBytesPerTargetMax) {
+    if (
+      isFull ||
+      this.#context.tables.reserve?.isRaised ||
+      kept.bytes + addedBytes > hintBytesPerTargetMax
+    ) {
       this.#giveUp(target, [mapKey]);
       return;
     }

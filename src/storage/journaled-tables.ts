@@ -3,6 +3,7 @@ import { asBuffer, bytesToMapKey, mapKeyToBytes } from '../base/bytes.ts';
 import type { Latencies } from '../base/latencies.ts';
 import type { KeyRange } from '../model/key-range.ts';
 import type { Clock, Timer } from '../runtime/clock.ts';
+import type { DiskReserve } from './disk-reserve.ts';
 import { GroupCommit } from './group-commit.ts';
 import { changesBytes, type Journal } from './journal.ts';
 import { visitMerged } from './merged-visit.ts';
@@ -32,6 +33,8 @@ import {
  * What is too large for that goes to the tables at once, behind all that is recent.
  */
 export class JournaledTables implements Tables {
+  /** The space kept for deletes, if the underlying tables are on a disk. */
+  readonly reserve: DiskReserve | undefined;
   readonly #clock: Clock;
   readonly #base: Tables;
   readonly #journal: Journal;
@@ -52,11 +55,12 @@ export class JournaledTables implements Tables {
    * @param changes are those that the journal had when it was opened.
    */
   constructor(
-    components: { readonly clock: Clock },
+    components: { readonly clock: Clock; readonly reserve?: DiskReserve },
     base: Tables,
     { journal, changes }: { readonly journal: Journal; readonly changes: readonly Change[] },
   ) {
     this.#clock = components.clock;
+    this.reserve = components.reserve;
     this.#base = base;
     this.#journal = journal;
     this.#commits = new GroupCommit(components, {
@@ -168,7 +172,9 @@ export class JournaledTables implements Tables {
 
   async #commit(changes: readonly Change[]): Promise<void> {
     this.#checkBase();
-    if (changesBytes(changes) > largeBytes) return this.#move(changes);
+    // A journaled write that does not fit in the tables would block every later checkpoint, deletes included.
+    if (changesBytes(changes) > largeBytes || this.reserve?.isNearlyFull)
+      return this.#move(changes);
     if (!this.#journal.fits(changes)) await this.#move([]);
     await this.#journal.append(changes);
     this.#show(changes);

@@ -7,6 +7,7 @@ import { asBuffer, compareBytes, encodeText } from '../base/bytes.ts';
 import type { Latencies } from '../base/latencies.ts';
 import type { KeyRange } from '../model/key-range.ts';
 import type { Clock } from '../runtime/clock.ts';
+import { DiskReserve, type PageUsage } from './disk-reserve.ts';
 import { GroupCommit } from './group-commit.ts';
 import { StorageError } from './storage-error.ts';
 import {
@@ -38,6 +39,8 @@ export class LmdbTables implements Tables {
   readonly #lending: ReadonlyMap<TableName, Database<Uint8Array, Buffer>>;
   readonly #commits: GroupCommit;
   readonly #directory: string;
+  readonly #newReserve: () => DiskReserve;
+  #reserve: DiskReserve | undefined;
   readonly #copies = new Set<Promise<void>>();
 
   /**
@@ -48,6 +51,7 @@ export class LmdbTables implements Tables {
    */
   constructor(components: { readonly clock: Clock }, path: string) {
     this.#directory = dirname(path);
+    this.#newReserve = () => new DiskReserve(components.clock, path, () => this.#usage());
     this.#root = open({ path, ...options, maxDbs: tableNames.length });
     const opened = (how: object) =>
       new Map(tableNames.map((name) => [name, this.#root.openDB({ name, ...how })] as const));
@@ -58,6 +62,13 @@ export class LmdbTables implements Tables {
       probe: async () => this.#probe(),
     });
     if (this.#spaceBytes() < spaceBytesMin) this.#beginFull();
+  }
+
+  /** Starts to keep space for deletes, until the tables are closed. */
+  keepReserve(): DiskReserve {
+    this.#reserve ??= this.#newReserve();
+    this.#reserve.check();
+    return this.#reserve;
   }
 
   get state(): TablesState {
@@ -190,6 +201,7 @@ export class LmdbTables implements Tables {
   async close(): Promise<void> {
     await Promise.allSettled(this.#copies);
     await this.#commits.close();
+    this.#reserve?.stop();
     await this.#root.close();
   }
 
@@ -199,6 +211,7 @@ export class LmdbTables implements Tables {
     } catch (thrown: unknown) {
       throw this.#narrow(await causeOf(thrown));
     }
+    this.#reserve?.check();
   }
 
   #commitNow(changes: readonly Change[]): void {
@@ -214,7 +227,12 @@ export class LmdbTables implements Tables {
    * disk. Synchronous, because after a failed write of its meta page LMDB's thread never answers.
    */
   #probe(): void {
-    this.#commitNow([{ table: 'meta', key: probeKey, value: new Uint8Array(probeBytes) }]);
+    // Pages freed by deletes count as space, but need not be contiguous.
+    const reusesPages =
+      this.#spaceBytes() < spaceBytesMin && this.#usage().reusableBytes > spaceBytesMin;
+    this.#commitNow([
+      { table: 'meta', key: probeKey, value: new Uint8Array(reusesPages ? 1 : probeBytes) },
+    ]);
     this.#commitNow([{ table: 'meta', key: probeKey, value: undefined }]);
   }
 
@@ -230,8 +248,10 @@ export class LmdbTables implements Tables {
   #apply(changes: readonly Change[]): void {
     // Inside a transaction these are steps of it; its own promise or error stands for them all.
     for (const { table, key, value } of changes) {
-      if (value === undefined) void this.#table(table).remove(asBuffer(key));
-      else void this.#table(table).put(asBuffer(key), value);
+      // LMDB merges sparse pages after a removal, but not after a tombstone has overwritten a larger value.
+      if (value === undefined || this.#reserve?.isNearlyFull)
+        void this.#table(table).remove(asBuffer(key));
+      if (value !== undefined) void this.#table(table).put(asBuffer(key), value);
     }
   }
 
@@ -262,10 +282,37 @@ export class LmdbTables implements Tables {
     return isFull ? new StorageError('NO_SPACE', { cause }) : cause;
   }
 
+  #usage(): PageUsage {
+    const { root, free, pageSize, lastPageNumber } = this.#root.getStats() as FileStats;
+    const trees = [
+      root,
+      free,
+      ...tableNames.map((name) => this.#table(name).getStats() as TreeStats),
+    ];
+    let usedPages = 0;
+    for (const tree of trees)
+      usedPages += tree.treeBranchPageCount + tree.treeLeafPageCount + tree.overflowPages;
+    const allocatedBytes = (lastPageNumber + 1) * pageSize;
+    return { allocatedBytes, reusableBytes: allocatedBytes - usedPages * pageSize };
+  }
+
   #spaceBytes(): number {
     const { bavail, bsize } = statfsSync(this.#directory);
     return bavail * bsize;
   }
+}
+
+interface TreeStats {
+  readonly treeBranchPageCount: number;
+  readonly treeLeafPageCount: number;
+  readonly overflowPages: number;
+}
+
+interface FileStats {
+  readonly root: TreeStats;
+  readonly free: TreeStats;
+  readonly pageSize: number;
+  readonly lastPageNumber: number;
 }
 
 /** LMDB's own codes are negative numbers, those of the system positive. */

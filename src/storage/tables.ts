@@ -1,5 +1,6 @@
 import { assert } from '../base/assert.ts';
 import type { KeyRange } from '../model/key-range.ts';
+import type { SpaceAlarm } from './disk-reserve.ts';
 import type { StorageError } from './storage-error.ts';
 
 /**
@@ -64,6 +65,8 @@ export interface Tables {
    */
   writeNow(changes: readonly Change[]): void;
   readonly state: TablesState;
+  /** While this alarm is raised, callers must not store new values: the remaining space is for deletes. */
+  readonly reserve?: SpaceAlarm | undefined;
   /**
    * Calls back for each new state, and at once if it is not `open`. `failed` is the last one, and
    * `error.cause` says why.

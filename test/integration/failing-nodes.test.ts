@@ -91,7 +91,7 @@ describe('a node whose disk fails', () => {
 describe('a node whose disk is full', async () => {
   const cluster = new ProcessCluster({ nodes: 3, isDurable: true }, await freePorts(3));
   const directory = cluster.directory('replica0');
-  const skip = whyNotMounted(directory);
+  const skip = whyNotMounted(directory, 10);
   after(async () => {
     if (!skip) unmount(directory);
     await cluster.stop();

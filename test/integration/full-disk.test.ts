@@ -1,9 +1,20 @@
 import assert from 'node:assert/strict';
-import { closeSync, openSync, rmSync, writeSync } from 'node:fs';
+import {
+  closeSync,
+  copyFileSync,
+  lstatSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeSync,
+} from 'node:fs';
 import { join } from 'node:path';
-import { after, describe, it } from 'node:test';
+import { after, before, describe, it } from 'node:test';
+import { QuorateClient } from '../../src/client/typed/index.ts';
 import { unmount, whyNotMounted } from '../support/failing-calls.ts';
-import { freePorts, ProcessCluster, until } from '../support/processes.ts';
+import { freePorts, ProcessCluster, runCli, temporaryFolder, until } from '../support/processes.ts';
 
 describe('a node that was killed on a full disk', () => {
   let cluster: ProcessCluster;
@@ -41,6 +52,104 @@ describe('a node that was killed on a full disk', () => {
         () => false,
       ),
     );
+  });
+});
+
+describe('a cluster whose disks are all full', async () => {
+  const cluster = new ProcessCluster({ nodes: 3, isDurable: true }, await freePorts(3));
+  const directories = cluster.names.map((name) => cluster.directory(name));
+  const [skip = false] = directories.map((directory) => whyNotMounted(directory, 12));
+  const temp = temporaryFolder();
+  let client: QuorateClient;
+  before(async () => {
+    await cluster.start();
+    client = await QuorateClient.connect(`quorate://${cluster.address('replica1')}`);
+    await client.put('kept', 'value');
+  });
+  after(async () => {
+    await client.close();
+    await Promise.all(cluster.names.map((name) => cluster.kill(name)));
+    directories.forEach(unmount);
+    temp.remove();
+    await cluster.stop();
+  });
+  const outcomeOf = (call: Promise<unknown>) =>
+    call.then(
+      () => 'ok',
+      (error) => error.code,
+    );
+  const untilPutIs = (outcome: string) =>
+    until(
+      `a put is ${outcome}`,
+      async () => (await outcomeOf(client.put('probe', 'x'))) === outcome,
+    );
+
+  it('deletes, with or without a condition, after another process took the space', {
+    skip,
+  }, async () => {
+    const { version } = await client.put('conditional', 'x');
+    await client.put('plain', 'x');
+    for (const directory of directories) fill(join(directory, 'other'));
+    await untilPutIs('DISK_FULL');
+    await client.delete('plain');
+    await client.delete('conditional', { ifVersion: version });
+    assert.deepEqual(
+      [await client.get('plain'), await client.get('conditional')],
+      [undefined, undefined],
+    );
+    for (const directory of directories) rmSync(join(directory, 'other'));
+    await untilPutIs('ok');
+  });
+
+  for (const [valueBytes, batchSize] of [
+    [200_000, 1],
+    [900, 100],
+    [20_000, 8],
+  ] as const) {
+    it(`accepts writes again after values of ${valueBytes} bytes are deleted`, {
+      skip,
+    }, async () => {
+      const batches: string[][] = [];
+      for (let outcomes: string[] = []; !outcomes.includes('DISK_FULL'); ) {
+        assert.ok(batches.length < 1_000, 'the disks fill up');
+        const keys = Array.from(
+          { length: batchSize },
+          (_, n) => `${valueBytes}:${batches.length}:${n}`,
+        );
+        batches.push(keys);
+        outcomes = await Promise.all(
+          keys.map((key) => outcomeOf(client.put(key, 'x'.repeat(valueBytes)))),
+        );
+      }
+      for (const keys of batches) await Promise.all(keys.map((key) => client.delete(key)));
+      await untilPutIs('ok');
+    });
+  }
+
+  it('returns the space to the file system with `quorate compact`', { skip }, async () => {
+    const directory = cluster.directory('replica0');
+    const file = join(directory, 'data.mdb');
+    const compact = (...flags: string[]) => runCli(['compact', directory, '-o', 'json', ...flags]);
+    assert.match((await compact()).stderr, /Stop the node first/);
+    await cluster.kill('replica0');
+    fill(join(directory, 'other'));
+    assert.match((await compact()).stderr, /No data was lost.*--temp-dir/);
+    const { bytesBefore, bytesAfter } = JSON.parse((await compact('--temp-dir', temp.path)).stdout);
+    assert.ok(bytesAfter < bytesBefore / 3, `${bytesBefore} became ${bytesAfter}`);
+
+    // The state that an interruption leaves before the copy is moved back.
+    const dataId = /"dataId":"(\w+)"/.exec(readFileSync(file, 'latin1'))?.[1];
+    const copy = join(temp.path, `${dataId}.compacted`);
+    copyFileSync(file, copy);
+    rmSync(file);
+    symlinkSync(copy, file);
+    await compact();
+    assert.deepEqual([lstatSync(file).isFile(), readdirSync(temp.path)], [true, []]);
+
+    assert.ok(JSON.parse((await compact()).stdout).bytesAfter <= bytesAfter);
+    await cluster.restart('replica0');
+    const { value } = await cluster.client('replica0').get('kept', { consistency: 'ONE' });
+    assert.deepEqual(value, { kind: 'text', text: 'value' });
   });
 });
 

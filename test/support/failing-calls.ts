@@ -7,9 +7,16 @@ import { spawnSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 
 /** Mounts 8 MiB at a path. @returns why not, if it could not. */
-export function whyNotMounted(path: string): string | false {
+export function whyNotMounted(path: string, mebibytes = 8): string | false {
   mkdirSync(path, { recursive: true });
-  const mounted = spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=8m', 'quorate-test', path]);
+  const mounted = spawnSync('mount', [
+    '-t',
+    'tmpfs',
+    '-o',
+    `size=${mebibytes}m`,
+    'quorate-test',
+    path,
+  ]);
   if (mounted.status === 0) return false;
   return 'NOT TESTED: a full disk needs the right to mount a tmpfs';
 }

@@ -33,7 +33,11 @@ export async function openJournal(
   if (opened !== undefined) {
     addMissingChecksums(database);
     const changes = opened.changes.flatMap(withChecksum);
-    return new JournaledTables(components, database, { journal: opened.journal, changes });
+    const reserve = database.keepReserve();
+    return new JournaledTables({ clock: components.clock, reserve }, database, {
+      journal: opened.journal,
+      changes,
+    });
   }
   await file?.close();
   await database.close();

@@ -178,6 +178,8 @@ export interface ReplicaStanding {
   servesReads: boolean;
   /** It takes stores: not while its disk is full. */
   takesWrites: boolean;
+  /** The disk is full, but the replica still stores tombstones in its reserve. */
+  takesOnlyDeletes?: boolean | undefined;
 }
 
 /** Why a Hello was not accepted. */
@@ -1938,7 +1940,7 @@ export const Confirmed: MessageFns<Confirmed> = {
 };
 
 function createBaseReplicaStanding(): ReplicaStanding {
-  return { servesReads: false, takesWrites: false };
+  return { servesReads: false, takesWrites: false, takesOnlyDeletes: undefined };
 }
 
 export const ReplicaStanding: MessageFns<ReplicaStanding> = {
@@ -1948,6 +1950,9 @@ export const ReplicaStanding: MessageFns<ReplicaStanding> = {
     }
     if (message.takesWrites !== false) {
       writer.uint32(16).bool(message.takesWrites);
+    }
+    if (message.takesOnlyDeletes !== undefined) {
+      writer.uint32(24).bool(message.takesOnlyDeletes);
     }
     return writer;
   },
@@ -1981,6 +1986,14 @@ export const ReplicaStanding: MessageFns<ReplicaStanding> = {
             message.takesWrites = reader.bool();
             continue;
           }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.takesOnlyDeletes = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2000,6 +2013,7 @@ export const ReplicaStanding: MessageFns<ReplicaStanding> = {
     const message = createBaseReplicaStanding();
     message.servesReads = object.servesReads ?? false;
     message.takesWrites = object.takesWrites ?? false;
+    message.takesOnlyDeletes = object.takesOnlyDeletes ?? undefined;
     return message;
   },
 };
