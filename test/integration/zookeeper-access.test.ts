@@ -1,5 +1,6 @@
 /** Access lists on a real ZooKeeper: strangers read what nodes wrote, and change none of it. */
 import assert from 'node:assert/strict';
+import { createRequire } from 'node:module';
 import { after, before, describe, it } from 'node:test';
 import { codeOf } from '../cluster/zookeeper-fixture.ts';
 import { CliProcess, until } from '../support/processes.ts';
@@ -9,6 +10,11 @@ import { createSession, ZookeeperCluster } from '../support/zookeeper-cluster.ts
 const skip = zookeeperInstallation() === undefined ? 'no ZooKeeper on this machine' : false;
 const auth = 'quorate:secret';
 const bytes = new Uint8Array();
+
+// The project's declarations cover only the part of the library that nodes use.
+const { ACL, Id, Permission, createClient } = createRequire(import.meta.url)(
+  'node-zookeeper-client',
+);
 
 describe('znodes of a cluster with a name and a password', { skip }, () => {
   let cluster: ZookeeperCluster;
@@ -94,6 +100,28 @@ describe('znodes of a cluster with a name and a password', { skip }, () => {
     assert.equal(await codeOf(other.set('/status', bytes)), 'OK');
     assert.equal(await codeOf(other.delete('/status')), 'OK');
     await Promise.all([session.stop(), other.stop()]);
+  });
+
+  it('can live below a parent that the node may not read', async () => {
+    const admin = createClient(cluster.zookeeper.address);
+    admin.connect();
+    const createOnly = [new ACL(Permission.CREATE, new Id('world', 'anyone'))];
+    const session = createSession(cluster.zookeeper, { root: '/apps/quorate' });
+    try {
+      for (const [path, acl] of [
+        ['/apps', createOnly],
+        ['/apps/quorate', ACL.OPEN_ACL_UNSAFE],
+      ] as const) {
+        assert.ifError(await new Promise((resolve) => admin.create(path, bytes, acl, resolve)));
+      }
+      session.start();
+      await until('connected', () => session.state === 'connected');
+      await session.ensure('/members/deep');
+      assert.ok(await session.get('/members/deep'));
+    } finally {
+      admin.close();
+      await session.stop();
+    }
   });
 
   it('need a name and a password, which no message repeats', async () => {

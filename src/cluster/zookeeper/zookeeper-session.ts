@@ -105,19 +105,18 @@ export class ZookeeperSession {
 
   /** Creates a persistent znode and its parents, the root included, where they do not exist. */
   async ensure(path: string): Promise<void> {
-    const names = this.#absolute(path).split('/').slice(1);
-    for (const [index] of names.entries()) {
-      const absolute = `/${names.slice(0, index + 1).join('/')}`;
-      if (absolute === '/') return;
-      // Try to read first: creating it may be forbidden even if everything below is allowed.
-      if ((await this.#call((connection) => connection.exists(absolute))) !== undefined) continue;
-      try {
-        await this.#call((connection) =>
-          connection.create(absolute, new Uint8Array(), 'persistent'),
-        );
-      } catch (error: unknown) {
-        if (!(error instanceof ZookeeperError) || error.code !== 'NODE_EXISTS') throw error;
-      }
+    await this.#ensureAbsolute(this.#absolute(path));
+  }
+
+  /** Starts at the deepest znode: ACLs may forbid creating its ancestors, or even calling `exists`. */
+  async #ensureAbsolute(path: string): Promise<void> {
+    if (path === '' || path === '/') return;
+    if ((await this.#call((connection) => connection.exists(path))) !== undefined) return;
+    await this.#ensureAbsolute(path.slice(0, path.lastIndexOf('/')));
+    try {
+      await this.#call((connection) => connection.create(path, new Uint8Array(), 'persistent'));
+    } catch (error: unknown) {
+      if (!(error instanceof ZookeeperError) || error.code !== 'NODE_EXISTS') throw error;
     }
   }
 
