@@ -10,6 +10,7 @@ import type { RingKeeper } from '../model/ring.ts';
 import { readClock, type Timer } from '../runtime/clock.ts';
 import type { NodeContext } from '../runtime/node-context.ts';
 import { RepeatedWarnings } from '../runtime/repeated-warnings.ts';
+import { ConnectFailureLog } from './connect-failure-log.ts';
 import type {
   FrameChannel,
   FrameDialer,
@@ -90,6 +91,7 @@ export class PeerLink {
   readonly #options: PeerLinkOptions;
   readonly #requests = new OpenRequests();
   readonly #warnings: RepeatedWarnings;
+  readonly #connectFailures: ConnectFailureLog;
   readonly #pings = new Map<number, ClockReading>();
   /** The streams that the peer has yet to confirm. */
   readonly #toConfirm = new Map<bigint, (isOwn: boolean) => void>();
@@ -119,6 +121,7 @@ export class PeerLink {
   constructor(context: PeerLinkContext, options: PeerLinkOptions) {
     this.#context = context;
     this.#warnings = new RepeatedWarnings(context);
+    this.#connectFailures = new ConnectFailureLog(context);
     this.#options = options;
   }
 
@@ -363,6 +366,7 @@ export class PeerLink {
     this.#epochTold = welcome.epoch;
     this.tellRing();
     this.#refusal = undefined;
+    this.#connectFailures.connected();
     this.#backoffMs = backoffMsMin;
     if (isFirst) {
       this.#timer?.cancel();
@@ -425,6 +429,9 @@ export class PeerLink {
   /** Ends the stream, and connects again after a pause unless the link is stopped. */
   #break(reason: string): void {
     if (this.#state === 'waiting' || this.#state === 'stopped') return;
+    if (this.#state === 'connecting' && !this.#isStopping && reason !== this.#refusal?.message) {
+      this.#connectFailures.failed(this.#options.peer, reason);
+    }
     this.#state = 'waiting';
     this.#welcome = undefined;
     this.#problem = reason;

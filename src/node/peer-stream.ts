@@ -26,6 +26,7 @@ import {
   encodeRequestFrame,
   encodeResponseFrame,
 } from '../wire/frame-codec.ts';
+import { peerTarget } from './peer-stream-resolver.ts';
 
 /** PeerService over gRPC: frames in and out of a bidirectional stream, and nothing more. */
 
@@ -132,7 +133,7 @@ export class GrpcDialer implements FrameDialer {
   }
 
   dial(handlers: Parameters<FrameDialer['dial']>[0]): FrameChannel<RequestFrame> {
-    const client = new Client(this.#address(), this.#credentials, connectionOptions);
+    const client = new Client(peerTarget(this.#address()), this.#credentials, connectionOptions);
     const call = client.makeBidiStreamRequest(path, encodeRequestFrame, decodeResponseFrame);
     let isClosed = false;
     const closed = (reason: string) => {
@@ -163,6 +164,7 @@ const connectionOptions: ChannelOptions = {
   'grpc.enable_retries': 0,
   'grpc.use_local_subchannel_pool': 1,
   'grpc.enable_http_proxy': 0,
+  'grpc.service_config_disable_resolution': 1,
   'grpc.keepalive_time_ms': 5_000,
   'grpc.keepalive_timeout_ms': 2_000,
   'grpc.keepalive_permit_without_calls': 1,

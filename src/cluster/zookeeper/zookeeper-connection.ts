@@ -9,6 +9,7 @@ import {
   createClient,
 } from 'node-zookeeper-client';
 import { asBuffer } from '../../base/bytes.ts';
+import { systemResolver } from '../../runtime/host-resolver.ts';
 import {
   accessOf,
   anyVersion,
@@ -56,7 +57,11 @@ const sessionExpiredNumber = -112;
 /** Opens a TCP connection to a server. */
 export type OpenSocket = (server: ServerAddress) => ClientSocket;
 
-const openTcpSocket: OpenSocket = ({ host, port }) => connectSocket({ host, port, noDelay: true });
+const openTcpSocket: OpenSocket = ({ host, port }) =>
+  connectSocket({ host, port, noDelay: true, lookup: systemResolver.socketLookup(lookupMsMax) });
+
+/** A slower lookup fails this connection attempt and serves a later one. */
+const lookupMsMax = 1_000;
 
 /**
  * Makes connections that use the real client.

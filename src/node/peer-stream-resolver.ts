@@ -1,0 +1,51 @@
+/** Makes gRPC resolve peer addresses through the shared {@link systemResolver}. */
+import { experimental, status } from '@grpc/grpc-js';
+import { systemResolver } from '../runtime/host-resolver.ts';
+
+const scheme = 'quorate-peer';
+/** Shorter than a peer link's handshake timeout, so that the link reports DNS as the cause. */
+const lookupMsMax = 1_500;
+
+class PeerResolver implements experimental.Resolver {
+  readonly #target: experimental.GrpcUri;
+  #listener: experimental.ResolverListener | undefined;
+
+  constructor(target: experimental.GrpcUri, listener: experimental.ResolverListener) {
+    this.#target = target;
+    this.#listener = listener;
+  }
+
+  static getDefaultAuthority(target: experimental.GrpcUri): string {
+    return target.path;
+  }
+
+  updateResolution(): void {
+    const { host = '', port = 0 } = experimental.splitHostPort(this.#target.path) ?? {};
+    systemResolver.resolve(host, lookupMsMax).then(
+      (found) => {
+        const endpoints = found.map(({ address }) => ({ addresses: [{ host: address, port }] }));
+        this.#report(experimental.statusOrFromValue(endpoints));
+      },
+      ({ message: details }: Error) =>
+        this.#report(experimental.statusOrFromError({ code: status.UNAVAILABLE, details })),
+    );
+  }
+
+  destroy(): void {
+    this.#listener = undefined;
+  }
+
+  /** Reports once: each connection attempt has its own channel, and gRPC would retry without pause. */
+  #report(result: Parameters<experimental.ResolverListener>[0]): void {
+    const listener = this.#listener;
+    this.#listener = undefined;
+    listener?.(result, {}, null, '');
+  }
+}
+
+experimental.registerResolver(scheme, PeerResolver);
+
+/** Returns the gRPC target for a peer at `host:port`. */
+export function peerTarget(address: string): string {
+  return `${scheme}:${address}`;
+}
