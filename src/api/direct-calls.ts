@@ -66,6 +66,8 @@ export class DirectCalls {
         message = chunk;
         return;
       }
+      // The deadline has passed. The library would start a new one and run the handler.
+      if (stream.headersSent) return;
       giveBack();
       stream.pause();
       stream.unshift(message === undefined ? chunk : Buffer.concat([message, chunk]));
@@ -73,6 +75,7 @@ export class DirectCalls {
     };
     const onEnd = () => {
       if (message !== undefined) return call.run(method, message.subarray(headBytes));
+      if (stream.headersSent) return;
       giveBack();
       leave();
       stream.emit('end');
@@ -125,7 +128,7 @@ class DirectCall implements UnaryCall<unknown> {
   }
 
   run({ decode, handle }: DirectMethod, message: Buffer): void {
-    if (this.cancelled) return;
+    if (this.#isOver()) return;
     this.request = decode(message);
     handle(this, (error, bytes) => {
       if (error !== null) {

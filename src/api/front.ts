@@ -1,26 +1,20 @@
-import { lookup } from 'node:dns/promises';
 import { createServer, type Server as HttpServer, type RequestListener } from 'node:http';
-import {
-  constants,
-  type Http2Server,
-  type IncomingHttpHeaders,
-  type ServerHttp2Stream,
-} from 'node:http2';
 import type { Socket } from 'node:net';
 import { type ConnectionInjector, type Server, ServerCredentials } from '@grpc/grpc-js';
 import { QuorateError } from '../base/quorate-error.ts';
 import type { Proof } from '../certificates/proof.ts';
 import { formatHostPort } from '../model/node-address.ts';
 import { type Clock, sleep } from '../runtime/clock.ts';
+import { systemResolver } from '../runtime/host-resolver.ts';
 import type { Logger } from '../runtime/logger.ts';
-import { methods } from '../wire/methods.ts';
-import type { DirectCalls } from './direct-calls.ts';
+import { detectProtocol, type Protocol } from './detect-protocol.ts';
 import type { PassingClient } from './doors/doors.ts';
 import type { Passages } from './doors/passages.ts';
-import { isBeyondTimers, timeoutLongest } from './grpc-timeout.ts';
-import type { Inbox } from './inbox.ts';
+import { httpIdleMsMax } from './http2-keepalive.ts';
+import { type Http2RouterComponents, routeHttp2Streams } from './http2-router.ts';
+import { listenAddresses } from './listen-addresses.ts';
 import { peerOf } from './peer-of.ts';
-import { answerWithoutTls, type PortTls, refuseWithoutTls, TlsSockets } from './tls-sockets.ts';
+import { answerWithoutTls, TlsSockets } from './tls-sockets.ts';
 
 /**
  * One port for gRPC, HTTP/1.1, HTTP/2 and TLS: the first bytes of a connection decide who gets it, and
@@ -29,34 +23,16 @@ import { answerWithoutTls, type PortTls, refuseWithoutTls, TlsSockets } from './
  * It knows every socket, so that it can end them all. (gRPC's own `forceShutdown` ends none while
  * channelz is off.)
  */
-export interface FrontComponents {
-  readonly clock: Clock;
-  /** Answers the calls of gRPC. */
-  readonly server: Server;
-  /** Answers some of them faster; without it, the server has them all. */
-  readonly direct?: DirectCalls;
-  /**
-   * Answers every other request, over either version of HTTP; those too that wait for word to send their
-   * body.
-   */
-  readonly onRequest: RequestListener;
-  /** Has the engine answer whatever `direct` does not; only the doors that are processes have one. */
-  readonly passages?: Passages;
+export interface FrontComponents extends Http2RouterComponents {
   /** Has a process of its own serve a new connection, if there is one. @returns whether there is. */
   readonly handOn?: (socket: Socket) => boolean;
   readonly logger: Logger;
-  /** Bounds what waits for the rest of a gRPC message; without it, nothing does. */
-  readonly inbox?: Inbox;
   /** How many connections it takes at a time; without it, as many as the system allows. */
   readonly connectionsMax?: number;
-  /** Without it, the port speaks no TLS. */
-  readonly tls?: PortTls | undefined;
   /** Whether to serve whoever is at the other end of a TLS connection; everybody without it. */
   readonly admits?: (proof: Proof, peer: string) => boolean;
 }
 
-/** Browsers and load balancers open connections that they may never use. */
-const silenceMsMax = 10_000;
 /**
  * When the system asks a silent client whether it is still there. Who watches over HTTP/1.1 says nothing, and one
  * that lost its network would stay connected for ever.
@@ -81,6 +57,7 @@ export class Front {
   readonly #sockets = new Set<Socket>();
   /** Those that doors have opened for their clients. */
   readonly #passed = new Set<Socket>();
+  readonly #stopped = new AbortController();
   #isFull = false;
   /** The sockets that have not said yet what they speak. */
   readonly #undecided = new Set<Socket>();
@@ -97,7 +74,7 @@ export class Front {
     this.#passages = given.passages;
     this.#handOn = given.handOn;
     this.#injector = server.createConnectionInjector(ServerCredentials.createInsecure());
-    answerPlainRequests(server, components);
+    routeHttp2Streams(components);
     this.#tls =
       tls &&
       new TlsSockets(tls, (socket, proof) => {
@@ -125,12 +102,13 @@ export class Front {
    */
   async listen(host: string, port: number, advice: string): Promise<number> {
     const address = formatHostPort({ host, port });
+    const components = { clock: this.#clock, logger: this.#logger, resolver: systemResolver };
+    const ips = await listenAddresses(components, host, this.#stopped.signal);
+    if (ips.length === 0) return port;
     try {
       let bound: number | undefined;
       let missing: unknown;
-      // Hosts files name some addresses twice.
-      const found = await lookup(host, { all: true });
-      for (const ip of new Set(found.map((each) => each.address))) {
+      for (const ip of ips) {
         try {
           bound = await this.#listenOn(ip, bound ?? port);
         } catch (error: unknown) {
@@ -151,7 +129,10 @@ export class Front {
   /** Serves a new connection. */
   take(socket: Socket): void {
     if (!this.#admit(socket)) return;
-    this.#whenDecided(socket, (protocol) => {
+    this.#undecided.add(socket);
+    detectProtocol(this.#clock, socket, (protocol) => {
+      this.#undecided.delete(socket);
+      if (protocol === undefined) return;
       if (protocol === 'tls' && this.#tls !== undefined) this.#tls.take(socket);
       else this.#serve(protocol, socket);
     });
@@ -173,6 +154,7 @@ export class Front {
 
   /** Takes no more connections; settles when all calls are answered, or cut off after `graceMs`. */
   async stop(graceMs: number): Promise<void> {
+    this.#stopped.abort();
     for (const listener of this.#listeners) listener.close();
     for (const socket of this.#undecided) socket.destroy();
     const force = this.#clock.schedule(graceMs, () => this.#destroyAll());
@@ -187,6 +169,7 @@ export class Front {
 
   /** Ends everything at once, as the death of the process would. */
   kill(): void {
+    this.#stopped.abort();
     for (const listener of this.#listeners) listener.close();
     this.#destroyAll();
     this.#grpc.forceShutdown();
@@ -218,7 +201,11 @@ export class Front {
   #listenOn(ip: string, port: number): Promise<number> {
     // It must listen itself: a server that is only handed connections never starts its timers, and
     // a client that sends half a request would stay for ever.
-    const options = { keepAlive: true, keepAliveInitialDelay: probeAfterMs };
+    const options = {
+      keepAlive: true,
+      keepAliveInitialDelay: probeAfterMs,
+      keepAliveTimeout: httpIdleMsMax,
+    };
     const listener = createServer(options, this.#onRequest).on('checkContinue', this.#onRequest);
     const [serveHttp1] = listener.listeners('connection') as ((socket: Socket) => void)[];
     listener.removeAllListeners('connection');
@@ -258,51 +245,11 @@ export class Front {
       'no more connections are taken: raise the limit of open files, or find out who needs so many';
     this.#logger.warn(sentence, { connections: this.#sockets.size });
   }
-
-  /** Reads just enough to know the protocol, and puts it back. */
-  #whenDecided(socket: Socket, goOn: (protocol: Protocol) => void): void {
-    let head = Buffer.alloc(0);
-    const giveUp = () => socket.destroy();
-    const limit = this.#clock.schedule(silenceMsMax, giveUp);
-    const end = () => {
-      limit.cancel();
-      this.#undecided.delete(socket);
-      socket.off('readable', read).off('error', giveUp).off('end', giveUp).off('close', end);
-    };
-    const read = () => {
-      const chunk: Buffer | null = socket.read();
-      if (chunk === null) return;
-      head = Buffer.concat([head, chunk]);
-      const protocol = protocolOf(head);
-      if (protocol === undefined) return;
-      end();
-      socket.unshift(head);
-      goOn(protocol);
-    };
-    this.#undecided.add(socket);
-    socket.on('readable', read).on('error', giveUp).on('end', giveUp).on('close', end);
-  }
 }
-
-/** How long the headers of a request may be together. */
-const headerBytesMax = 64 * 1024;
 
 function isElsewhere(error: unknown): boolean {
   const { code = '' } = error as NodeJS.ErrnoException;
   return ['EADDRNOTAVAIL', 'EAFNOSUPPORT'].includes(code);
-}
-
-type Protocol = 'http1' | 'http2' | 'tls';
-
-/** Every TLS connection begins with a handshake. */
-const tlsHandshake = 0x16;
-
-/** "PRI" begins every HTTP/2 connection and no HTTP/1.1 request; but PUT begins with a P too. */
-function protocolOf(head: Buffer): Protocol | undefined {
-  if (head[0] === tlsHandshake) return 'tls';
-  const first = head.toString('latin1', 0, 3);
-  if (first === 'PRI') return 'http2';
-  return 'PRI'.startsWith(first) ? undefined : 'http1';
 }
 
 /** Sends those away who come without TLS where they must not. */
@@ -312,52 +259,4 @@ function secureOnly({ onRequest, tls }: FrontComponents): RequestListener {
     if ('encrypted' in request.socket && request.socket.encrypted) onRequest(request, response);
     else answerWithoutTls(request, response);
   };
-}
-
-/**
- * Has requests over HTTP/2 that are not of gRPC answered; the library refuses them all with 415.
- * Its HTTP/2 server is not public: a test fails if an update hides it elsewhere.
- */
-function answerPlainRequests(
-  grpc: Server,
-  { direct, onRequest, inbox, tls, passages }: FrontComponents,
-): void {
-  const { http2Servers } = grpc as unknown as { http2Servers: Map<Http2Server, unknown> };
-  const server = [...http2Servers.keys()].at(-1);
-  // Clients that know the limit refuse longer metadata at once. Node ends the whole connection.
-  server?.updateSettings({ maxHeaderListSize: headerBytesMax });
-  // Node adds a listener for streams of its own for whoever listens to requests.
-  server?.on('request', onRequest as never).on('checkContinue', onRequest as never);
-  const [serveGrpc, servePlain] = server?.listeners('stream') ?? [];
-  server?.removeAllListeners('stream');
-  const serveOther: StreamListener = (stream, headers, ...rest) => {
-    if (passages !== undefined) return passages.takeStream(stream, headers);
-    if (!isGrpc(headers)) return void servePlain?.call(server, stream, headers, ...rest);
-    serveGrpc?.call(server, stream, headers, ...rest);
-    // Clients of gRPC read RESOURCE_EXHAUSTED.
-    const isStreamed = headers[':path'] === methods.pipeline.path;
-    inbox?.watch(stream, isStreamed, () => stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM));
-  };
-  server?.on('stream', (stream, headers, ...rest) => {
-    if (isGrpc(headers) && tls?.isRequired === true && stream.session?.encrypted !== true) {
-      return refuseWithoutTls(stream);
-    }
-    const timeout = headers['grpc-timeout'];
-    if (typeof timeout === 'string' && isBeyondTimers(timeout)) {
-      headers['grpc-timeout'] = timeoutLongest;
-    }
-    const leave = () => serveOther(stream, headers, ...rest);
-    if (direct === undefined || !isGrpc(headers)) leave();
-    else direct.serve(stream, headers, leave);
-  });
-}
-
-type StreamListener = (
-  stream: ServerHttp2Stream,
-  headers: IncomingHttpHeaders,
-  ...rest: unknown[]
-) => void;
-
-function isGrpc(headers: IncomingHttpHeaders): boolean {
-  return headers['content-type']?.startsWith('application/grpc') === true;
 }

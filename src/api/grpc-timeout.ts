@@ -10,7 +10,7 @@ const unitMs: Readonly<Record<string, number>> = {
   n: 0.000_001,
 };
 
-export const timeoutLongest = '500H';
+const timeoutLongest = '500H';
 
 /** @returns `undefined` for a timeout that gRPC does not know, and infinity without one. */
 export function timeoutMsOf(header: string | string[] | undefined): number | undefined {
@@ -20,6 +20,13 @@ export function timeoutMsOf(header: string | string[] | undefined): number | und
   return factor === undefined ? undefined : Math.trunc(Number(digits) * factor);
 }
 
-export function isBeyondTimers(timeout: string): boolean {
-  return Number.parseInt(timeout, 10) * (unitMs[timeout.at(-1) ?? ''] ?? 0) > timerMsMax;
+/**
+ * Rewrites timeouts that the gRPC library would shorten: those that overflow a timer, and those with more
+ * than the eight digits that the protocol allows, of which the library reads only the last eight.
+ */
+export function normalizeTimeout(timeout: string): string {
+  const timeoutMs = Number.parseInt(timeout, 10) * (unitMs[timeout.at(-1) ?? ''] ?? 0);
+  if (timeoutMs > timerMsMax - 1_000) return timeoutLongest;
+  if (timeout.length <= 9 || !/^\d+[HMSmun]$/.test(timeout)) return timeout;
+  return timeoutMs < 1e7 ? `${Math.ceil(timeoutMs)}m` : `${Math.ceil(timeoutMs / 1_000)}S`;
 }

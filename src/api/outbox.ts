@@ -166,7 +166,9 @@ export class Outbox {
     const untilMs = this.#clock.monotonicMs() - stallMs;
     for (let each = this.#end.after; each !== this.#end && each.sinceMs <= untilMs; ) {
       peers.add(each.client.getPeer());
-      each = each.after;
+      // Release the quota now: a connection that is already gone reports no further close.
+      this.close(each);
+      each = this.#end.after;
     }
     if (peers.size > 0) this.#cutOff(peers);
   }

@@ -3,6 +3,7 @@
  * tell the answers apart.
  */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { type ClientHttp2Session, connect, type OutgoingHttpHeaders } from 'node:http2';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -48,6 +49,11 @@ const calls: Readonly<Record<string, Sent>> = {
   'an error with signs of all kinds': { pieces: [get], status: '14' },
   'no time': { headers: { 'grpc-timeout': '1n' }, pieces: [get], status: '4' },
   'a timeout that is none': { headers: { 'grpc-timeout': 'soon' }, pieces: [get], status: '13' },
+  'a timeout of nine digits': {
+    headers: { 'grpc-timeout': '100000000u' },
+    pieces: [get],
+    status: '0',
+  },
   'a message in pieces': { pieces: [get.subarray(0, 7), get.subarray(7)], status: '0' },
   'a long message': {
     path: `${service}/Put`,
@@ -146,6 +152,29 @@ describe('a call that is answered directly', () => {
       assert.deepEqual(byDoor, byLibrary);
     });
   }
+
+  it('runs no handler and holds no quota if the deadline passes before the request ends', async () => {
+    const split = [get.subarray(0, 7), get.subarray(7)];
+    for (const [index, engine] of engines.entries()) {
+      engine.instead = undefined;
+      engine.asked.length = 0;
+      for (const [early, late] of [
+        [[get], []],
+        [split, []],
+        [[], split],
+      ] as const) {
+        const stream = open(sessions[index], { headers: { 'grpc-timeout': '60m' } });
+        const expired = once(stream.resume(), 'response');
+        for (const piece of early) await sleep(10, stream.write(piece));
+        assert.equal((await expired)[0]['grpc-status'], '4');
+        for (const piece of late) await sleep(10, stream.on('error', () => undefined).write(piece));
+        stream.end();
+      }
+      await answerTo(sessions[index] ?? assert.fail(), { pieces: split, status: '0' });
+      assert.equal(engine.asked.length, 1);
+    }
+    await until('the quota is released', () => outbox.bytes === 0);
+  });
 
   it('tells its handler when the client is gone', async () => {
     for (const [index, engine] of engines.entries()) {

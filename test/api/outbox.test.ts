@@ -63,6 +63,9 @@ describe('what waits to be sent', () => {
     await time.advance(2_000);
     assert.equal(cut.flat()[0], 'silent');
     assert.ok(!cut.flat().includes('slow'));
+    await time.advance(60_000);
+    assert.deepEqual(cut, [['silent'], ['slow']]);
+    assert.equal(outbox.bytes, 0);
   });
 
   it('cuts off who has waited for the longest once nobody else has room', async () => {
