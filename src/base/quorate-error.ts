@@ -42,6 +42,8 @@ const traits = {
   UNIMPLEMENTED: { retryable: false, sentence: 'The node does not support this call' },
   CONFIGURATION: { retryable: false, sentence: 'The configuration is not valid' },
   INTERNAL: { retryable: false, sentence: 'Something went wrong inside Quorate' },
+  /** @deprecated Never raised; programs written against the first release may name it. */
+  UNORDERED_RING: { retryable: false, sentence: 'Keys have no order on a hash ring' },
 } as const satisfies Record<string, CodeTraits>;
 
 /** Why something failed. */

@@ -401,7 +401,10 @@ export class Coordinator {
 
   #requireRoom(plan: ReplicaPlan, asked: readonly string[], bytes: number): void {
     if (haveRoom(this.#context.replicas, plan, asked, bytes)) return;
-    throw QuorateError.overloaded({ required: plan.required });
+    const { replicas } = this.#context;
+    const withRoom = asked.filter((node) => replicas.clientOf(node).hasRoom(bytes)).length;
+    // `roomy` is the deprecated name of `withRoom`.
+    throw QuorateError.overloaded({ required: plan.required, withRoom, roomy: withRoom });
   }
 
   #judgeClock(plan: ReplicaPlan): void {

@@ -61,6 +61,7 @@ const statusOf = {
   UNIMPLEMENTED: statusCodes.UNIMPLEMENTED,
   CONFIGURATION: statusCodes.FAILED_PRECONDITION,
   INTERNAL: statusCodes.INTERNAL,
+  UNORDERED_RING: statusCodes.FAILED_PRECONDITION,
 } as const satisfies Record<QuorateErrorCode, number>;
 
 /** The gRPC status of an error as gRPC's own metrics spell it: DeadlineExceeded. */
@@ -240,4 +241,6 @@ const numberDetails = new Set([
   'alive',
   'replicationFactor',
   'inFlight',
+  'withRoom',
+  'roomy',
 ]);

@@ -16,6 +16,7 @@ import {
   putOptions,
 } from './checked-arguments.ts';
 import type { Codec } from './codec.ts';
+import { type DeprecatedConnectOptions, encodeNumberKey } from './deprecated.ts';
 import type {
   CallOptions,
   DeleteCondition,
@@ -33,7 +34,7 @@ import { list, type RangeView, watch } from './ranges.ts';
 import { update } from './update.ts';
 
 /** A view that turns requests into calls. Invalid arguments are refused before anything is sent. */
-export interface CallingViewInit<T> {
+export interface CallingViewInit<T> extends DeprecatedConnectOptions {
   readonly codec: Codec<T>;
   readonly prefix: string;
   readonly consistency: ConsistencyLevel;
@@ -140,21 +141,21 @@ export class CallingView<T> implements KeyView<T> {
   #make<Result>(
     kind: 'get' | 'put' | 'delete',
     key: Key,
-    options: PutOptions & Conditions,
+    given: PutOptions & Conditions,
     rules: OptionRules,
     take: (answer: CallAnswer) => Result,
     value?: OutgoingValue,
   ): Promise<Result> {
     try {
       checkKey(key);
-      checkOptions(options, rules);
+      const options = checkOptions(given, rules);
       const { consistency, timeoutMs } = this.#init;
       const conditional = isConditional(options) ? { version: options.ifVersion } : undefined;
       // As an ordinary write it would replace whatever is there.
       if (conditional === undefined && 'ifVersion' in options) throw noVersion();
       const outgoing = outgoingRequest(
         kind,
-        this.#fullKey(key),
+        this.#fullKey(encodeNumberKey(key, this.#init)),
         value,
         consistency,
         options,

@@ -6,13 +6,14 @@
 import { inspect, types } from 'node:util';
 import { timeoutMsMax, timerMsMax, ttlMsMax } from '../../base/limits.ts';
 import { QuorateError, type QuorateErrorCode } from '../../base/quorate-error.ts';
-import { consistencyLevels } from '../../model/consistency-level.ts';
+import { consistencyLevels, parseConsistencyLevel } from '../../model/consistency-level.ts';
 import type { ClaimOptions } from '../recipes/claim.ts';
 import type { LeadOptions } from '../recipes/lead.ts';
 import { leaseMsMin } from '../recipes/lease.ts';
 import type { LockOptions } from '../recipes/lock.ts';
 import type { RunOnceOptions } from '../recipes/run-once.ts';
 import type { Codec } from './codec.ts';
+import { sharedOptions } from './deprecated.ts';
 import type {
   CallOptions,
   ConnectOptions,
@@ -27,13 +28,15 @@ import type { ListRange, WatchOptions, WatchRange } from './range-options.ts';
 
 interface Rule {
   readonly holds: (value: unknown) => boolean;
+  /** Converts an alternative spelling to one that `holds` accepts. */
+  readonly normalize?: (value: unknown) => unknown;
   /** What the option must be. */
   readonly form: string;
   /** INVALID_ARGUMENT by default. */
   readonly code?: QuorateErrorCode;
 }
 
-export type OptionRules = Readonly<Record<string, Rule>>;
+export type OptionRules = Readonly<Record<string, Rule | 'ignored'>>;
 
 /** A rule for each option that one place takes. */
 type Rules<Options> = { readonly [Name in keyof Required<Options>]: Rule };
@@ -41,6 +44,7 @@ type Rules<Options> = { readonly [Name in keyof Required<Options>]: Rule };
 const levels: readonly unknown[] = consistencyLevels;
 const consistency: Rule = {
   holds: (value) => levels.includes(value),
+  normalize: (value) => (typeof value === 'string' ? parseConsistencyLevel(value) : undefined),
   form: `one of ${consistencyLevels.join(', ')}`,
   code: 'INVALID_CONSISTENCY',
 };
@@ -66,18 +70,24 @@ const version: Rule = {
   form: 'a version that was read; for a key that was never written use ifAbsent',
 };
 
-export const getOptions: Rules<ExplainOptions> = { consistency, timeoutMs, signal, explain: truth };
-export const incrementOptions: Rules<PutOptions> = { ...getOptions, ttlMs };
-export const putOptions: Rules<PutOptions & PutCondition> = {
+/** Also accepts the deprecated shared options. Error messages list the rules in their given order. */
+function withSharedOptions<Options>(rules: Rules<Options>): OptionRules {
+  return { ...rules, ...sharedOptions, ...rules };
+}
+
+const explainOptions: Rules<ExplainOptions> = { consistency, timeoutMs, signal, explain: truth };
+export const getOptions: OptionRules = withSharedOptions<ExplainOptions>(explainOptions);
+export const incrementOptions: Rules<PutOptions> = { ...explainOptions, ttlMs };
+export const putOptions: OptionRules = withSharedOptions<PutOptions & PutCondition>({
   ...incrementOptions,
   ifAbsent: onlyTrue,
   ifVersion: version,
-};
-export const deleteOptions: Rules<ExplainOptions & DeleteCondition> = {
-  ...getOptions,
+});
+export const deleteOptions: OptionRules = withSharedOptions<ExplainOptions & DeleteCondition>({
+  ...explainOptions,
   ifPresent: onlyTrue,
   ifVersion: version,
-};
+});
 
 const spelling: Rule = {
   holds: (value) => (typeof value === 'string' ? value.isWellFormed() : types.isUint8Array(value)),
@@ -115,9 +125,13 @@ export const lockOptions: Rules<LockOptions & LeadOptions> = { ttlMs: leaseTtlMs
 export const claimOptions: Rules<ClaimOptions> = { ttlMs: leaseTtlMs, keepMs: ttlMs };
 export const runOnceOptions: Rules<RunOnceOptions> = { ttlMs };
 
-export const viewOptions: Rules<ViewOptions> = { prefix: text, consistency, timeoutMs };
+export const viewOptions: OptionRules = withSharedOptions<ViewOptions>({
+  prefix: text,
+  consistency,
+  timeoutMs,
+});
 
-export const connectOptions: Rules<ConnectOptions> = {
+export const connectOptions: OptionRules = withSharedOptions<ConnectOptions>({
   consistency,
   timeoutMs,
   connectTimeoutMs: milliseconds(timerMsMax),
@@ -126,25 +140,40 @@ export const connectOptions: Rules<ConnectOptions> = {
   hedging: truth,
   certificate: text,
   secret: text,
-};
+  numberKeys: { holds: (value) => value === 'text' || value === 'byte', form: "'text' or 'byte'" },
+});
 
-/** @throws QuorateError for an option that is unknown or wrong. */
-export function checkOptions(
-  options: object,
+/**
+ * Returns the options in their canonical spelling, without the ignored ones.
+ *
+ * @throws QuorateError for an unknown or invalid option.
+ */
+export function checkOptions<Options extends object>(
+  options: Options,
   rules: OptionRules,
   example = "{ consistency: 'ONE' }",
-): void {
+): Options {
   if (typeof options !== 'object' || options === null) {
     throw invalid('options', options, `an object such as ${example}`);
   }
+  let checked = options;
   for (const [name, value] of Object.entries(options)) {
-    const rule = Object.hasOwn(rules, name) ? rules[name] : undefined;
-    if (rule === undefined) {
-      const known = Object.keys(rules).join(', ');
-      throw QuorateError.invalid(name, `there is no option "${name}": use ${known}`);
+    const rule = ruleFor(name, rules);
+    if (rule === 'ignored') checked = { ...checked, [name]: undefined };
+    else if (value !== undefined && !rule.holds(value)) {
+      const normalized = rule.normalize?.(value);
+      if (normalized === undefined) throw invalid(name, value, rule.form, rule.code);
+      checked = { ...checked, [name]: normalized };
     }
-    if (value !== undefined && !rule.holds(value)) throw invalid(name, value, rule.form, rule.code);
   }
+  return checked;
+}
+
+function ruleFor(name: string, rules: OptionRules): Rule | 'ignored' {
+  const rule = Object.hasOwn(rules, name) ? rules[name] : undefined;
+  if (rule !== undefined) return rule;
+  const known = Object.keys(rules).filter((other) => rules[other] !== 'ignored');
+  throw QuorateError.invalid(name, `there is no option "${name}": use ${known.join(', ')}`);
 }
 
 /** @throws QuorateError as {@link checkOptions} */

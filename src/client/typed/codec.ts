@@ -42,16 +42,15 @@ export const bytes: Codec<Uint8Array> = {
 };
 
 /**
- * Values that are JSON. A value that would come back changed is refused, with two exceptions: the order
- * of members is not kept, and members that are `undefined` are left out.
+ * JSON values, converted as by `JSON.stringify`: a Date becomes text and a class instance a plain
+ * object. Values whose content would be lost, such as NaN or a Map, are rejected. The order of
+ * members is not kept.
  *
- * @param parse makes a `T` of what was read, or throws. With it values may hold class instances, and
- *   what has a `toJSON`, such as a Date: it can bring them back. Without it nothing checks that what
- *   was read is a `T`.
+ * @param parse builds a `T` from the stored JSON, or throws. Without it, reads are not validated.
  */
 export function json<T>(parse?: (value: unknown) => T): Codec<T> {
   return {
-    encode: (value) => ({ kind: 'json', json: toJson(value, '', [], parse !== undefined) }),
+    encode: (value) => ({ kind: 'json', json: toJson(value, '', [], true) }),
     decode: (stored) => {
       if (stored.kind !== 'json') throw otherKind('json', stored);
       return parse === undefined ? (stored.json as T) : parse(stored.json);
@@ -62,13 +61,13 @@ export function json<T>(parse?: (value: unknown) => T): Codec<T> {
 /** What a client stores without a codec; of objects, only plain ones, arrays and `Uint8Array`. */
 export type AnyValue = string | number | boolean | object | null;
 
-const anyJson = json<unknown>();
-
 /** Values that come back as the kind they were: text, bytes, and anything else as JSON. */
 export const anyKind: Codec<unknown> = {
   encode: (value) => {
     if (typeof value === 'string') return text.encode(value);
-    return types.isUint8Array(value) ? bytes.encode(value) : anyJson.encode(value);
+    return types.isUint8Array(value)
+      ? bytes.encode(value)
+      : { kind: 'json', json: toJson(value, '', [], false) };
   },
   decode: (stored) => {
     if (stored.kind === 'text') return stored.text;
@@ -81,9 +80,9 @@ export const anyKind: Codec<unknown> = {
  *
  * @param path where it is in the whole value, such as `.lines[2].price`; empty for the whole.
  * @param around the objects that it is in.
- * @param isParsed whether a parser can bring back what JSON changes.
+ * @param isLenient whether to convert values as `JSON.stringify` does instead of rejecting them.
  */
-function toJson(value: unknown, path: string, around: object[], isParsed: boolean): unknown {
+function toJson(value: unknown, path: string, around: object[], isLenient: boolean): unknown {
   if (isJsonScalar(value)) return value;
   if (typeof value !== 'object' || value === null) throw notKept(path, value);
   if (around.includes(value)) {
@@ -92,14 +91,20 @@ function toJson(value: unknown, path: string, around: object[], isParsed: boolea
   // Deeper values are refused when they are sent.
   if (around.length > jsonDepthMax) return value;
   around.push(value);
-  const part = (name: string, inner: unknown) => toJson(inner, path + name, around, isParsed);
+  const part = (name: string, inner: unknown) => toJson(inner, path + name, around, isLenient);
   let copy: unknown;
   if (Array.isArray(value)) {
-    copy = Array.from(value, (inner: unknown, index) => part(`[${index}]`, inner));
-  } else if (isParsed && 'toJSON' in value && typeof value.toJSON === 'function') {
+    copy = Array.from(value, (inner: unknown, index) =>
+      isLenient && isOmitted(inner) ? null : part(`[${index}]`, inner),
+    );
+  } else if (isLenient && 'toJSON' in value && typeof value.toJSON === 'function') {
     copy = part('', value.toJSON());
-  } else if (isRecord(value, isParsed)) {
-    const members = Object.entries(value).filter(([, inner]) => inner !== undefined);
+  } else if (isLenient && types.isBoxedPrimitive(value)) {
+    copy = part('', value.valueOf());
+  } else if (isRecord(value, isLenient)) {
+    const members = Object.entries(value).filter(([, inner]) =>
+      isLenient ? !isOmitted(inner) : inner !== undefined,
+    );
     const broken = members.find(([name]) => !name.isWellFormed());
     if (broken !== undefined) throw notKept(path, broken[0]);
     copy = Object.fromEntries(members.map(([name, inner]) => [name, part(`.${name}`, inner)]));
@@ -108,14 +113,19 @@ function toJson(value: unknown, path: string, around: object[], isParsed: boolea
   return copy;
 }
 
+/** Whether `JSON.stringify` omits a member with this value. */
+function isOmitted(value: unknown): boolean {
+  return value === undefined || typeof value === 'function' || typeof value === 'symbol';
+}
+
 function isJsonScalar(value: unknown): boolean {
   if (typeof value === 'string') return value.isWellFormed();
   return value === null || typeof value === 'boolean' || Number.isFinite(value);
 }
 
 /** Whether the members of an object are all there is to it. */
-function isRecord(value: object, isParsed: boolean): boolean {
-  if (isParsed) return Object.prototype.toString.call(value) === '[object Object]';
+function isRecord(value: object, isLenient: boolean): boolean {
+  if (isLenient) return Object.prototype.toString.call(value) === '[object Object]';
   const prototype: unknown = Object.getPrototypeOf(value);
   // Plain objects of another realm, such as a test runner's, have another Object.prototype.
   return prototype === null || Object.getPrototypeOf(prototype) === null;

@@ -7,7 +7,7 @@ import type { ConnectOptions } from './key-view.ts';
 /**
  * Where a cluster is and how to use it, in one text:
  *
- *     quorate://[user:secret@]host:port[,host:port...][?consistency=quorum&timeout=2s&...]
+ *     [quorate://][user:secret@]host:port[,host:port...][?consistency=quorum&timeout=2s&...]
  *     zookeeper://host:port[,host:port...][/root][?...]
  *
  * The first names some nodes, which tell of the others; the second a ZooKeeper that knows them.
@@ -27,13 +27,15 @@ const parameters: Readonly<Record<string, (text: string) => ConnectOptions>> = {
   pipelining: (text) => ({ pipelining: parseSwitch('pipelining', text) }),
   hedging: (text) => ({ hedging: parseSwitch('hedging', text) }),
   certificate: (text) => ({ certificate: text }),
+  'number-keys': (text) => ({ numberKeys: text as ConnectOptions['numberKeys'] }),
   secret: (text) => ({ secret: text }),
 };
 
 /** @throws QuorateError CONFIGURATION that says what is wrong and what to write. */
 export function parseConnectionString(target: string): ConnectionString {
   // A program without types may have none, or a URL.
-  const text = String(target);
+  const given = String(target).trim();
+  const text = bareAddressPattern.test(given) ? nodesScheme + given : given;
   const question = text.indexOf('?');
   const place = question === -1 ? text : text.slice(0, question);
   const options = parseParameters(question === -1 ? '' : text.slice(question + 1));
@@ -44,6 +46,9 @@ export function parseConnectionString(target: string): ConnectionString {
   if (secret === undefined) return { seeds: parseTarget(place), options };
   return { seeds: parseTarget(`${nodesScheme}${nodes}`), options: { secret, ...options } };
 }
+
+/** A target that has a port and no scheme. */
+const bareAddressPattern = /^[^/?]+:\d+\/?(?:[,?]|$)/;
 
 /** The secret says who it is; the name before it is for people. */
 const userPattern = /^quorate:\/\/[^:@/,]*:([^@/,]+)@(.*)$/;

@@ -5,18 +5,22 @@ import type { Sum } from '../answers.ts';
 import type { CallAnswer } from './attempt.ts';
 import type { Calls } from './calls.ts';
 import { checkKey, checkOptions, incrementOptions } from './checked-arguments.ts';
+import { type DeprecatedConnectOptions, encodeNumberKey } from './deprecated.ts';
 import type { Key, PutOptions } from './key-view.ts';
 
 /** Adds to a number: `QuorateClient.increment`. @throws QuorateError */
 export async function increment(
   calls: Pick<Calls, 'make'>,
-  defaults: { readonly consistency: ConsistencyLevel; readonly timeoutMs: number },
+  defaults: DeprecatedConnectOptions & {
+    readonly consistency: ConsistencyLevel;
+    readonly timeoutMs: number;
+  },
   key: Key,
   by: number,
-  options: PutOptions,
+  given: PutOptions,
 ): Promise<Sum> {
   checkKey(key);
-  checkOptions(options, incrementOptions);
+  const options = checkOptions(given, incrementOptions);
   if (!Number.isSafeInteger(by)) {
     const sentence = `by is ${by}: it must be a whole number, exact as a number of JavaScript`;
     throw QuorateError.invalid('by', sentence);
@@ -25,7 +29,7 @@ export async function increment(
   const conditional = { by: BigInt(by) };
   const outgoing = outgoingRequest(
     'increment',
-    key,
+    encodeNumberKey(key, defaults),
     undefined,
     defaults.consistency,
     options,

@@ -13,6 +13,7 @@ export type { LockOptions } from '../recipes/lock.ts';
 export type { Run, RunOnceOptions } from '../recipes/run-once.ts';
 export { type AnyValue, bytes, type Codec, json, type StoredValue, text } from './codec.ts';
 export type {
+  BasicKeyView,
   CallOptions,
   ConnectOptions,
   DeleteCondition,

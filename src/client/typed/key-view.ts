@@ -3,6 +3,7 @@ import type { KeySpelling } from '../../wire/key-form.ts';
 import type { RequestOptions } from '../../wire/outgoing-request.ts';
 import type { KeyEntry, WriteOutcome, Written } from '../answers.ts';
 import type { Credentials } from '../credentials.ts';
+import type { DeprecatedConnectOptions } from './deprecated.ts';
 import type {
   Change,
   ListedEntry,
@@ -17,12 +18,18 @@ import type {
 /** Text, which stands for its UTF-8 bytes, or bytes. A whole number is its text: 7 and `'7'` are one key. */
 export type Key = KeySpelling;
 
-/** The keys with a prefix, which may be empty, and values of one type. */
-export interface KeyView<T> {
+/** Unconditional access to single keys. Depend on this type where tests substitute a fake. */
+export interface BasicKeyView<T> {
   /** The value of a key; `undefined` if it is absent. @throws QuorateError */
   get(key: Key, options?: CallOptions): Promise<T | undefined>;
   /** The value of a key with all that is known of it. @throws QuorateError */
   getEntry(key: Key, options?: ExplainOptions): Promise<KeyEntry<T>>;
+  put(key: Key, value: T, options?: PutOptions): Promise<Written>;
+  delete(key: Key, options?: ExplainOptions): Promise<Written>;
+}
+
+/** The keys with a prefix, which may be empty, and values of one type. */
+export interface KeyView<T> extends BasicKeyView<T> {
   /** The values of many keys, in the order of the keys; `undefined` where one is absent. @throws QuorateError */
   getMany(keys: readonly Key[], options?: CallOptions): Promise<(T | undefined)[]>;
   /**
@@ -132,7 +139,7 @@ export interface ViewOptions {
   readonly timeoutMs?: number | undefined;
 }
 
-export interface ConnectOptions extends Credentials {
+export interface ConnectOptions extends Credentials, DeprecatedConnectOptions {
   /** The default level of all calls; QUORUM if left out. */
   readonly consistency?: ConsistencyLevel | undefined;
   /** The default timeout of all calls; 2,000 if left out, 30,000 at most. */

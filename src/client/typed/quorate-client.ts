@@ -1,6 +1,6 @@
 import { hostname } from 'node:os';
 import { timeoutMsDefault } from '../../base/limits.ts';
-import { type ConsistencyLevel, defaultConsistencyLevel } from '../../model/consistency-level.ts';
+import { defaultConsistencyLevel } from '../../model/consistency-level.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { SystemRandom } from '../../runtime/system-random.ts';
 import type { KeyEntry, Sum, WriteOutcome, Written } from '../answers.ts';
@@ -12,7 +12,7 @@ import type { HeldLock } from '../recipes/lease.ts';
 import { type LockOptions, lock } from '../recipes/lock.ts';
 import { OpenWork } from '../recipes/open-work.ts';
 import { type Run, type RunOnceOptions, runOnce } from '../recipes/run-once.ts';
-import { CallingView } from './calling-view.ts';
+import { CallingView, type CallingViewInit } from './calling-view.ts';
 import { Calls } from './calls.ts';
 import {
   checkCodec,
@@ -27,6 +27,7 @@ import {
 } from './checked-arguments.ts';
 import { type AnyValue, anyKind, type Codec } from './codec.ts';
 import { parseConnectionString } from './connection-string.ts';
+import type { UntypedValue } from './deprecated.ts';
 import { increment } from './increment.ts';
 import type {
   CallOptions,
@@ -64,7 +65,7 @@ const describeMsMax = 2_000;
  */
 export class QuorateClient implements AsyncDisposable {
   readonly #calls: Calls;
-  readonly #options: { readonly consistency: ConsistencyLevel; readonly timeoutMs: number };
+  readonly #options: Omit<CallingViewInit<unknown>, 'codec' | 'prefix'>;
   readonly #values: CallingView<unknown>;
   readonly #recipes: RecipeContext;
   /** Settles once it is closed. */
@@ -75,6 +76,7 @@ export class QuorateClient implements AsyncDisposable {
     this.#options = {
       consistency: options.consistency ?? defaultConsistencyLevel,
       timeoutMs: options.timeoutMs ?? timeoutMsDefault,
+      numberKeys: options.numberKeys,
     };
     this.#values = this.#view(anyKind, {});
     this.#recipes = {
@@ -89,7 +91,7 @@ export class QuorateClient implements AsyncDisposable {
   /**
    * Connects to a cluster, and waits until a node of it takes calls.
    *
-   * @param target some nodes of it, as `quorate://[user:secret@]host:port,host:port`, or the ZooKeeper that knows
+   * @param target some nodes of it, as `[quorate://][user:secret@]host:port,host:port`, or the ZooKeeper that knows
    *   them, as `zookeeper://host:port,host:port/root`; options may follow as
    *   `?consistency=quorum&timeout=2s`.
    * @param options take precedence over those in the target.
@@ -98,8 +100,10 @@ export class QuorateClient implements AsyncDisposable {
    */
   static async connect(target: string, options: ConnectOptions = {}): Promise<QuorateClient> {
     const parsed = parseConnectionString(target);
-    for (const chosen of [parsed.options, options]) checkOptions(chosen, connectOptions);
-    const all = { ...parsed.options, ...definedOf(options) };
+    const all = {
+      ...checkOptions(parsed.options, connectOptions),
+      ...definedOf(checkOptions(options, connectOptions)),
+    };
     const machine = { clock: new SystemClock(), random: new SystemRandom() };
     const seeds = await openSeeds(machine, parsed.seeds);
     const { certificate, secret } = all;
@@ -130,13 +134,13 @@ export class QuorateClient implements AsyncDisposable {
    */
   view<T>(codec: Codec<T>, options: ViewOptions = {}): KeyView<T> {
     checkCodec(codec);
-    checkOptions(options, viewOptions);
-    return this.#view(codec, options);
+    return this.#view(codec, checkOptions(options, viewOptions));
   }
 
   #view<T>(codec: Codec<T>, options: ViewOptions): CallingView<T> {
     const { prefix = '', consistency, timeoutMs } = options;
     return new CallingView(this.#calls, {
+      ...this.#options,
       codec,
       prefix,
       consistency: consistency ?? this.#options.consistency,
@@ -153,12 +157,12 @@ export class QuorateClient implements AsyncDisposable {
    *
    * @throws QuorateError
    */
-  get<T = unknown>(key: Key, options?: CallOptions): Promise<T | undefined> {
+  get<T = UntypedValue>(key: Key, options?: CallOptions): Promise<T | undefined> {
     return this.#values.get(key, options) as Promise<T | undefined>;
   }
 
   /** The value of a key as {@link get} has it, with all that is known of it. @throws QuorateError */
-  getEntry<T = unknown>(key: Key, options?: ExplainOptions): Promise<KeyEntry<T>> {
+  getEntry<T = UntypedValue>(key: Key, options?: ExplainOptions): Promise<KeyEntry<T>> {
     return this.#values.getEntry(key, options) as Promise<KeyEntry<T>>;
   }
 
@@ -247,7 +251,7 @@ export class QuorateClient implements AsyncDisposable {
     key: Key,
     value: AnyValue,
     options: PutOptions & PutCondition,
-  ): Promise<WriteOutcome<unknown>>;
+  ): Promise<WriteOutcome<UntypedValue>>;
   /**
    * Stores text, a `Uint8Array`, or anything that JSON gives back as it was, and refuses the rest.
    *
@@ -259,11 +263,20 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /** Deletes a key if a condition holds, as {@link put} does. @throws QuorateError */
-  delete(key: Key, options: ExplainOptions & DeleteCondition): Promise<WriteOutcome<unknown>>;
+  delete(key: Key, options: ExplainOptions & DeleteCondition): Promise<WriteOutcome<UntypedValue>>;
   /** Deletes a key. @throws QuorateError; its `mayHaveApplied` tells an uncertain outcome. */
   delete(key: Key, options?: ExplainOptions & NoCondition): Promise<Written>;
   delete(key: Key, options?: ExplainOptions): Promise<Written | WriteOutcome<unknown>> {
     return this.#values.delete(key, options);
+  }
+
+  /**
+   * Always rejects with INVALID_ARGUMENT. It exists so that the client is a `KeyView<string>`.
+   *
+   * @deprecated Clear a view with a prefix.
+   */
+  clear(options?: CallOptions): Promise<number> {
+    return this.#values.clear(options);
   }
 
   /**

@@ -13,6 +13,7 @@ import {
   watchOptions,
   watchRange,
 } from './checked-arguments.ts';
+import { type DeprecatedConnectOptions, encodeNumberKey } from './deprecated.ts';
 import type { CallOptions } from './key-view.ts';
 import { ListCall } from './list-call.ts';
 import type {
@@ -28,7 +29,7 @@ import { isInBytes, keyInView, listRequest, watchRequest } from './range-request
 import { WatchCall } from './watch-call.ts';
 
 /** The view whose keys are listed or watched. */
-export interface RangeView<T> {
+export interface RangeView<T> extends DeprecatedConnectOptions {
   readonly calls: Pick<Calls, 'follow'>;
   readonly prefix: string;
   readonly consistency: ConsistencyLevel;
@@ -40,10 +41,10 @@ export interface RangeView<T> {
 export function list<T>(
   view: RangeView<T>,
   range: ListRange<Spelling>,
-  options: CallOptions,
+  given: CallOptions,
 ): AsyncIterable<ListedKey<Spelling> | ListedEntry<T, Spelling>> {
   checkRange(range, listRange);
-  checkOptions(options, listOptions);
+  const options = checkOptions(given, listOptions);
   const { consistency = view.consistency, timeoutMs = view.timeoutMs, signal } = options;
   const inBytes = isInBytes(range);
   const itemOf = (entry: KeyValue) => entryOf(view, entry, inBytes);
@@ -58,11 +59,13 @@ export function list<T>(
  */
 export function watch<T>(
   view: RangeView<T>,
-  range: WatchRange<Spelling>,
+  given: WatchRange<Spelling>,
   options: WatchOptions,
   onProblem?: (problem: QuorateError | undefined) => void,
 ): AsyncIterable<Change<T, Spelling>> {
-  checkRange(range, watchRange);
+  checkRange(given, watchRange);
+  const range =
+    given.key === undefined ? given : { ...given, key: encodeNumberKey(given.key, view) };
   checkOptions(options, watchOptions);
   const inBytes = isInBytes(range);
   const itemOf = (change: KeyValue) => changeOf(view, change, inBytes);

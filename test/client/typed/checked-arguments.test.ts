@@ -72,8 +72,8 @@ describe('wrong arguments', () => {
     ['delete', ['a', { ifVersion: undefined }], noVersion],
     [
       'delete',
-      ['a', { ttlMs: 5 }],
-      'there is no option "ttlMs": use consistency, timeoutMs, signal, explain, ifPresent, ifVersion',
+      ['a', { ifAbsent: true }],
+      'there is no option "ifAbsent": use consistency, timeoutMs, signal, explain, ifPresent, ifVersion',
     ],
     [
       'lock',

@@ -19,6 +19,12 @@ describe('a connection string', () => {
     });
   });
 
+  it('may omit the scheme', () => {
+    for (const bare of ['localhost:9090', 'a:1,[::1]:2?certificate=/a.pem', 'ada:secret@a:1']) {
+      assert.deepEqual(parseConnectionString(bare), parseConnectionString(`quorate://${bare}`));
+    }
+  });
+
   it('names a ZooKeeper and the root of the cluster in it', () => {
     const { seeds, options } = parseConnectionString(
       'zookeeper://zk1:2181,zk2:2181/shop?timeout=3s',
@@ -38,7 +44,7 @@ describe('a connection string', () => {
 
   it('that is wrong is refused with what to write', () => {
     const wrong: readonly [string, RegExp][] = [
-      ['localhost:9090', /write quorate:\/\/host:port/],
+      ['localhost', /write quorate:\/\/host:port/],
       ['http://localhost:9090', /write quorate:\/\/host:port/],
       ['quorate://', /is not host:port/],
       ['quorate://localhost', /is not host:port/],
