@@ -7,7 +7,6 @@
  *
  *   node scripts/prepare.js   prepares and fails if the sources do not compile
  */
-import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import {
   existsSync,
@@ -20,11 +19,11 @@ import {
 } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { captureTool, fail, root } from './process.js';
+import { capture, fail, readJson, root, runNpm } from './process.js';
 
 const sourceFolders = ['src', 'generated', 'test', 'bench', 'dashboard'];
 /** Those below dist/. */
-const madeFolders = [...sourceFolders, 'page'];
+const madeFolders = [...sourceFolders, 'page', 'cjs'];
 const dist = join(root, 'dist');
 const stampPath = join(dist, '.stamp');
 const lockPath = join(dist, '.lock');
@@ -60,18 +59,15 @@ function dependenciesAreCurrent() {
   );
 }
 
-function readJson(path) {
-  return JSON.parse(readFileSync(path, 'utf8'));
-}
-
 function installDependencies() {
   process.stderr.write('Installing dependencies with npm ci, once...\n');
-  // npm tells its scripts where it is; started by hand, it is on the path.
-  const npm = process.env.npm_execpath;
-  const { status } = npm?.endsWith('.js')
-    ? spawnSync(process.execPath, [npm, 'ci'], { cwd: root, stdio: ['ignore', 2, 2] })
-    : spawnSync('npm', ['ci'], { cwd: root, stdio: ['ignore', 2, 2], shell: true });
-  if (status !== 0) fail('npm ci failed: without its dependencies Quorate cannot be built.');
+  // The `prepare` hook would wait for the lock that this process holds, so scripts must not run.
+  const args = ['ci', '--ignore-scripts', '--include=dev'];
+  // Settings of an enclosing `npm install --global` or `npm pack --dry-run` are inherited.
+  const local = ['--no-global', '--location=project', '--no-install-links', '--no-dry-run'];
+  if (!runNpm([...args, ...local], { cwd: root, stdio: ['ignore', 2, 2] })) {
+    fail('npm ci failed: without its dependencies Quorate cannot be built.');
+  }
 }
 
 function distIsCurrent() {
@@ -80,11 +76,12 @@ function distIsCurrent() {
 
 /** One hash of all that the compiler's output depends on. */
 function sourceHash() {
-  const paths = sourceFolders.flatMap((folder) => listFiles(join(root, folder)));
+  const paths = [...sourceFolders, 'scripts'].flatMap((folder) => listFiles(join(root, folder)));
   const hash = createHash('sha256');
   for (const path of [
     ...paths.sort(),
     join(root, 'tsconfig.json'),
+    join(root, 'package.json'),
     join(root, 'package-lock.json'),
   ]) {
     const text = readFileSync(path);
@@ -108,11 +105,14 @@ async function compile() {
   // Loaded only here, since most starts have nothing to compile.
   const { buildPage } = await import('./build-page.js');
   const { bundleCommand } = await import('./bundle-command.js');
+  const { buildCommonJs } = await import('./build-commonjs.js');
   const [{ code, stdout, stderr }, hasPage] = await Promise.all([
-    captureTool('tsc', ['--outDir', scratch]),
+    // Windows cannot spawn the shell scripts in node_modules/.bin.
+    capture(process.execPath, ['node_modules/typescript/bin/tsc', '--outDir', scratch]),
     buildPage(join(scratch, 'page')),
   ]);
   process.stderr.write(stdout.toString() + stderr);
+  if (code === 0) await buildCommonJs(scratch, join(scratch, 'cjs'));
   // Without a stamp the next run compiles again, and shows the errors again.
   const isWhole = code === 0 && hasPage && (await bundleCommand(scratch));
   if (existsSync(scratch)) moveInto(dist, scratch);

@@ -2,7 +2,8 @@
  * Running other programs, for the scripts of this folder: the tools that npm installed, by name,
  * with their output either shown or kept.
  */
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
@@ -37,6 +38,20 @@ export function capture(command, args) {
 /** Runs a program that npm installed, such as `tsc`, and keeps what it prints. */
 export function captureTool(name, args) {
   return capture(join(root, 'node_modules', '.bin', name), args);
+}
+
+/** Runs npm to completion. @returns whether it succeeded. */
+export function runNpm(args, options) {
+  // npm tells its scripts where it is; pnpm and Yarn set the same variable to themselves.
+  const npm = process.env.npm_execpath;
+  const { status } = npm?.endsWith('npm-cli.js')
+    ? spawnSync(process.execPath, [npm, ...args], options)
+    : spawnSync('npm', args, { ...options, shell: process.platform === 'win32' });
+  return status === 0;
+}
+
+export function readJson(path) {
+  return JSON.parse(readFileSync(path, 'utf8'));
 }
 
 /** Says one sentence on stderr and ends the process. */

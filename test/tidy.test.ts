@@ -322,7 +322,7 @@ function lockFile(files: readonly SourceFile[]): Findings {
     findLines(
       file,
       file.text,
-      /^\s*"resolved":/,
+      /^\s*"resolved": "(?!third_party\/)/,
       () => 'names a registry: run npm install with the .npmrc of this repository',
     ),
   );
