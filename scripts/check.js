@@ -27,10 +27,11 @@ const checks = [
 /**
  * Runs all checks, also after one failed, and reports on stdout.
  *
- * @returns whether all passed.
+ * @param options.isCompiled skips the type check, which the build has already done.
+ * @returns the names of the failed checks.
  */
-export async function check() {
-  const waiting = [...checks];
+export async function check({ isCompiled = false } = {}) {
+  const waiting = checks.filter(({ name }) => !(isCompiled && name === 'types'));
   const failed = [];
   const worker = async () => {
     for (let next = waiting.shift(); next !== undefined; next = waiting.shift()) {
@@ -39,7 +40,7 @@ export async function check() {
   };
   await Promise.all(Array.from({ length: atOnce }, worker));
   if (failed.length > 0) console.log(`failed checks: ${failed.join(', ')}`);
-  return failed.length === 0;
+  return failed;
 }
 
 async function report({ name, run }) {
@@ -53,5 +54,5 @@ async function report({ name, run }) {
 
 if (process.argv[1] === import.meta.filename) {
   await prepareDependencies();
-  process.exitCode = (await check()) ? 0 : 1;
+  process.exitCode = (await check()).length === 0 ? 0 : 1;
 }

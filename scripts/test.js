@@ -1,122 +1,128 @@
-/**
- * `npm test`: prepares the checkout, runs the checks, then the tests with node:test, two files at a
- * time; those in test/integration/, which start whole clusters, come last. One report and one
- * summary cover all. Tests that take long are in files named `*.slow.test.ts`: they run in
- * `npm run test:all`, after everything else.
- *
- *   node scripts/test.js                    the checks, and all tests but the slow ones
- *   node scripts/test.js all                the slow ones too
- *   node scripts/test.js unit [text...]     the tests outside test/integration/
- *   node scripts/test.js integration        those inside
- *
- * With texts, only test files whose path contains one of them run, slow or not. QUORATE_TEST_LONG=1
- * makes some of them run for much longer, one at a time: together for an hour.
- */
-import { existsSync, readdirSync } from 'node:fs';
+/** `npm test` and `npm run test:*`: installs, compiles, runs the static checks and then a suite. */
 import { join } from 'node:path';
-import { Readable } from 'node:stream';
-import { run } from 'node:test';
-import { spec } from 'node:test/reporters';
+import { parseArgs } from 'node:util';
 import { check } from './check.js';
 import { prepare } from './prepare.js';
 import { fail, root } from './process.js';
+import { runTestFile } from './test-file.js';
+import { findTests, suites, timeoutMinutes } from './test-suites.js';
 
+const help = `npm test -- [SUITE] [FILTER...] [options]
+
+  fast          static checks, unit and simulation tests, and a real-cluster smoke test (default)
+  slow          the remaining tests: test/integration/ and *.slow.test.ts
+  all           fast and slow
+  unit          all tests outside test/integration/
+  integration   all tests in test/integration/
+  long          slow and simulation tests at full length, one file at a time (over an hour)
+
+  FILTER        run only files whose path contains this text, and no static checks
+  --times       list the time of each file, slowest first
+  --verbose     print every test and its output
+  --list        list the selected files without running them
+  --no-build    use dist/ as it is`;
+
+const progressEveryMs = 15_000;
 const testFolder = join(root, 'dist', 'test');
-const minuteMs = 60_000;
-const totalPattern = /^(tests|suites|pass|fail|cancelled|skipped|todo|duration_ms) ([\d.]+)$/;
+const sourceOf = (path) => `test/${path.replace(/\.js$/, '.ts')}`;
 
-/** In this order; files of other folders come after these, whole clusters last. */
-const folderOrder = ['unit', 'property', 'conformance', 'scenarios', 'simulation'];
-
-const [scope = 'quick', ...texts] = process.argv.slice(2);
-if (!['quick', 'all', 'unit', 'integration'].includes(scope)) {
-  fail(`there are no tests "${scope}": say all, unit or integration, or nothing.`, 2);
+const { suite, filters, options } = readArguments();
+if (!options['no-build'] && !(await prepare())) {
+  finish({ passed: 0, failed: 1, skipped: 0 }, ['compilation']);
+} else {
+  const files = selectFiles();
+  if (options.list) console.log(files.map(sourceOf).join('\n'));
+  else await runSuite(files);
 }
 
-const compiles = await prepare();
-const checksPass = ['quick', 'all'].includes(scope) ? await check() : compiles;
-// A failing check fails the run, but what the tests say about the same sources is worth reading.
-if (!checksPass) process.exitCode = 1;
-
-// Inherited by the processes of the test files.
-process.env.NODE_OPTIONS = `${process.env.NODE_OPTIONS ?? ''} --enable-source-maps`.trim();
-
-// Ends the processes of the test files too; the summary still comes.
-const stopping = new AbortController();
-for (const name of ['SIGINT', 'SIGTERM']) process.on(name, () => stopping.abort());
-
-const files = findTests();
-const isIntegration = (file) => file.startsWith(join(testFolder, 'integration'));
-const isSlow = (file) => file.endsWith('.slow.test.js');
-const isLong = process.env.QUORATE_TEST_LONG !== undefined;
-// The long forms measure, so nothing runs beside them.
-const concurrency = isLong ? 1 : 2;
-const phases = [
-  { files: files.filter((file) => !isSlow(file) && !isIntegration(file)), minutes: 3 },
-  { files: files.filter((file) => !isSlow(file) && isIntegration(file)), minutes: 5 },
-  { files: files.filter(isSlow), minutes: 10 },
-]
-  .filter((phase) => phase.files.length > 0)
-  .map(({ files, minutes }) => ({
-    files,
-    concurrency,
-    timeout: (isLong ? 60 : minutes) * minuteMs,
-  }));
-if (phases.length === 0) fail('no test files match.');
-Readable.from(runPhases()).compose(spec).pipe(process.stdout);
-
-function findTests() {
-  if (!existsSync(testFolder)) return [];
-  return readdirSync(testFolder, { recursive: true })
-    .filter((path) => path.endsWith('.test.js'))
-    .filter(isInScope)
-    .filter((path) => texts.length === 0 || texts.some((text) => path.includes(text)))
-    .sort((left, right) => rank(left) - rank(right) || (left < right ? -1 : 1))
-    .map((path) => join(testFolder, path));
-}
-
-function isInScope(path) {
-  if (texts.length === 0 && scope !== 'all' && path.endsWith('.slow.test.js')) return false;
-  if (['quick', 'all'].includes(scope)) return true;
-  return path.startsWith('integration') === (scope === 'integration');
-}
-
-function rank(path) {
-  const index = folderOrder.findIndex((folder) => path.startsWith(folder));
-  return index === -1 ? folderOrder.length : index;
-}
-
-async function* runInTurn() {
-  const { signal } = stopping;
-  for (const phase of phases) if (!signal.aborted) yield* run({ ...phase, signal });
-}
-
-/** Runs the phases in turn as one stream of events, with their totals added up at the end. */
-async function* runPhases() {
-  const totals = new Map();
-  let summary;
-  for await (const event of runInTurn()) {
-    if (event.type === 'test:fail' && !event.data.todo) process.exitCode = 1;
-    if (addTotal(totals, event)) continue;
-    if (isSummaryOfPhase(event)) summary = event;
-    else yield event;
+function readArguments() {
+  const flags = ['times', 'verbose', 'list', 'no-build', 'help'];
+  try {
+    const { values, positionals } = parseArgs({
+      options: Object.fromEntries(flags.map((name) => [name, { type: 'boolean' }])),
+      allowPositionals: true,
+    });
+    if (values.help) {
+      console.log(help);
+      process.exit(0);
+    }
+    const [first = 'fast', ...rest] = positionals;
+    if (Object.hasOwn(suites, first)) return { suite: first, filters: rest, options: values };
+    return { suite: 'all', filters: positionals, options: values };
+  } catch (error) {
+    return fail(`${error.message}\n\n${help}`, 2);
   }
-  for (const [name, count] of totals) {
-    yield { type: 'test:diagnostic', data: { nesting: 0, message: `${name} ${count}` } };
+}
+
+function selectFiles() {
+  const unmatched = filters.find((filter) => findTests(testFolder, suite, [filter]).length === 0);
+  if (unmatched !== undefined) fail(`no file of the suite "${suite}" matches "${unmatched}".`, 2);
+  const files = findTests(testFolder, suite, filters);
+  if (files.length === 0) fail('dist/ has no tests: run "npm run build".', 2);
+  return files;
+}
+
+async function runSuite(files) {
+  const hasChecks = ['fast', 'all'].includes(suite) && filters.length === 0;
+  const failedChecks = hasChecks ? await check({ isCompiled: !options['no-build'] }) : [];
+  const results = await runFiles(files);
+  if (options.times) {
+    for (const { label, elapsedMs } of results.toSorted((a, b) => b.elapsedMs - a.elapsedMs)) {
+      console.log(`${(elapsedMs / 1000).toFixed(1).padStart(6)} s  ${label}`);
+    }
   }
-  // Node 20 has no such event; later reporters list the failed tests again when it comes.
-  if (summary !== undefined) yield summary;
+  console.log(
+    `Ran ${results.length} of ${files.length} files in ${Math.round(process.uptime())} s.`,
+  );
+  if (results.length < files.length) process.exitCode = 1;
+  const sum = (count) => results.reduce((total, result) => total + result[count], 0);
+  finish(
+    { passed: sum('passed'), failed: sum('failed') + failedChecks.length, skipped: sum('skipped') },
+    [...failedChecks, ...results.filter(({ failed }) => failed > 0).map(({ label }) => label)],
+  );
 }
 
-/** Adds an event such as "pass 12" to the totals, if it is one. */
-function addTotal(totals, { type, data }) {
-  if (type !== 'test:diagnostic' || data.nesting !== 0) return false;
-  const [, name, count] = totalPattern.exec(data.message) ?? [];
-  if (name === undefined) return false;
-  totals.set(name, (totals.get(name) ?? 0) + Number(count));
-  return true;
+async function runFiles(files) {
+  if (suite === 'long') process.env.QUORATE_TEST_LONG = '1';
+  const isLong = process.env.QUORATE_TEST_LONG !== undefined;
+  process.env.NODE_OPTIONS = `${process.env.NODE_OPTIONS ?? ''} --enable-source-maps`.trim();
+  // node:test adds process listeners for every file.
+  process.setMaxListeners(0);
+  const interrupt = new AbortController();
+  for (const name of ['SIGINT', 'SIGTERM']) process.on(name, () => interrupt.abort());
+  const { signal } = interrupt;
+
+  const queue = [...files];
+  const running = new Set();
+  const results = [];
+  const worker = async () => {
+    while (queue.length > 0 && !signal.aborted) {
+      const path = queue.shift();
+      const label = sourceOf(path);
+      const timeoutMs = (isLong ? 60 : timeoutMinutes(path)) * 60_000;
+      const startMs = performance.now();
+      running.add(label);
+      const counts = await runTestFile(join(testFolder, path), {
+        label,
+        timeoutMs,
+        signal,
+        isVerbose: options.verbose,
+      });
+      running.delete(label);
+      results.push({ ...counts, label, elapsedMs: performance.now() - startMs });
+    }
+  };
+  const progress = setInterval(() => {
+    console.log(`${results.length}/${files.length} files done; running ${[...running].join(', ')}`);
+  }, progressEveryMs);
+  // Full-length tests take measurements, so they run alone.
+  await Promise.all(Array.from({ length: isLong ? 1 : 2 }, worker));
+  clearInterval(progress);
+  return results;
 }
 
-function isSummaryOfPhase({ type, data }) {
-  return type === 'test:summary' && data.file === undefined;
+function finish({ passed, failed, skipped }, failures) {
+  for (const name of failures) console.log(`FAILED  ${name}`);
+  console.log(`${passed} passed, ${failed} failed, ${skipped} skipped`);
+  if (failed > 0) process.exitCode = 1;
 }

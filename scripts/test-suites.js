@@ -1,0 +1,37 @@
+/** Assigns test files to suites by their path below dist/test/. */
+import { existsSync, readdirSync } from 'node:fs';
+
+const smokeTest = 'integration/smoke.test.js';
+
+const isIntegration = (path) => path.startsWith('integration/');
+const isMarkedSlow = (path) => path.endsWith('.slow.test.js');
+const isSlow = (path) => isMarkedSlow(path) || (isIntegration(path) && path !== smokeTest);
+
+/** `fast` and `slow` partition the files, as do `unit` and `integration`. */
+export const suites = {
+  fast: (path) => !isSlow(path),
+  slow: isSlow,
+  all: () => true,
+  unit: (path) => !isIntegration(path),
+  integration: isIntegration,
+  long: (path) => isSlow(path) || path.startsWith('simulation/'),
+};
+
+/** Lists a suite's files, cheapest kind first. With filters, a path must contain one of them. */
+export function findTests(folder, suite, filters) {
+  if (!existsSync(folder)) return [];
+  const cost = (path) => (isMarkedSlow(path) ? 2 : Number(isIntegration(path)));
+  const parts = filters.map((filter) =>
+    filter.replace(/^(\.\/)?(dist\/)?test\//, '').replace(/\.ts$/, '.js'),
+  );
+  return readdirSync(folder, { recursive: true })
+    .filter((path) => path.endsWith('.test.js') && suites[suite](path))
+    .filter((path) => parts.length === 0 || parts.some((part) => path.includes(part)))
+    .sort((left, right) => cost(left) - cost(right) || (left < right ? -1 : 1));
+}
+
+/** Minutes after which a file is considered hung. */
+export function timeoutMinutes(path) {
+  if (isMarkedSlow(path)) return 10;
+  return isIntegration(path) ? 5 : 3;
+}
