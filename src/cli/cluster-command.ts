@@ -31,10 +31,12 @@ const clusterFlags = {
   ),
   mode: preset('BOTH', modeHelp, parseMode),
   restart: toggle('restart nodes that end by themselves'),
+  restore: toggle('start from snapshots, one per node folder in the data directory'),
   secure: toggle('speak TLS and let in only users; makes the certificates and an admin'),
   zookeeper: {
     describe: `${zookeeperHelp}; --no-zookeeper uses none [default: the one installed on this machine, if any]`,
     canBeOff: true,
+    isList: true,
     read: readZookeeper,
   },
 } as const;
@@ -51,6 +53,7 @@ export const clusterCommand = defineCommand({
   ],
   notes:
     'While it runs, type help to see what you can do with the nodes. Ctrl-C stops everything it started.',
+  ignoredSettings: { users: 'use --secure', tls: 'use --secure' },
   run: runCluster,
 });
 
@@ -131,9 +134,10 @@ function nodeArgs(
     `--log-level=${args.logLevel}`,
     `--startup-window=${args.startupWindow}ms`,
     // These nodes share the cores already.
-    '--doors=0',
+    '--workers=0',
     `--tombstone-age=${args.tombstoneAge}ms`,
     ...dataFlagsOf(args, name),
+    `--restore=${args.restore}`,
     ...(partitioner === undefined ? [] : [`--partitioner=${partitioner}`]),
     ...(hintLimit === undefined ? [] : [`--hint-limit=${hintLimit}`]),
     ...(allowedHosts === undefined ? [] : [`--allowed-hosts=${allowedHosts.join()}`]),

@@ -1,16 +1,11 @@
 import yargs from 'yargs';
-import type { Command, Flags, Given } from './command.ts';
+import { parseBoolean } from '../model/choices.ts';
+import type { Command, Flags, Given, Word } from './command.ts';
 import { usageError } from './exit-code.ts';
-import { kebab } from './flags.ts';
+import { findFlag, kebab } from './flags.ts';
+import { flagHeading, flagHeadings } from './help-groups.ts';
 
-/** What yargs does here: it sorts the words of a command, and lays out its help. */
-
-/** A word that was typed. */
-export interface Word {
-  readonly text: string;
-  /** A quoted word is never a flag or a level. */
-  readonly isQuoted: boolean;
-}
+/** Wraps yargs, which parses flags, lays out the help of a command and completes words in a shell. */
 
 export interface ParsedWords {
   /** What was given, by the names of the flags. */
@@ -27,10 +22,8 @@ const plainPattern = /^(-?|true|false)$/;
 
 /** Tells the flags of a command from its other words. @throws QuorateError CONFIGURATION */
 export function parseWords(words: readonly Word[], { flags }: Command): ParsedWords {
-  const end = words.findIndex(({ text, isQuoted }) => text === '--' && !isQuoted);
-  const guarded = words.map(({ text, isQuoted }, index) => {
-    const isAfterEnd = end !== -1 && index > end;
-    const isPlain = isQuoted || isAfterEnd || plainPattern.test(text) || text.startsWith(guard);
+  const guarded = words.map(({ text, isQuoted }) => {
+    const isPlain = isQuoted || plainPattern.test(text) || text.startsWith(guard);
     return isPlain ? guard + text : spellOut(text, flags);
   });
   const parser = yargs()
@@ -65,12 +58,21 @@ export function parseWords(words: readonly Word[], { flags }: Command): ParsedWo
   };
 }
 
-/** Turns `-sHOST` into `--server=HOST`: yargs would take each of its letters for a flag. */
+/**
+ * Rewrites a flag in its long form. Yargs would split `-sHOST` into letters, and would read every value
+ * of a switch other than `true` as false.
+ */
 function spellOut(word: string, flags: Flags): string {
-  const [, letter, value] = /^-([^-])=?(.*)$/s.exec(word) ?? [];
-  const found = Object.entries(flags).find(([, flag]) => letter && flag.letter === letter);
-  if (found === undefined) return word;
-  return `--${kebab(found[0])}${value ? `=${value}` : ''}`;
+  const [, typed = '', value] =
+    /^(--[^=]+)(?:=(.*))?$/s.exec(word) ?? /^(-[^-])=?(.+)?$/s.exec(word) ?? [];
+  const found = findFlag(typed, flags);
+  if (found === undefined) {
+    if (value === undefined || !findFlag(typed.replace(/^--no-/, '--'), flags)) return word;
+    throw usageError(`${typed} takes no value`);
+  }
+  const long = `--${kebab(found.name)}`;
+  if (value === undefined) return long;
+  return `${long}=${found.flag.isSwitch ? parseBoolean(value, long) : value}`;
 }
 
 function readGiven(value: unknown): Given {
@@ -83,8 +85,9 @@ function unguarded(text: string): string {
 
 /** `put <key> [value]`. */
 export function usageOf({ names, positionals }: Command): string {
-  const shown = Object.entries(positionals).map(([name, { isRequired, isMany }]) => {
+  const shown = Object.entries(positionals).map(([name, { isRequired, isMany, followsDashes }]) => {
     const word = `${kebab(name)}${isMany ? '..' : ''}`;
+    if (followsDashes) return `-- <${word}>`;
     return isRequired ? `<${word}>` : `[${word}]`;
   });
   return [names[0], ...shown].join(' ');
@@ -99,7 +102,7 @@ export function describeCommand(command: Command, program: string): Promise<stri
     .updateStrings({ 'Positionals:': 'Arguments:', 'Options:': 'Flags:' })
     .usage(`${program}${usage}\n\n${describe}`)
     // Yargs explains arguments only of a command, and `$0` is the one without a name.
-    .command(usage.replace(names[0], '$0'), false, (own) => {
+    .command(usage.replace(names[0], '$0').replace(' -- ', ' '), false, (own) => {
       for (const [name, argument] of Object.entries(positionals)) {
         own.positional(kebab(name), { describe: argument.describe });
       }
@@ -109,10 +112,57 @@ export function describeCommand(command: Command, program: string): Promise<stri
     .wrap(Math.max(80, Math.min(100, process.stdout.columns ?? 100)))
     .help(false)
     .version(false);
+  for (const heading of flagHeadings) {
+    const members = Object.keys(flags).filter((name) => flagHeading(name) === heading);
+    help.group(members.map(kebab), heading);
+  }
   // Without types, which would fill the lines with notes on them.
   for (const [name, { letter, describe: meaning }] of Object.entries(flags)) {
     help.option(kebab(name), { describe: meaning, ...(letter && { alias: letter }) });
   }
   for (const [line, meaning] of examples) help.example(line.replaceAll('$0 ', program), meaning);
   return help.getHelp();
+}
+
+/** The first argument when a completion script asks for candidates. */
+export const completionRequest = '--get-yargs-completions';
+
+/** The completion script for bash, zsh or fish. */
+export function completionScript(shell: string): Promise<string> {
+  // Yargs takes the dialect from $SHELL, both now and when the script calls back.
+  process.env['SHELL'] = shell;
+  const callback = `quorate ${completionRequest}`;
+  return new Promise((resolve) => {
+    yargs()
+      .scriptName('quorate')
+      .completion()
+      .parseSync(['completion'], {}, (_error, _parsed, script) =>
+        resolve(script.replace(callback, `env SHELL=${shell} ${callback}`)),
+      );
+  });
+}
+
+/** Candidates for the last of the words. Without any, the shell completes file names. */
+export async function completeWords(
+  words: readonly string[],
+  commands: readonly Command[],
+): Promise<readonly string[]> {
+  const parser = yargs().help(false).version(false).exitProcess(false);
+  const [command] = words
+    .slice(0, -1)
+    .flatMap((word) => commands.filter(({ names }) => names.includes(word)));
+  if (command === undefined) {
+    for (const { names, describe } of commands) parser.command(names[0], describe);
+    return parser.getCompletion(['']);
+  }
+  const hasChoices = findFlag(words.at(-2) ?? '', command.flags)?.flag.choices !== undefined;
+  if (!hasChoices && !words.at(-1)?.startsWith('-')) return [];
+  for (const [name, { describe, letter, choices }] of Object.entries(command.flags)) {
+    parser.option(kebab(name), {
+      describe,
+      ...(choices && { choices }),
+      ...(letter && { alias: letter }),
+    });
+  }
+  return parser.getCompletion(hasChoices ? words.slice(-2) : ['--']);
 }

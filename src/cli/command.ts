@@ -7,11 +7,33 @@ export type Given = string | false | undefined;
 /** All words that were given for an argument that takes many. */
 export type GivenMany = readonly string[];
 
+/** What was typed, by the names of flags and arguments. */
+export type GivenValues = Map<string, Given | GivenMany>;
+
+/** A word that was typed. */
+export interface Word {
+  readonly text: string;
+  /** A quoted word is never a flag or a level. */
+  readonly isQuoted: boolean;
+}
+
 /** A flag, or a positional argument. */
 export interface Flag<Value = unknown> {
   readonly describe: string;
   /** A letter that stands for the name of a flag. */
   readonly letter?: string;
+  /** Other names of a flag, accepted from every source but not shown in help. */
+  readonly aliases?: readonly string[];
+  /** Values that shell completion offers. */
+  readonly choices?: readonly string[];
+  /** Whether the value is comma-separated, so that a config file may give it as an array. */
+  readonly isList?: true;
+  /** Whether the environment and config file are ignored, because the flag changes what the command does. */
+  readonly isCommandLineOnly?: true;
+  /** Whether an argument such as `-1` is a number rather than an unknown flag. */
+  readonly canBeNegative?: true;
+  /** Whether the last argument must come after `--`, because it has flags of its own. */
+  readonly followsDashes?: true;
   /** Whether a flag stands alone, without a value. */
   readonly isSwitch?: true;
   /** Whether a flag that takes a value can be turned off with `--no-`. */
@@ -47,6 +69,8 @@ export interface Command {
   readonly examples: readonly (readonly [line: string, meaning: string])[];
   /** What else there is to know. */
   readonly notes: string | (() => string);
+  /** Settings of other commands that users may expect to apply here, with the advice to print. */
+  readonly ignoredSettings?: Readonly<Record<string, string>>;
   /** Settles with the exit code; whatever it throws is reported in one sentence. */
   run(values: Readonly<Record<string, unknown>>, session: Session): Promise<ExitCode> | ExitCode;
 }
@@ -55,7 +79,7 @@ type NoFlags = Readonly<Record<never, Flag>>;
 
 interface CommandDefinition<Positionals extends Flags, Options extends Flags>
   extends Pick<Command, 'names' | 'describe'>,
-    Partial<Pick<Command, 'examples' | 'notes'>> {
+    Partial<Pick<Command, 'examples' | 'notes' | 'ignoredSettings'>> {
   readonly positionals?: Positionals;
   readonly flags?: Options;
   readonly run: (

@@ -1,20 +1,58 @@
 import { timeoutMsMax } from '../base/limits.ts';
-import { parseChoice, parseLevel, parsePartitioner } from '../model/choices.ts';
+import {
+  consistencyLevels,
+  parseBoolean,
+  parseChoice,
+  parseLevel,
+  parsePartitioner,
+} from '../model/choices.ts';
 import { parseDuration } from '../model/duration.ts';
 import { parseKey } from '../model/key-spelling.ts';
 import { parseHost } from '../model/node-address.ts';
 import { isNodeName } from '../model/replicas-file.ts';
 import { logLevels } from '../runtime/log-line.ts';
-import type { Flag, GivenMany } from './command.ts';
+import type { Flag, Flags, GivenMany } from './command.ts';
 import { usageError } from './exit-code.ts';
 import { readWhole } from './readers.ts';
-import { readTarget, readZookeeperTarget } from './target.ts';
+import { readServers, readZookeeperTarget } from './target.ts';
 
 /** The building blocks of flags, and the flags that several commands share. */
 
 /** How a name is typed: `dataDir` as `data-dir`. */
 export function kebab(name: string): string {
   return name.replace(/[A-Z]/g, (capital) => `-${capital.toLowerCase()}`);
+}
+
+/** Every name of a flag, without dashes, the preferred one first. */
+export function spellingsOf(name: string, { aliases = [] }: Flag): readonly string[] {
+  return [...new Set([kebab(name), name, ...aliases])];
+}
+
+/** The flag that a word such as `--data-dir` or `-s` names. */
+export function findFlag(
+  word: string,
+  flags: Flags,
+): { readonly name: string; readonly flag: Flag } | undefined {
+  return Object.entries(flags)
+    .map(([name, flag]) => ({ name, flag }))
+    .find(({ name, flag }) =>
+      word.startsWith('--')
+        ? spellingsOf(name, flag).includes(word.slice(2))
+        : flag.letter !== undefined && word === `-${flag.letter}`,
+    );
+}
+
+/** An optional flag with a comma-separated value. Spaces around the items are dropped. */
+export function optionalList<Value>(
+  describe: string,
+  parse: (text: string) => Value,
+): Flag<Value | undefined> {
+  const trimItems = (text: string): string =>
+    text
+      .split(',')
+      .map((item) => item.trim())
+      .join(',');
+  return { ...optional(describe, (text) => parse(trimItems(text))), isList: true };
 }
 
 /** A flag or an argument with a value; `undefined` if it is not given. */
@@ -39,7 +77,11 @@ export function preset<Value>(
 
 /** A flag that is off unless it is given. */
 export function toggle(describe: string): Flag<boolean> {
-  return { describe, isSwitch: true, read: (given) => given === 'true' };
+  return {
+    describe,
+    isSwitch: true,
+    read: (given) => typeof given === 'string' && parseBoolean(given),
+  };
 }
 
 /** An argument that must be given. */
@@ -49,12 +91,13 @@ export function required<Value>(describe: string, parse: (text: string) => Value
 
 const serversHelp =
   'the nodes to ask, as host:port[,host:port] [default: those of replicas.txt here]';
-export const serverFlag = { letter: 's', ...optional(serversHelp, readTarget) };
+export const serverFlag = { letter: 's', ...optionalList(serversHelp, readServers) };
 
 /** For commands that ask a node: ZooKeeper says which nodes there are. */
 export const nodesOfZookeeperFlag = {
   describe: 'ask a node that is registered in ZooKeeper, at host:port[,host:port][/root]',
   canBeOff: true,
+  isList: true,
   read: readZookeeperTarget,
 } as const;
 
@@ -78,6 +121,7 @@ export type OutputForm = (typeof outputForms)[number];
 
 export const outputFlag = {
   letter: 'o',
+  choices: outputForms,
   ...preset('table', 'form of the answer on stdout: table, json or raw', (text) =>
     parseChoice(text, outputForms, 'form of output'),
   ),
@@ -85,6 +129,7 @@ export const outputFlag = {
 
 export const consistencyFlag = {
   letter: 'c',
+  choices: consistencyLevels,
   ...preset('QUORUM', 'ONE, TWO, THREE, QUORUM or ALL', parseLevel),
 } as const;
 
@@ -160,7 +205,7 @@ export const nodeFlags = {
     'how long a new cluster with ZooKeeper waits for all its nodes, 1d at most',
     readStartupWindow,
   ),
-  allowedHosts: optional(
+  allowedHosts: optionalList(
     'names, apart from those in the replicas file, that browsers may reach a node by, as name[,name]',
     readHosts,
   ),
@@ -186,6 +231,7 @@ function readStartupWindow(text: string): number {
 
 /** Names as browsers send them, without ports. */
 function readHosts(text: string): readonly string[] {
+  if (text === '') return [];
   return text.split(',').map((name) => {
     const host = parseHost(name);
     if (host !== undefined) return host;

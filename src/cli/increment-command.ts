@@ -11,7 +11,10 @@ export const incrementCommand = defineCommand({
   describe: 'Add to a number, and print the sum',
   positionals: {
     key: keyArgument,
-    by: preset('1', 'a whole number; below 0 it is taken away', readNumber),
+    by: {
+      ...preset('1', 'a whole number; below 0 it is taken away', readNumber),
+      canBeNegative: true,
+    },
   },
   flags: {
     ...keyFlags,
@@ -22,7 +25,7 @@ export const incrementCommand = defineCommand({
   },
   examples: [
     ['$0 increment hits', 'adds 1; a key that does not exist counts as 0'],
-    ['$0 increment stock -- -3', 'takes 3 away'],
+    ['$0 increment stock -3', 'takes 3 away'],
   ],
   run: (args, session) =>
     session.ask(args, async (client) => {
@@ -36,5 +39,5 @@ export const incrementCommand = defineCommand({
 
 function readNumber(text: string): bigint {
   if (/^[+-]?\d{1,19}$/.test(text)) return BigInt(text);
-  throw usageError(`"${text}" is no whole number: write one such as 5, or -- -5 to take away`);
+  throw usageError(`"${text}" is no whole number: write one such as 5, or -5 to take away`);
 }

@@ -5,19 +5,20 @@
 
 import { QuorateError } from '../base/quorate-error.ts';
 import { settingsOfEnvironment } from '../model/settings.ts';
-import { programVersion } from '../runtime/program-version.ts';
 import { benchCommand } from './bench/bench-command.ts';
 import { certificatesCommand } from './certificates-command.ts';
 import { clientCommands } from './client-commands.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { runWords } from './command-line.ts';
 import { compactCommand } from './compact-command.ts';
+import { completionCommand } from './completion-command.ts';
 import { consoleCommand } from './console/console-command.ts';
 import { describeError, type ExitCode, exitCodeOf, exitCodes, exitCodesHelp } from './exit-code.ts';
 import { replicaCommand } from './replica-command.ts';
 import { commandLineSession } from './session.ts';
-import { print, say } from './terminal.ts';
+import { say } from './terminal.ts';
 import { userCommand } from './user-command.ts';
+import { versionCommand } from './version-command.ts';
 
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   if (error.code === 'EPIPE') process.exit();
@@ -37,10 +38,7 @@ try {
 }
 
 async function runCommand(words: readonly string[]): Promise<ExitCode> {
-  if (words[0] === '--version') {
-    print(programVersion());
-    return exitCodes.ok;
-  }
+  if (/^(--version|-v|-V)$/.test(words[0] ?? '')) return versionCommand.run({}, commandLineSession);
   return runWords(
     words.map((text) => ({ text, isQuoted: false })),
     {
@@ -51,9 +49,11 @@ async function runCommand(words: readonly string[]): Promise<ExitCode> {
         compactCommand,
         certificatesCommand,
         userCommand,
-        consoleCommand,
         ...clientCommands,
+        consoleCommand,
         benchCommand,
+        completionCommand,
+        versionCommand,
       ],
       hints: ['quorate help <command> explains a command.', ...exitCodesHelp],
       session: commandLineSession,

@@ -1,10 +1,10 @@
-import { closeSync, openSync, readSync } from 'node:fs';
 import { decodeText, parseHex } from '../base/bytes.ts';
 import { valueBytesMax } from '../base/limits.ts';
-import { QuorateError } from '../base/quorate-error.ts';
 import type { PlainValue } from '../client/answers.ts';
 import { parseDuration } from '../model/duration.ts';
 import { parseKey } from '../model/key-spelling.ts';
+import { toUtf8 } from '../runtime/text-encoding.ts';
+import { readFileUpTo } from '../runtime/text-file.ts';
 import { defineCommand } from './command.ts';
 import { exitCodes, usageError } from './exit-code.ts';
 import { keyArgument, keyFlags, optional, toggle } from './flags.ts';
@@ -18,7 +18,10 @@ export const putCommand = defineCommand({
   describe: 'Store a value under a key',
   positionals: {
     key: keyArgument,
-    value: optional('text, or - for standard input; see also --json, --hex and --file', String),
+    value: {
+      ...optional('text, or - for standard input; see also --json, --hex and --file', String),
+      canBeNegative: true,
+    },
   },
   flags: {
     ...keyFlags,
@@ -66,7 +69,7 @@ interface ValueArgs {
   readonly file: string | undefined;
 }
 
-const standardInput = 0;
+const standardInput = 'standard input';
 
 /** The value given by the arguments. @throws QuorateError CONFIGURATION */
 function readValue(args: ValueArgs, session: Session): PlainValue {
@@ -77,22 +80,20 @@ function readValue(args: ValueArgs, session: Session): PlainValue {
       'give one value: as an argument, as - for standard input, or with --file PATH',
     );
   }
-  if (value === undefined || value === '-') return readInput(args, session);
+  // A console reads its commands from standard input, so there a dash is the value itself.
+  if (value === undefined || (value === '-' && !session.isConsole)) return readInput(args);
   return json || hex ? parseValue(value, json) : { kind: 'text', text: value };
 }
 
 /** The value in a file or in standard input. */
-function readInput({ json, hex, file }: ValueArgs, session: Session): PlainValue {
-  if (file === undefined && session.isConsole) {
-    throw usageError('a console reads its commands from standard input: give the value itself');
-  }
-  const bytes = readBytes(file ?? standardInput);
+function readInput({ json, hex, file }: ValueArgs): PlainValue {
+  const bytes = readBytes(file);
   if (file !== undefined && !json && !hex) return { kind: 'bytes', bytes };
-  const text = readText(bytes, file);
+  const text = readText(json || hex ? toUtf8(bytes, file ?? standardInput) : bytes, file);
   return json || hex ? parseValue(text.trim(), json) : { kind: 'text', text };
 }
 
-function readText(bytes: Buffer, file = 'standard input'): string {
+function readText(bytes: Buffer, file: string = standardInput): string {
   const text = decodeText(bytes);
   if (text !== undefined) return text;
   throw usageError(
@@ -111,23 +112,10 @@ function parseValue(text: string, isJson: boolean): PlainValue {
 const inputBytesMax = 16 * valueBytesMax;
 
 /** Reads all of a file or of standard input, which may never end. */
-function readBytes(source: string | number): Buffer {
-  const name = source === standardInput ? 'standard input' : source;
-  const bytes = Buffer.allocUnsafe(inputBytesMax + 1);
-  let length = 0;
-  try {
-    const descriptor = typeof source === 'number' ? source : openSync(source, 'r');
-    try {
-      for (let read = -1; read !== 0 && length < bytes.length; length += read) {
-        read = readSync(descriptor, bytes, { offset: length });
-      }
-    } finally {
-      if (descriptor !== source) closeSync(descriptor);
-    }
-  } catch (error: unknown) {
-    const { reason } = QuorateError.from(error).details;
-    throw usageError(`cannot read ${name} (${reason}): name a file that exists`);
-  }
-  if (length <= inputBytesMax) return bytes.subarray(0, length);
-  throw usageError(`${name} is too long: a value may have ${valueBytesMax} bytes at most`);
+function readBytes(file: string | undefined): Buffer {
+  const bytes = readFileUpTo(file ?? 0, inputBytesMax);
+  if (bytes !== undefined) return bytes;
+  throw usageError(
+    `${file ?? standardInput} is too long: a value may have ${valueBytesMax} bytes at most`,
+  );
 }

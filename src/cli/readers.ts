@@ -1,7 +1,8 @@
-import { readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { QuorateError } from '../base/quorate-error.ts';
 import { parsePort } from '../model/node-address.ts';
 import { type NodeAddress, parseReplicas } from '../model/replicas-file.ts';
+import { readTextFile } from '../runtime/text-file.ts';
 import { usageError } from './exit-code.ts';
 
 /** Readers of what people type. All throw QuorateError CONFIGURATION. */
@@ -50,13 +51,10 @@ function requireExact(json: string): void {
 
 /** The nodes of a replicas file; an error names the file, and the line if one is wrong. */
 export function readReplicas(path: string): readonly NodeAddress[] {
-  let text: string;
-  try {
-    text = readFileSync(path, 'utf8');
-  } catch {
+  if (!existsSync(path)) {
     throw usageError(
       `cannot read the replicas file ${path}: name a file with "name host port" lines`,
     );
   }
-  return parseReplicas(text, path);
+  return parseReplicas(readTextFile(path), path);
 }

@@ -9,7 +9,15 @@ import { SystemClock } from '../runtime/system-clock.ts';
 import { defineCommand, type ValuesOf } from './command.ts';
 import { dataFlags, directoryOf } from './data-flags.ts';
 import { type ExitCode, exitCodes, usageError } from './exit-code.ts';
-import { modeHelp, nodeFlags, optional, required, toggle, zookeeperHelp } from './flags.ts';
+import {
+  modeHelp,
+  nodeFlags,
+  optional,
+  optionalList,
+  required,
+  toggle,
+  zookeeperHelp,
+} from './flags.ts';
 import { readPort, readReplicas, readWhole } from './readers.ts';
 import { nodeClock } from './test-clock.ts';
 
@@ -46,10 +54,13 @@ const replicaFlags = {
     ...optional('file that says who may do what; quorate user makes it', String),
     canBeOff: true,
   },
-  doors: optional(
-    'how many processes speak with clients, so that the node has time for the data; 0 for none [default: one for each core, 4 at most; none with a single core]',
-    (text) => readWhole(text, '--doors', 0, doorsMax),
-  ),
+  workers: {
+    ...optional(
+      'number of worker processes that handle client connections; 0 for none [default: one per core, at most 4; none on a single core]',
+      (text) => readWhole(text, '--workers', 0, workersMax),
+    ),
+    aliases: ['doors'],
+  },
   rebuild: toggle(
     'start empty and copy the data from the other replicas; the old data is set aside',
   ),
@@ -58,16 +69,17 @@ const replicaFlags = {
   ),
   restore: toggle('start from a snapshot; for every node of a cluster that is restored as a whole'),
   // A launcher says `--no-zookeeper` to override the environment.
-  zookeeper: { ...optional(zookeeperHelp, parseZookeeper), canBeOff: true },
+  zookeeper: { ...optionalList(zookeeperHelp, parseZookeeper), canBeOff: true },
   zookeeperAuth: optional(
     'user:password that protects the data in ZooKeeper; safer in QUORATE_ZOOKEEPER_AUTH',
     parseZookeeperAuth,
   ),
 } as const;
 
-const doorsMax = 64;
-/** Each needs memory, and a node can hardly keep more than four busy. A call takes a door more time than the node. */
-function doorsByDefault(): number {
+const workersMax = 64;
+
+/** Each worker costs memory, and one engine rarely keeps more than four busy. */
+function defaultWorkers(): number {
   const cores = availableParallelism();
   return cores === 1 ? 0 : Math.min(4, cores);
 }
@@ -85,6 +97,10 @@ export const replicaCommand = defineCommand({
     ['$0 replica replica4 --join 10.0.0.1:9090', ''],
   ],
   notes: 'The node logs to stderr. SIGTERM and Ctrl-C drain and stop it.',
+  ignoredSettings: {
+    secure: 'use --certificate and --users',
+    mode: 'give the mode as the fourth argument',
+  },
   run: runReplica,
 });
 
@@ -159,7 +175,7 @@ async function serve(
         restore: args.restore,
       }),
       ...accessOf(args),
-      doors: args.doors ?? doorsByDefault(),
+      doors: args.workers ?? defaultWorkers(),
       tombstoneAgeMs: args.tombstoneAge,
       ...(hintLimit !== undefined && { hintLimits: { hintsPerTargetMax: hintLimit } }),
     },

@@ -1,5 +1,6 @@
 import { type Coordinator, nameOf, type OnMoved, openCoordinator } from '../client/coordinator.ts';
 import type { NodeClient } from '../client/node-client.ts';
+import type { Warn } from '../model/source-line.ts';
 import { parseTarget } from '../model/target.ts';
 import { describeMove, type TargetArgs, targetOf } from './target.ts';
 import { print, printBytes, say } from './terminal.ts';
@@ -28,6 +29,14 @@ export interface Session {
    * Calls a single node, for its own data or for a stream, and says which one if it had a choice.
    */
   askOne<Result>(args: AskArgs, call: Call<Result>): Promise<Result>;
+}
+
+/** Starts every warning on stderr. */
+export const warningPrefix = 'quorate: warning: ';
+
+/** Prints warnings through a session. */
+export function warnTo(session: Session): Warn {
+  return (message) => session.say(warningPrefix + message);
 }
 
 export interface AskArgs extends TargetArgs {

@@ -19,8 +19,10 @@ export interface TargetArgs extends Credentials {
 }
 
 /** The target named by the flags; `undefined` if they name none. */
-export function givenTarget({ server, zookeeper }: TargetArgs): string | undefined {
-  return zookeeper ?? server;
+export function givenTarget({ server, zookeeper, certificate }: TargetArgs): string | undefined {
+  if (!server?.startsWith(tlsScheme)) return zookeeper ?? server;
+  if (certificate !== undefined) return server.slice(tlsScheme.length);
+  throw usageError(`${server} needs --certificate: give your own certificate, or authority.crt`);
 }
 
 /**
@@ -30,6 +32,11 @@ export function givenTarget({ server, zookeeper }: TargetArgs): string | undefin
 export function targetOf(args: TargetArgs): string {
   return givenTarget(args) ?? localNodes();
 }
+
+const tlsScheme = 'https://';
+
+/** The client port of the first node of a default cluster. */
+export const portDefault = 9090;
 
 const replicasFile = 'replicas.txt';
 const shippedFile = fileURLToPath(new URL('../../../replicas.txt', import.meta.url));
@@ -51,8 +58,22 @@ export function readTarget(text: string): string {
       `leave out "${text.slice(question)}": commands have flags for that, such as --timeout`,
     );
   }
-  const target = parseTarget(text);
+  const target = parseTarget(
+    text.startsWith(zookeeperScheme) ? text : text.split(',').map(toHostPort).join(','),
+  );
   return target.kind === 'nodes' ? target.addresses.join(',') : text;
+}
+
+/** Like {@link readTarget}, but keeps `https://` so that {@link givenTarget} can insist on TLS. */
+export function readServers(text: string): string {
+  if (!text.includes(tlsScheme)) return readTarget(text);
+  return tlsScheme + readTarget(text.replaceAll(tlsScheme, 'http://'));
+}
+
+/** Accepts a dashboard URL, and a host without a port. A bare number is not taken for a host. */
+function toHostPort(address: string): string {
+  if (address.startsWith('http://')) return address.slice('http://'.length).replace(/\/$/, '');
+  return /^(?!\d+$)([\w.-]+|\[.*\])$/.test(address) ? `${address}:${portDefault}` : address;
 }
 
 /** Reads a client's `--zookeeper`; `--no-zookeeper` arrives as false. */

@@ -1,18 +1,21 @@
 import { existsSync } from 'node:fs';
 import { hashOf, makeSecret } from '../certificates/secret.ts';
 import { parseChoice } from '../model/choices.ts';
-import { parseUsers, withoutUser, withUser } from '../model/users-file.ts';
-import { readText } from '../runtime/followed-file.ts';
+import { formatKey } from '../model/key-spelling.ts';
+import { formatPrefix, type KeyVerb } from '../model/role-line.ts';
+import { parseUsers, type User, withoutUser, withUser } from '../model/users-file.ts';
 import { replaceFile } from '../runtime/replace-file.ts';
 import { SystemRandom } from '../runtime/system-random.ts';
+import { readTextFile } from '../runtime/text-file.ts';
 import { defineCommand } from './command.ts';
 import { exitCodes, usageError } from './exit-code.ts';
 import { optional, outputFlag, preset, required, toggle } from './flags.ts';
-import { printRows } from './table.ts';
+import { warnTo } from './session.ts';
+import { printRows, type Rows } from './table.ts';
 
 const actions = ['add', 'remove', 'list'] as const;
 
-/** `quorate user`: changes a users file. `list -o json`: `[{name, roles, hasSecret}]`. */
+/** `quorate user`: changes a users file. `list -o json`: `[{name, roles, hasSecret, read, write}]`. */
 export const userCommand = defineCommand({
   names: ['user'],
   describe: 'Add, remove or list those who may use a cluster',
@@ -31,29 +34,24 @@ export const userCommand = defineCommand({
     ['$0 user add ada status --certificate-only', 'who comes with a certificate'],
   ],
   notes:
-    'Nodes that run with --users take a changed file within a second; give the same file to all of them. The role status allows to look at the state of the cluster, admin allows everything. Other roles have lines of their own in the file, such as "role shop read,write cart:".',
+    'Nodes that run with --users take a changed file within a second; give the same file to all of them. The role status allows to look at the state of the cluster, admin allows everything. Other roles have lines of their own in the file, such as "role shop read,write cart:". Put a prefix in double quotes if it contains spaces or starts with #.',
   run: ({ action, name, roles = 'status', users: path, certificateOnly, output }, session) => {
+    const text = action === 'add' && !existsSync(path) ? '' : readTextFile(path);
+    const users = parseUsers(text, path, warnTo(session));
     if (action === 'list') {
-      const users = parseUsers(readText(path), path).map((user) => {
-        return { name: user.name, roles: user.roles, hasSecret: user.secretHash !== undefined };
-      });
-      printRows(session, output, {
-        json: users,
-        head: ['name', 'roles', 'secret'],
-        rows: users.map((user) => [user.name, user.roles.join(), user.hasSecret ? 'yes' : '-']),
-      });
+      printRows(session, output, rowsOf(users));
       return exitCodes.ok;
     }
     if (name === undefined)
       throw usageError(`a name is missing: write quorate user ${action} NAME`);
     if (action === 'remove') {
-      replaceFile(path, withoutUser(readText(path), path, name), fileMode);
+      replaceFile(path, withoutUser(text, path, name), fileMode);
       session.say(`quorate: ${name} is no longer in ${path}`);
       return exitCodes.ok;
     }
     const secret = certificateOnly ? undefined : makeSecret(new SystemRandom());
     const user = { name, roles, secretHash: secret && hashOf(secret) };
-    replaceFile(path, withUser(existsSync(path) ? readText(path) : '', path, user), fileMode);
+    replaceFile(path, withUser(text, path, user), fileMode);
     session.say(
       `quorate: ${name} is in ${path} now${secret === undefined ? '' : '; the secret is'}`,
     );
@@ -64,3 +62,33 @@ export const userCommand = defineCommand({
 
 /** Hashes of such secrets tell nothing. */
 const fileMode = 0o644;
+
+function rowsOf(users: readonly User[]): Rows {
+  const describe = (user: User, verb: KeyVerb): string =>
+    effectivePrefixes(user, verb)
+      .map((prefix) => (prefix.length === 0 ? '(all keys)' : formatPrefix(prefix)))
+      .join(' ') || '(none)';
+  return {
+    json: users.map((user) => ({
+      name: user.name,
+      roles: user.roles,
+      hasSecret: user.secretHash !== undefined,
+      read: effectivePrefixes(user, 'read').map(formatKey),
+      write: effectivePrefixes(user, 'write').map(formatKey),
+    })),
+    head: ['name', 'roles', 'secret', 'read', 'write'],
+    rows: users.map((user) => [
+      user.name,
+      user.roles.join(),
+      user.secretHash === undefined ? '-' : 'yes',
+      describe(user, 'read'),
+      describe(user, 'write'),
+    ]),
+  };
+}
+
+/** The distinct prefixes of all the user's roles. The empty prefix stands for all keys. */
+function effectivePrefixes({ isAdmin, prefixes }: User, verb: KeyVerb): readonly Uint8Array[] {
+  const distinct = new Map(prefixes[verb].map((prefix) => [formatKey(prefix), prefix]));
+  return isAdmin || distinct.has('') ? [new Uint8Array()] : [...distinct.values()];
+}

@@ -1,9 +1,10 @@
 import { QuorateError } from '../base/quorate-error.ts';
+import { quote } from '../base/quote.ts';
 import { type ConsistencyLevel, consistencyLevels } from './consistency-level.ts';
 import { partitionerNames } from './partitioner.ts';
 import { type RepairMode, repairModes } from './repair-mode.ts';
 
-/** Flags whose value is one of a few words, in upper or lower case. */
+/** Flags whose value is one of a few words, in any case and with any word separator. */
 
 export { type ConsistencyLevel, consistencyLevels, type RepairMode };
 
@@ -13,12 +14,29 @@ export function parseChoice<Word extends string>(
   words: readonly Word[],
   what: string,
 ): Word {
-  const lower = text.toLowerCase();
-  const found = words.find((word) => word.toLowerCase() === lower);
+  const found = words.find((word) => normalize(word) === normalize(text));
   if (found !== undefined) return found;
   const known = words.length === 1 ? words.join() : `one of ${words.join(', ')}`;
-  const message = `"${text}" is not a ${what}: use ${known}`;
+  const message = `${quote(text)} is not a ${what}: use ${known}`;
   throw new QuorateError('CONFIGURATION', { text }, message);
+}
+
+function normalize(word: string): string {
+  return word.toLowerCase().replace(/[-_\s]/g, '');
+}
+
+/** The value of a boolean word in any case, or `undefined` for other text. */
+export function booleanOf(text: string): boolean | undefined {
+  if (/^(true|1|yes|on)$/i.test(text.trim())) return true;
+  return /^(false|0|no|off)$/i.test(text.trim()) ? false : undefined;
+}
+
+/** @param name the flag to name in the error. @throws QuorateError CONFIGURATION */
+export function parseBoolean(text: string, name?: string): boolean {
+  const value = booleanOf(text);
+  if (value !== undefined) return value;
+  const message = `${quote(text)} is not a boolean: use true/false, 1/0, yes/no or on/off`;
+  throw new QuorateError('CONFIGURATION', { text }, name ? `${name}: ${message}` : message);
 }
 
 export const parseLevel = (text: string) => parseChoice(text, consistencyLevels, 'level');

@@ -1,23 +1,49 @@
 import { QuorateError } from '../base/quorate-error.ts';
+import { quote } from '../base/quote.ts';
 
-/** Durations as people write them: a number and a unit, such as `500ms`, `2s` or `1.5m`. */
+/** Parses and formats durations: `500ms`, `1.5s`, `1h30m`, `10 min` or ISO 8601 (`PT10M`). */
 
-const unitsMs = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
+const units: readonly (readonly [names: RegExp, unitMs: number])[] = [
+  [/^(ms|msecs?|millis|milliseconds?)$/i, 1],
+  [/^(s|secs?|seconds?)$/i, 1_000],
+  [/^(m|mins?|minutes?)$/i, 60_000],
+  [/^(h|hrs?|hours?)$/i, 3_600_000],
+  [/^(d|days?)$/i, 86_400_000],
+  [/^(w|wks?|weeks?)$/i, 604_800_000],
+];
+
+const termPattern = /(\d+(?:\.\d+)?|\.\d+)\s*([a-z]*)(?:,?\s+)?/giy;
+const isoPattern = /^P((?:[\d.]+[WD])*)(?:T((?:[\d.]+[HMS])+))?$/i;
+/** A leading capital M means months in ISO 8601 and systemd, so it is not read as minutes. */
+const calendarPattern = /^[\d.]+\s*M\b|^[Pp][^Tt]*[YMym]|\d\s*([Yy]|[Mm][Oo])/;
+const syntaxAdvice = 'write a number and its unit, such as 500ms, 2s, 10m or 1h30m';
 
 /**
- * Reads a duration as milliseconds.
+ * Parses a duration into milliseconds.
  *
- * @throws QuorateError CONFIGURATION if it is not a positive number with a unit.
+ * @throws QuorateError CONFIGURATION naming the cause, unless the duration is positive and has units.
  */
 export function parseDuration(text: string): number {
-  const [, amount, unit] = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(text.trim()) ?? [];
-  const durationMs = Number(amount) * unitsMs[(unit ?? 'ms') as keyof typeof unitsMs];
-  if (Number.isFinite(durationMs) && durationMs > 0) return durationMs;
-  throw new QuorateError(
-    'CONFIGURATION',
-    { text },
-    `"${text}" is not a duration: write a number and its unit, such as 500ms, 2s or 1m`,
-  );
+  const invalid = (cause: string): QuorateError =>
+    new QuorateError('CONFIGURATION', { text }, `${quote(text)} is not a duration: ${cause}`);
+  const trimmed = text.trim();
+  if (calendarPattern.test(trimmed)) {
+    throw invalid('months and years vary in length; use d for days or m for minutes');
+  }
+  const terms = isoPattern.exec(trimmed)?.slice(1).join('') ?? trimmed;
+  if (terms === '' || terms.replace(termPattern, '') !== '') throw invalid(syntaxAdvice);
+  let totalMs = 0;
+  let previousUnitMs = Number.POSITIVE_INFINITY;
+  for (const [, amount, unit = ''] of terms.matchAll(termPattern)) {
+    if (unit === '') throw invalid(`${Number(amount)} has no unit; add ms, s, m, h, d or w`);
+    const [, unitMs] = units.find(([names]) => names.test(unit)) ?? [];
+    if (unitMs === undefined) throw invalid(`unknown unit ${quote(unit)}; use ms, s, m, h, d or w`);
+    if (unitMs >= previousUnitMs) throw invalid('use each unit once, the largest first');
+    previousUnitMs = unitMs;
+    totalMs += Number(amount) * unitMs;
+  }
+  if (Number.isFinite(totalMs) && totalMs > 0) return totalMs;
+  throw invalid('it must be finite and greater than zero');
 }
 
 /** Formats milliseconds for people, in the unit that fits. */

@@ -1,4 +1,5 @@
-import { QuorateError } from '../base/quorate-error.ts';
+import type { QuorateError } from '../base/quorate-error.ts';
+import { quote } from '../base/quote.ts';
 import {
   formatHostPort,
   type NodeAddress,
@@ -8,6 +9,8 @@ import {
   portMax,
 } from './node-address.ts';
 import { tokenCount } from './partitioner.ts';
+import { type ReplicaRow, replicaRows } from './replica-rows.ts';
+import { errorAt, type SourceLine } from './source-line.ts';
 
 /**
  * The file that lists the nodes, one `name host port [peer-port]` per line. Its order is the order of
@@ -34,11 +37,9 @@ export function isNodeName(text: string): boolean {
 export function parseReplicas(text: string, path: string): readonly NodeAddress[] {
   const replicas: NodeAddress[] = [];
   const lineOf = new Map<string, number>();
-  for (const [index, full] of text.split(/\r?\n/).entries()) {
-    const line = full.replace(/#.*$/, '').trim();
-    if (line === '') continue;
-    const place = { path, line: index + 1 };
-    const replica = parseLine(line, place);
+  for (const row of replicaRows(text, path)) {
+    const place = row.source;
+    const replica = parseRow(row);
     const peers = formatHostPort({ host: replica.host, port: peerPortOf(replica) });
     for (const taken of [
       `name ${replica.name}`,
@@ -60,30 +61,28 @@ export function parseReplicas(text: string, path: string): readonly NodeAddress[
   throw refused({ path, line: 1 }, 'there are no nodes; write one "name host port" a line');
 }
 
-interface Place {
-  readonly path: string;
-  readonly line: number;
-}
-
-function parseLine(line: string, place: Place): NodeAddress {
-  const [name = '', host = '', portText = '', peerPortText, ...rest] = line.split(/\s+/);
+function parseRow({ text: line, cells, source: place }: ReplicaRow): NodeAddress {
+  const [name = '', host = '', portText = '', peerPortText, ...rest] = cells;
   if (portText === '' || rest.length > 0) {
     throw refused(
       place,
-      `"${line}" is not "name host port"; write these three with spaces, and a port for peers if it needs one`,
+      `${quote(line)} is not "name host port", "name host:port" or "name host port peer-port"`,
     );
   }
   if (!isNodeName(name)) {
     throw refused(
       place,
-      `"${name}" cannot be the name of a node; use 1 to 63 of the characters A-Z a-z 0-9 . _ -`,
+      `${quote(name)} cannot be the name of a node; use 1 to 63 of the characters A-Z a-z 0-9 . _ -`,
     );
   }
   const port = readPort(portText, place);
   const peerPort = peerPortText === undefined ? undefined : readPort(peerPortText, place);
   const bare = parseHost(host);
   if (bare === undefined) {
-    throw refused(place, `"${host}" is not a host; use a name or an address, the port after it`);
+    throw refused(
+      place,
+      `${quote(host)} is not a host; use a name or an address, the port after it`,
+    );
   }
   const address = { name, host: bare, port, ...(peerPort !== undefined && { peerPort }) };
   if (peerPortOf(address) <= portMax) return address;
@@ -93,12 +92,12 @@ function parseLine(line: string, place: Place): NodeAddress {
   );
 }
 
-function readPort(text: string, place: Place): number {
+function readPort(text: string, place: SourceLine): number {
   const port = parsePort(text);
   if (port !== undefined) return port;
-  throw refused(place, `"${text}" is not a port; use a number from 1 to ${portMax}`);
+  throw refused(place, `${quote(text)} is not a port; use a number from 1 to ${portMax}`);
 }
 
-function refused({ path, line }: Place, sentence: string): QuorateError {
-  return new QuorateError('CONFIGURATION', { path, line }, `${path}:${line}: ${sentence}.`);
+function refused(place: SourceLine, message: string): QuorateError {
+  return errorAt(place, `${message}.`);
 }

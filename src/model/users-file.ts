@@ -1,7 +1,7 @@
-import { encodeText } from '../base/bytes.ts';
 import { QuorateError } from '../base/quorate-error.ts';
-import { parseKey } from './key-spelling.ts';
-import { isNodeName } from './replicas-file.ts';
+import { quote } from '../base/quote.ts';
+import { builtInRoles, type Grant, type KeyVerb, parseRole } from './role-line.ts';
+import { errorAt, type SourceLine, type Warn } from './source-line.ts';
 
 /**
  * The file that says who may do what:
@@ -25,105 +25,115 @@ export interface User {
   readonly secretHash: string | undefined;
 }
 
-const keyVerbs = ['read', 'write'] as const;
+export type { KeyVerb };
 
-/** What can be allowed for some keys and not for others. */
-export type KeyVerb = (typeof keyVerbs)[number];
-
-/** The roles that are always there. */
-const givenRoles: readonly string[] = ['admin', 'status'];
 const hashPattern = /^sha256:([0-9a-f]{64})$/;
 
-interface Right {
-  readonly role: string;
-  readonly verbs: readonly KeyVerb[];
-  readonly prefix: Uint8Array;
+/** Whether a text is a valid user name. Email addresses are. */
+export function isUserName(text: string): boolean {
+  return /^[A-Za-z0-9._+@-]{1,128}$/.test(text);
 }
+
+/** The message for a name that {@link isUserName} rejects. */
+export function invalidUserName(name: string): string {
+  return `${quote(name)} cannot be a name; use 1 to 128 of the characters A-Z a-z 0-9 . _ - + @`;
+}
+
+interface UserLine extends Pick<User, 'name' | 'roles' | 'secretHash'> {
+  readonly source: SourceLine;
+}
+
+type Roles = ReadonlyMap<string, readonly Grant[]>;
 
 /**
  * Parses a users file.
  *
- * @param path the file's path, for error messages.
+ * @param path the file's path, for messages.
+ * @param warn called for lines that probably grant less than intended.
  * @throws QuorateError CONFIGURATION naming file and line.
  */
-export function parseUsers(text: string, path: string): readonly User[] {
-  const rights: Right[] = [];
-  const users: (Pick<User, 'name' | 'roles' | 'secretHash'> & { readonly refuse: Refuse })[] = [];
-  for (const [index, full] of text.split(/\r?\n/).entries()) {
-    const [kind = '', ...words] = wordsOf(full);
-    const refuse = (why: string) =>
-      new QuorateError('CONFIGURATION', { path, line: index + 1 }, `${path}:${index + 1}: ${why}`);
-    if (kind === '') continue;
-    if (kind === 'role') rights.push(parseRole(words, refuse));
-    else if (kind === 'user') users.push({ ...parseUser(words, refuse), refuse });
-    else throw refuse(`"${kind}" is neither role nor user`);
+export function parseUsers(
+  text: string,
+  path: string,
+  warn: Warn = () => undefined,
+): readonly User[] {
+  const roles = new Map<string, Grant[]>(builtInRoles.map((role) => [role, []]));
+  const users: UserLine[] = [];
+  for (const [index, line] of text.split(/\r?\n/).entries()) {
+    const { words, comment } = splitLine(line);
+    const [kind, ...rest] = words;
+    const source = { path, line: index + 1 };
+    if (kind === 'role') {
+      const grant = parseRole(rest, comment, source, warn);
+      if (!roles.has(grant.role)) roles.set(grant.role, []);
+      roles.get(grant.role)?.push(grant);
+    } else if (kind === 'user') users.push(parseUser(rest, source));
+    else if (kind !== undefined) throw errorAt(source, `${quote(kind)} is neither role nor user`);
   }
-  const names = new Set<string>();
-  return users.map(({ refuse, ...user }) => {
-    if (names.has(user.name)) throw refuse(`${user.name} has a line already`);
-    names.add(user.name);
-    const known = [...givenRoles, ...rights.map(({ role }) => role)];
-    const unknown = user.roles.find((role) => !known.includes(role));
-    if (unknown !== undefined) {
-      throw refuse(`there is no role "${unknown}": use one of ${[...new Set(known)].join(', ')}`);
-    }
-    const prefixesOf = (verb: KeyVerb) =>
-      rights
-        .filter(({ role, verbs }) => user.roles.includes(role) && verbs.includes(verb))
-        .map(({ prefix }) => prefix);
-    const prefixes = { read: prefixesOf('read'), write: prefixesOf('write') };
+  rejectDuplicates(users);
+  // Users with the same roles share their prefix lists.
+  const shared = new Map<string, User['prefixes']>();
+  return users.map(({ source, ...user }) => {
+    const prefixes = shared.get(user.roles.join()) ?? prefixesOf(user.roles, roles, source);
+    shared.set(user.roles.join(), prefixes);
     return { ...user, isAdmin: user.roles.includes('admin'), prefixes };
   });
 }
 
-type Refuse = (why: string) => QuorateError;
-
-/** The words of a line, without its comment. */
-function wordsOf(line: string): readonly string[] {
-  const words = line.split(/\s+/).filter((word) => word !== '');
-  const comment = words.findIndex((word) => word.startsWith('#'));
-  return comment === -1 ? words : words.slice(0, comment);
+/** A word that starts with `#` begins a comment, unless it is inside double quotes. */
+function splitLine(line: string): { readonly words: readonly string[]; readonly comment: string } {
+  const words: string[] = line.match(/#.*|"(?:[^"\\]|\\.)*"\S*|\S+/gs) ?? [];
+  const comment = words.at(-1)?.startsWith('#') ? words.pop() : undefined;
+  return { words, comment: comment ?? '' };
 }
 
-function parseRole(words: readonly string[], refuse: Refuse): Right {
-  const [role = '', verbList = '', prefix, ...rest] = words;
-  if (verbList === '' || rest.length > 0) {
-    throw refuse('write "role NAME read,write PREFIX"; without a prefix it is for all keys');
+function rejectDuplicates(users: readonly UserLine[]): void {
+  const names = new Set<string>();
+  const owners = new Map<string, string>();
+  for (const { name, secretHash, source } of users) {
+    if (names.has(name)) throw errorAt(source, `${name} has a line already`);
+    names.add(name);
+    if (secretHash === undefined) continue;
+    const owner = owners.get(secretHash);
+    if (owner !== undefined) {
+      throw errorAt(source, `${name} and ${owner} share an API token: give each user their own`);
+    }
+    owners.set(secretHash, name);
   }
-  if (!isNodeName(role) || givenRoles.includes(role)) {
-    throw refuse(`"${role}" cannot be the name of a role`);
-  }
-  const verbs = verbList.split(',').map((word) => {
-    const verb = keyVerbs.find((each) => each === word);
-    if (verb === undefined) throw refuse(`"${word}" cannot be allowed: use ${keyVerbs.join(', ')}`);
-    return verb;
+}
+
+const listedRolesMax = 20;
+
+function prefixesOf(names: readonly string[], roles: Roles, source: SourceLine): User['prefixes'] {
+  const grants = [...new Set(names)].flatMap((name) => {
+    const found = roles.get(name);
+    if (found !== undefined) return found;
+    const known = [...roles.keys()].slice(0, listedRolesMax).join(', ');
+    throw errorAt(source, `there is no role ${quote(name)}: use one of ${known}`);
   });
-  return { role, verbs, prefix: parsePrefix(prefix, refuse) };
+  const granted = (verb: KeyVerb): readonly Uint8Array[] =>
+    grants.filter(({ verbs }) => verbs.includes(verb)).map(({ prefix }) => prefix);
+  return { read: granted('read'), write: granted('write') };
 }
 
-function parsePrefix(prefix: string | undefined, refuse: Refuse): Uint8Array {
-  if (prefix === undefined) return new Uint8Array();
-  try {
-    const key = parseKey(prefix);
-    return typeof key === 'string' ? encodeText(key) : key;
-  } catch (error: unknown) {
-    throw refuse(QuorateError.from(error).message);
-  }
-}
-
-function parseUser(words: readonly string[], refuse: Refuse) {
+function parseUser(words: readonly string[], source: SourceLine): UserLine {
   const [name = '', roleList = '', hash, ...rest] = words;
+  if (/\s|,$/.test(roleList)) throw errorAt(source, 'separate roles by commas without spaces');
   if (roleList === '' || rest.length > 0) {
-    throw refuse('write "user NAME ROLE,ROLE sha256:…"; quorate user add makes such lines');
+    throw errorAt(
+      source,
+      'write "user NAME ROLE,ROLE sha256:…"; quorate user add makes such lines',
+    );
   }
-  if (!isNodeName(name)) {
-    throw refuse(`"${name}" cannot be a name; use 1 to 63 of the characters A-Z a-z 0-9 . _ -`);
-  }
-  const [, secretHash] = hashPattern.exec(hash ?? '') ?? [];
+  if (!isUserName(name)) throw errorAt(source, invalidUserName(name));
+  const [, secretHash] = hashPattern.exec(hash?.toLowerCase() ?? '') ?? [];
   if (hash !== undefined && secretHash === undefined) {
-    throw refuse('after the roles belongs sha256: and 64 hexadecimal digits, never a secret');
+    throw errorAt(
+      source,
+      'expected sha256: and 64 hexadecimal digits after the roles, never a secret',
+    );
   }
-  return { name, roles: roleList.split(','), secretHash };
+  return { name, roles: roleList.split(','), secretHash, source };
 }
 
 /** A users file with one more user. @throws QuorateError CONFIGURATION if it would be wrong. */
@@ -134,6 +144,8 @@ export function withUser(
 ): string {
   const hash = secretHash === undefined ? '' : ` sha256:${secretHash}`;
   const begun = text === '' || text.endsWith('\n') ? text : `${text}\n`;
+  // Checked as separate words: whitespace in either could otherwise add a role or a line.
+  parseUser([name, roles], { path, line: begun.split('\n').length });
   const added = `${begun}user ${name} ${roles}${hash}\n`;
   parseUsers(added, path);
   return added;
@@ -145,7 +157,7 @@ export function withoutUser(text: string, path: string, name: string): string {
     throw new QuorateError('CONFIGURATION', { path, name }, `${path} has no user "${name}"`);
   }
   const isOther = (line: string) => {
-    const [kind, found] = wordsOf(line);
+    const [kind, found] = splitLine(line).words;
     return kind !== 'user' || found !== name;
   };
   return text.split('\n').filter(isOther).join('\n');

@@ -49,8 +49,8 @@ describe('quorate user', () => {
     await run('add eve shop --certificate-only');
     await run('list -o json');
     assert.deepEqual(JSON.parse(printed[0] ?? ''), [
-      { name: 'ada', roles: ['shop'], hasSecret: false },
-      { name: 'eve', roles: ['shop'], hasSecret: false },
+      { name: 'ada', roles: ['shop'], hasSecret: false, read: ['cart:'], write: [] },
+      { name: 'eve', roles: ['shop'], hasSecret: false, read: ['cart:'], write: [] },
     ]);
     await run('remove eve');
     assert.equal(readFileSync(path, 'utf8'), before);

@@ -3,31 +3,18 @@ import { describe, it } from 'node:test';
 import { parseLevel, parseMode } from '../../src/model/choices.ts';
 import { formatDuration, parseDuration } from '../../src/model/duration.ts';
 import { parseHostPort } from '../../src/model/node-address.ts';
-import { parseSettings, settingsOfEnvironment } from '../../src/model/settings.ts';
+import { settingsOfEnvironment } from '../../src/model/settings.ts';
 
 describe('settings', () => {
   it('come from the environment by the names of flags', () => {
-    const environment = { QUORATE_CLUSTER_NAME: 'blue', QUORATE_EMPTY: '', PATH: '/bin' };
+    const environment = {
+      QUORATE_CLUSTER_NAME: 'blue',
+      QUORATE_EMPTY: '',
+      QUORATE_PORT: 'tcp://quorate:9090',
+      PATH: '/bin',
+    };
     assert.deepEqual(settingsOfEnvironment(environment), { 'cluster-name': 'blue' });
   });
-
-  it('come from a JSON object, numbers and booleans as text', () => {
-    const text = '{"mode": "BOTH", "restart": true, "replication-factor": 3}';
-    assert.deepEqual(parseSettings(text, 'a.json'), {
-      mode: 'BOTH',
-      restart: 'true',
-      'replication-factor': '3',
-    });
-  });
-
-  for (const text of ['{', '[]', 'null', '{"mode": {}}', '{"mode": null}']) {
-    it(`do not come from ${text}`, () => {
-      assert.throws(() => parseSettings(text, 'a.json'), {
-        code: 'CONFIGURATION',
-        message: /^a\.json: /,
-      });
-    });
-  }
 });
 
 describe('a duration', () => {
@@ -36,6 +23,14 @@ describe('a duration', () => {
     ['2s', 2_000],
     ['1.5s', 1_500],
     ['1m', 60_000],
+    ['10 min', 600_000],
+    ['10min', 600_000],
+    ['1h30m', 5_400_000],
+    ['1 hour, 30 minutes', 5_400_000],
+    ['1H30M', 5_400_000],
+    ['PT10M', 600_000],
+    ['P1DT12H', 129_600_000],
+    ['1w', 604_800_000],
     ['2h', 7_200_000],
     ['10d', 864_000_000],
   ] as const) {
@@ -44,9 +39,21 @@ describe('a duration', () => {
       assert.equal(parseDuration(formatDuration(ms)), ms));
   }
 
-  for (const text of ['', '5', '-1s', '0s', '1 s', '1sec']) {
+  for (const [text, message] of [
+    ['', /number and its unit/],
+    ['-1s', /number and its unit/],
+    ['1,5h', /number and its unit/],
+    ['600', /600 has no unit/],
+    ['1h30', /30 has no unit/],
+    ['0s', /greater than zero/],
+    ['1M', /months/],
+    ['P1M', /months/],
+    ['1y', /years/],
+    ['1m1h', /largest first/],
+    ['5x', /unknown unit/],
+  ] as const) {
     it(`is not "${text}"`, () =>
-      assert.throws(() => parseDuration(text), { code: 'CONFIGURATION' }));
+      assert.throws(() => parseDuration(text), { code: 'CONFIGURATION', message }));
   }
 });
 
@@ -68,6 +75,7 @@ describe('an address', () => {
 describe('a word from a list', () => {
   it('is taken in any case', () => {
     assert.equal(parseLevel('quorum'), 'QUORUM');
+    assert.equal(parseMode('READ_REPAIR'), 'READ-REPAIR');
     assert.equal(parseMode('Read-Repair'), 'READ-REPAIR');
   });
 

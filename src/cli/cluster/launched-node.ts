@@ -3,6 +3,7 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import type { QuorateError } from '../../base/quorate-error.ts';
 import { usageError } from '../exit-code.ts';
+import { warningPrefix } from '../session.ts';
 
 /**
  * One node as a child process. The child has its own process group, so that Ctrl-C in a terminal
@@ -62,6 +63,8 @@ export class LaunchedNode {
     let sentence: string | undefined;
     const lines = child.stderr && createInterface({ input: child.stderr });
     lines?.on('line', (line) => {
+      // Nodes inherit the launcher's settings, and the launcher has already warned about those.
+      if (line.startsWith(warningPrefix)) return;
       if (line.startsWith(sentencePrefix)) sentence = line.slice(sentencePrefix.length);
       else this.#options.onLine(line);
     });

@@ -5,6 +5,7 @@ import type { Credentials } from '../../client/credentials.ts';
 import { parseTarget } from '../../model/target.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { defineCommand } from '../command.ts';
+import { legacyKeysFlag } from '../deprecated-syntax.ts';
 import { type ExitCode, exitCodes } from '../exit-code.ts';
 import { credentialFlags, nodesOfZookeeperFlag, optional, serverFlag, toggle } from '../flags.ts';
 import type { Session } from '../session.ts';
@@ -25,6 +26,7 @@ export const consoleCommand = defineCommand({
     server: serverFlag,
     zookeeper: nodesOfZookeeperFlag,
     ...credentialFlags,
+    legacyKeys: legacyKeysFlag,
     keepGoing: toggle('when reading from a pipe, continue after errors'),
   },
   examples: [
@@ -46,9 +48,14 @@ function readCoordinator(host: string, port: string | undefined): string {
   return readTarget(isIpv6 ? `[${host}]:${port}` : `${host}:${port}`);
 }
 
+interface ConsoleOptions extends Credentials {
+  readonly keepGoing: boolean;
+  readonly legacyKeys: boolean | undefined;
+}
+
 async function runConsole(
   target: string,
-  { keepGoing, certificate, secret }: Credentials & { readonly keepGoing: boolean },
+  { keepGoing, legacyKeys, certificate, secret }: ConsoleOptions,
   commandLine: Session,
 ): Promise<ExitCode> {
   const output = [process.stderr, process.stdout].find((stream) => stream.isTTY);
@@ -57,6 +64,7 @@ async function runConsole(
       open: (to, onMoved) => openCoordinator(parseTarget(to), { certificate, secret }, onMoved),
       credentials: { certificate, secret },
       commandLine,
+      settings: legacyKeys === undefined ? {} : { 'legacy-keys': String(legacyKeys) },
     },
     target,
   );

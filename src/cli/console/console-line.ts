@@ -1,9 +1,8 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import { consistencyLevels } from '../../model/choices.ts';
 import { clientCommands } from '../client-commands.ts';
-import type { Command } from '../command.ts';
+import type { Command, Word } from '../command.ts';
 import { runWords } from '../command-line.ts';
-import type { Word } from '../command-parser.ts';
 import { describeError, type ExitCode, exitCodeOf, exitCodes, usageError } from '../exit-code.ts';
 import { visible } from '../terminal.ts';
 import { consoleCommands } from './console-commands.ts';

@@ -19,6 +19,8 @@ export interface ConsoleSessionComponents {
   readonly credentials: Credentials;
   /** Receives all output, and the calls of lines that name another target. */
   readonly commandLine: Session;
+  /** Flag values that apply to every line. */
+  readonly settings?: Settings;
 }
 
 const connectMsMax = 2_000;
@@ -89,7 +91,12 @@ export class ConsoleSession implements Session {
   get settings(): Settings {
     const { certificate = '', secret = '' } = this.#components.credentials;
     const credentials = { ...(certificate && { certificate }), ...(secret && { secret }) };
-    return { consistency: this.level, explain: String(this.isExplaining), ...credentials };
+    return {
+      ...this.#components.settings,
+      consistency: this.level,
+      explain: String(this.isExplaining),
+      ...credentials,
+    };
   }
 
   /** Connects to the coordinator and asks who it is. @returns the problem if it does not answer. */

@@ -1,4 +1,4 @@
-import type { Word } from '../command-parser.ts';
+import type { Word } from '../command.ts';
 import { usageError } from '../exit-code.ts';
 
 /**

@@ -279,7 +279,7 @@ describe('a console', () => {
     assert.deepEqual(completeLine(session, 'get 7'), [[], '7']);
     await runLine(session, 'help');
     for (const verb of ['get', 'put', 'delete', 'status', 'hints', 'display', 'use', 'exit']) {
-      assert.match(printed.join('\n'), new RegExp(`^${verb} `, 'm'));
+      assert.match(printed.join('\n'), new RegExp(`^  ${verb} `, 'm'));
     }
   });
 });

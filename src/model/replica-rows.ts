@@ -1,0 +1,68 @@
+/**
+ * Splits a replicas file into rows of `name host port [peer-port]`, whichever way it was typed or saved:
+ * separated by spaces, tabs, commas or semicolons, with quoted cells, `host:port` and a header row.
+ */
+import type { SourceLine } from './source-line.ts';
+
+/** One node's line. */
+export interface ReplicaRow {
+  readonly source: SourceLine;
+  /** The line without its comment, for error messages. */
+  readonly text: string;
+  /** In the standard order, not yet validated. */
+  readonly cells: readonly string[];
+}
+
+/** Column titles, in the standard order. */
+const titles: readonly RegExp[] = [
+  /^((node|replica)(name|id)?|name|id)$/,
+  /^(host(name|port)?|ip|(ip)?address)$/,
+  /^(client)?port$/,
+  /^peer(port)?$/,
+];
+
+const hostPortPattern = /^(\[[^\]]*\]|[^:]+):([^:]+)$/;
+
+/** The rows of a file. A row that is only `host:port` is named by its position: replica0, replica1. */
+export function* replicaRows(file: string, path: string): Generator<ReplicaRow> {
+  let columns: readonly number[] | undefined;
+  let count = 0;
+  for (const [index, line] of file.split('\n').entries()) {
+    const text = line.replace(/#.*/s, '').trim();
+    const cells = cellsOf(text);
+    if (cells.length === 0 || /^sep=.?$/.test(text)) continue;
+    const header = count === 0 ? parseHeader(cells) : undefined;
+    if (header !== undefined) {
+      columns = header;
+      continue;
+    }
+    const ordered =
+      columns?.length === cells.length ? columns.map((column) => cells[column] ?? '') : cells;
+    yield { source: { path, line: index + 1 }, text, cells: splitAddress(ordered, count++) };
+  }
+}
+
+function cellsOf(text: string): readonly string[] {
+  const cells = text
+    .split(/[,;]/.test(text) ? /[,;]/ : /\s+/)
+    .map((cell) => cell.trim().replace(/^"(.*)"$/, '$1'));
+  // Spreadsheets pad rows with empty cells. An empty cell inside a row must not shift the others.
+  return cells.slice(0, cells.findLastIndex((cell) => cell !== '') + 1);
+}
+
+/** The positions of the standard columns, or `undefined` unless every cell is a column title. */
+function parseHeader(cells: readonly string[]): readonly number[] | undefined {
+  const words = cells.map((cell) => cell.toLowerCase().replace(/[-_:\s]/g, ''));
+  const columns = titles
+    .map((title) => words.findIndex((word) => title.test(word)))
+    .filter((column) => column !== -1);
+  return columns.length === cells.length ? columns : undefined;
+}
+
+function splitAddress(cells: readonly string[], position: number): readonly string[] {
+  const [name = '', address = '', ...rest] =
+    cells.length === 1 ? [`replica${position}`, ...cells] : cells;
+  // In `name host:1 2` the second number could be the client port or the peer port.
+  if (rest.length > 0) return cells;
+  return [name, ...(hostPortPattern.exec(address)?.slice(1) ?? [address])];
+}
