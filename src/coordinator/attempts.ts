@@ -30,7 +30,7 @@ export function attemptOf(
   const number = change.kind === 'add' && value !== undefined ? numberIn(value) : undefined;
   return formatAttempt({
     version,
-    requestId,
+    requestId: origin?.requestId ?? requestId,
     madeAt,
     restsOn: origin?.restsOn,
     expireTimeMs: value?.expireTimeMs,

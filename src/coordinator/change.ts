@@ -32,7 +32,7 @@ export function applyChange(
   expireTimeMs: number | undefined,
 ): Outcome {
   const { version, record } = base;
-  if (change.kind === 'add') return add(change.by, base, judgedAtMs, expireTimeMs);
+  if (change.kind === 'add') return add(change, base, judgedAtMs, expireTimeMs);
   const { condition, value } = change;
   const isMet = holds(condition, version, record, judgedAtMs);
   if (isMet === undefined) return { kind: 'unjudged' };
@@ -47,7 +47,7 @@ export function applyChange(
 }
 
 function add(
-  by: bigint,
+  { by, headroom = 0n }: Extract<Change, { readonly kind: 'add' }>,
   base: Base,
   judgedAtMs: number | undefined,
   expireTimeMs: number | undefined,
@@ -61,8 +61,9 @@ function add(
     return { kind: 'write', value, restsOn: absenceOf(base), sum: by };
   }
   const number = base.isWhole ? numberIn(found) : undefined;
-  const sum = number === undefined ? undefined : number + by;
-  if (sum === undefined || BigInt.asIntN(64, sum) !== sum) return { kind: 'unmet' };
+  if (number === undefined) return { kind: 'unmet' };
+  const sum = number + by;
+  if (![sum, number - headroom, number + headroom].every(fitsInt64)) return { kind: 'unmet' };
   const value = expiringValue(numberValue(sum, found.kind), found.expireTimeMs);
   return { kind: 'write', value, restsOn: undefined, sum };
 }
@@ -73,7 +74,11 @@ export function numberIn({ bytes }: Value): bigint | undefined {
   const text = decodeText(bytes) ?? '';
   if (!/^-?\d+$/.test(text)) return undefined;
   const number = BigInt(text);
-  return BigInt.asIntN(64, number) === number ? number : undefined;
+  return fitsInt64(number) ? number : undefined;
+}
+
+function fitsInt64(number: bigint): boolean {
+  return BigInt.asIntN(64, number) === number;
 }
 
 const numberLengthMax = 20;

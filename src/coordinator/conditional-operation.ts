@@ -249,7 +249,11 @@ export class ConditionalOperation {
   }
 
   #isOwn(record: VersionedValue | undefined): boolean {
-    return record?.origin?.requestId === this.#request.requestId;
+    const id = record?.origin?.requestId;
+    return (
+      id !== undefined &&
+      [this.#request, this.#request.attempt].some((own) => own?.requestId === id)
+    );
   }
 
   #outcomeOn(base: Base): Outcome {
@@ -337,7 +341,7 @@ export class ConditionalOperation {
   ): void {
     const isOpen = this.#voters.begin();
     const { key, level } = this.#plan;
-    const { isExplained, requestId } = this.#request;
+    const { isExplained } = this.#request;
     const base = { version: record.version, record, isWhole: true };
     this.#listener.onStore(stored.size > 0);
     const store = new WriteOperation(
@@ -347,7 +351,7 @@ export class ConditionalOperation {
       {
         onResult: ({ explanation }, isNewest) => {
           if (!isOpen()) return;
-          if (record.origin?.requestId !== requestId) return this.#onOtherStored(base);
+          if (!this.#isOwn(record)) return this.#onOtherStored(base);
           if (isNewest)
             this.#listener.onKept({ ...promised, base: { ...base, ...abridged(record) } });
           this.#succeed(record, explanation);

@@ -1,3 +1,4 @@
+import type { CapabilityGate } from '../model/capabilities.ts';
 import type { ClockMonitor } from '../model/clock-monitor.ts';
 import type { HybridClock } from '../model/hybrid-clock.ts';
 import type { RepairMode } from '../model/repair-mode.ts';
@@ -13,6 +14,8 @@ export interface CoordinatorContext extends NodeContext {
   readonly hybridClock: HybridClock;
   readonly clockMonitor: ClockMonitor;
   readonly replicas: ReplicaDirectory;
+  /** Without it, the coordinator uses only features that every release supports. */
+  readonly capabilities?: Pick<CapabilityGate, 'allSupport'>;
   readonly hints: HintSink;
   readonly writeGuard: WriteGuard;
   readonly readRepair: ReadRepair;

@@ -1,22 +1,17 @@
-import { bytesToMapKey } from '../base/bytes.ts';
 import { JoinedCalls } from '../base/joined-calls.ts';
 import {
-  decisiveMsMax,
   readBytesInFlightMax,
   requestBytesInFlightMax,
   requestsInFlightMax,
 } from '../base/limits.ts';
 import { QuorateError } from '../base/quorate-error.ts';
-import { RecentMap } from '../base/recent-map.ts';
 import { Turns } from '../base/turns.ts';
 import { type Attempt, formatAttempt } from '../model/attempt.ts';
-import { clockDriftMsMax } from '../model/hybrid-clock.ts';
 import type { KeyRange } from '../model/key-range.ts';
 import type { PackedRecord } from '../model/packed-records.ts';
 import { tokenCount } from '../model/partitioner.ts';
 import { isMet } from '../model/quorum-tally.ts';
 import type { ListQuery } from '../model/range-request.ts';
-import { keepsHints } from '../model/repair-mode.ts';
 import type {
   ConditionalRequest,
   ConditionalResult,
@@ -25,17 +20,14 @@ import type {
   WriteRequest,
   WriteResult,
 } from '../model/request.ts';
-import { TokenSet } from '../model/token-set.ts';
 import type { Version } from '../model/version.ts';
+import { unmatchedVersion } from '../model/version.ts';
 import { recordBytes } from '../model/versioned-value.ts';
 import { readClock, sleep } from '../runtime/clock.ts';
 import { Deadlines } from '../runtime/deadlines.ts';
-import { foundInLine, type LastWrite } from './answer-in-line.ts';
-import { type ConditionalListener, ConditionalOperation } from './conditional-operation.ts';
+import { CasScheduler } from './cas-scheduler.ts';
 import type { CoordinatorContext, Operation, OperationContext } from './context.ts';
-import { hadExpired, trustedTimeMs, unjudged } from './expiry.ts';
-import { KeyLines } from './key-lines.ts';
-import { KeyTurns } from './key-turns.ts';
+import { hadExpired, unjudged } from './expiry.ts';
 import { type ListContext, ListOperation } from './list-operation.ts';
 import { ReadOperation } from './read-operation.ts';
 import { ReadPatience } from './read-patience.ts';
@@ -43,10 +35,6 @@ import { askingFirst, haveRoom, planReplicas, type ReplicaPlan } from './replica
 import { votersOf } from './voters.ts';
 import { WriteOperation } from './write-operation.ts';
 
-/** Each has a value of 1 KiB at most. */
-const keptBallotsMax = 4_096;
-/** No record has it, so a write that requires it only finishes what others have begun. */
-const noVersion: Version = { clock: 0n, node: '' };
 const finishTimeoutMs = 5_000;
 /** How many lists read at the same time; the others wait for some milliseconds. */
 const listsReadingMax = 8;
@@ -68,13 +56,8 @@ export class Coordinator {
   #openWrites = 0;
   #isAccepting = false;
   readonly #idleWaiters: (() => void)[] = [];
-  readonly #lines: KeyLines;
-  readonly #turns: KeyTurns;
+  readonly #cas: CasScheduler;
   readonly #listContext: ListContext;
-  /** By key the ballot of the last conditional write. */
-  readonly #kept = new RecentMap<LastWrite>(keptBallotsMax);
-  /** How many conditional writes there were. */
-  #arrivals = 0;
   readonly #onWriteEnd = () => {
     this.#openWrites--;
     this.#tellIdle();
@@ -90,8 +73,12 @@ export class Coordinator {
       readPatience: new ReadPatience(),
       counts: { writeBacks: 0, readBytes: 0 },
     };
-    this.#lines = new KeyLines(deadlines);
-    this.#turns = new KeyTurns(this.#context);
+    this.#cas = new CasScheduler(this.#context, {
+      plan: (request) => this.#planConditional(request),
+      inFlight: () => this.#inFlight,
+      onWriteStart: () => this.#openWrites++,
+      onWriteEnd: this.#onWriteEnd,
+    });
     this.#listContext = {
       ...this.#context,
       get: (request) => this.get(request),
@@ -208,36 +195,10 @@ export class Coordinator {
    * have an `attempt`: with that, the same request can be repeated.
    */
   writeIf(request: ConditionalRequest): Promise<ConditionalResult> {
-    const { key, change, attempt, timeoutMs } = request;
-    const value = change.kind === 'write' ? change.value : undefined;
-    const bytes = recordBytes(key, undefined) + (value?.bytes.length ?? 0);
-    const arrival = ++this.#arrivals;
-    const done = this.#run<ConditionalResult>(bytes, (resolve, reject) => {
+    const { attempt, timeoutMs } = request;
+    const done = this.#run<ConditionalResult>(conditionalBytes(request), (resolve, reject) => {
       const deadlineMs = this.#context.clock.monotonicMs() + timeoutMs;
-      const onTurn = (leave: () => void) => {
-        this.#turns.take(key, deadlineMs, (endTurn) => {
-          let isOver = false;
-          const makeWay = () => {
-            if (isOver) return;
-            isOver = true;
-            // The next in line here may go on with the turn.
-            leave();
-            endTurn();
-          };
-          const end = <Outcome>(tell: (outcome: Outcome) => void) => {
-            return (outcome: Outcome) => {
-              makeWay();
-              tell(outcome);
-            };
-          };
-          const listener = { onResult: end(resolve), onError: end(reject), onHeldUp: makeWay };
-          this.#startIf({ arrival, ...request }, bytes, deadlineMs, listener);
-        });
-      };
-      const onOverdue = () => reject(new QuorateError('WRITE_TIMEOUT', { mayHaveApplied: false }));
-      if (this.#lines.enter(key, deadlineMs, onTurn, onOverdue)) return;
-      const sentence = 'Too many conditional writes of this key wait for each other';
-      throw QuorateError.overloaded({ inFlight: this.#inFlight }, sentence);
+      this.#cas.submit({ request, deadlineMs, resolve, reject });
     });
     if (attempt === undefined) return done;
     return done.catch((error: unknown) => {
@@ -247,7 +208,10 @@ export class Coordinator {
 
   /** Has what was begun for a key, and may be chosen, stored. @returns the version that everybody sees then. */
   async finishVotes(key: Uint8Array): Promise<Version | undefined> {
-    const change = { kind: 'write', condition: { kind: 'version', version: noVersion } } as const;
+    const change = {
+      kind: 'write',
+      condition: { kind: 'version', version: unmatchedVersion },
+    } as const;
     const request = { key, level: 'QUORUM', timeoutMs: finishTimeoutMs } as const;
     const result = await this.writeIf({
       ...request,
@@ -258,81 +222,15 @@ export class Coordinator {
     return (result.isApplied ? result.record : result.current.record)?.version;
   }
 
-  #startIf(
-    request: ConditionalRequest & { readonly arrival: number },
-    bytes: number,
-    deadlineMs: number,
-    { onResult, onError, onHeldUp }: Pick<ConditionalListener, 'onResult' | 'onError' | 'onHeldUp'>,
-  ): void {
-    const { random } = this.#context;
-    const mapKey = bytesToMapKey(request.key);
-    try {
-      const { change } = request;
-      const plan = this.#plan(request, change.kind === 'write' && change.value === undefined);
-      const voters = votersOf(plan);
-      requireWritable(plan);
-      requireReplicas(plan, voters);
-      this.#requireRoom(plan, voters, bytes);
-      this.#judgeClock(plan);
-      const requestId =
-        request.attempt?.requestId ?? request.requestId ?? random.uint64().toString(36);
-      const kept = this.#kept.get(mapKey);
-      const current =
-        kept && foundInLine(kept, request, request.arrival, trustedTimeMs(this.#context));
-      if (current !== undefined) return onResult({ isApplied: false, current });
-      this.#kept.delete(mapKey);
-      let shownAt = 0;
-      let doubts = 0;
-      const end = <Outcome>(tell: (outcome: Outcome) => void) => {
-        return (outcome: Outcome) => {
-          if (doubts > 0) this.#markLater(plan);
-          tell(outcome);
-        };
-      };
-      const operation = new ConditionalOperation(
-        this.#context,
-        { ...request, requestId },
-        plan,
-        deadlineMs,
-        {
-          onResult: end(onResult),
-          onError: end(onError),
-          onDecisive: (mayStore) => {
-            if (mayStore && doubts === 0) shownAt = this.#arrivals;
-            doubts += mayStore ? 1 : -1;
-          },
-          onStore: (isStored) => {
-            this.#openWrites++;
-            doubts = 0;
-            if (!isStored) shownAt = this.#arrivals;
-          },
-          onStored: this.#onWriteEnd,
-          onKept: (ballot) => this.#kept.set(mapKey, { shownAt, ...ballot }),
-          onOutvoted: () => this.#turns.noteOther(request.key),
-          onHeldUp,
-        },
-      );
-      operation.start(kept, !this.#turns.isContended(request.key));
-    } catch (error: unknown) {
-      onError(QuorateError.from(error));
-    }
-  }
-
-  /**
-   * A replica may have stored a record on its own vote without anybody hearing of it, so there are no hints.
-   * Once it can do that no more, each replica of the token counts as lacking something.
-   */
-  #markLater({ token, replicas }: ReplicaPlan): void {
-    const { clock, hints, mode } = this.#context;
-    if (!keepsHints(mode)) return;
-    this.#openWrites++;
-    clock.schedule(decisiveMsMax + 2 * clockDriftMsMax, () => {
-      const tokens = TokenSet.of([token]);
-      // If the disk does not take them, the next run finds an unclean stop.
-      Promise.all(replicas.map((node) => hints.mark(node, tokens)))
-        .catch(() => undefined)
-        .finally(this.#onWriteEnd);
-    });
+  #planConditional(request: ConditionalRequest): ReplicaPlan {
+    const { change } = request;
+    const plan = this.#plan(request, change.kind === 'write' && change.value === undefined);
+    const voters = votersOf(plan);
+    requireWritable(plan);
+    requireReplicas(plan, voters);
+    this.#requireRoom(plan, voters, conditionalBytes(request));
+    this.#judgeClock(plan);
+    return plan;
   }
 
   /** Whether no request is in flight, and all writes that replicas missed are kept as hints. */
@@ -450,4 +348,9 @@ function requireWritable(plan: ReplicaPlan): void {
     mayHaveApplied: false,
     full: readable.filter((node) => !writable.includes(node)).join(' '),
   });
+}
+
+function conditionalBytes({ key, change }: ConditionalRequest): number {
+  const value = change.kind === 'write' ? change.value : undefined;
+  return recordBytes(key, undefined) + (value?.bytes.length ?? 0);
 }

@@ -1,4 +1,10 @@
-import { formatVersion, parseVersion, type Version, versionAfter } from './version.ts';
+import {
+  batchSizeMax,
+  formatVersion,
+  parseVersion,
+  type Version,
+  versionAfter,
+} from './version.ts';
 import type { ValueKind } from './versioned-value.ts';
 
 /**
@@ -16,6 +22,14 @@ export interface Attempt {
   readonly expireTimeMs: number | undefined;
   /** What an addition was to store: the number that it was made from may be gone. */
   readonly sum: { readonly kind: ValueKind; readonly number: bigint } | undefined;
+  /** Set for a batched increment. The other fields then describe the whole batch. */
+  readonly share?: BatchShare;
+}
+
+/** The position of an increment in its batch: the number and the total of the increments after it. */
+export interface BatchShare {
+  readonly laterCount: number;
+  readonly laterSum: bigint;
 }
 
 /** How far a write that requires a version can have come at most, if nothing was heard of it. */
@@ -32,15 +46,26 @@ export function unheardAttempt(base: Version, requestId: string): Attempt {
 
 /** The attempt as text that clients keep and do not look into. */
 export function formatAttempt(attempt: Attempt): string {
-  const { version, requestId, madeAt, restsOn, expireTimeMs, sum } = attempt;
+  const { version, requestId, madeAt, restsOn, expireTimeMs, sum, share } = attempt;
+  const prefix = share ? `${share.laterCount}:${share.laterSum}:` : '';
   const sumText = sum && `${sum.kind}${sum.number}`;
   const parts = [madeAt.toString(16), restsOn?.toString(16), expireTimeMs, sumText];
   const known = parts.map((part) => (part === undefined ? '' : String(part)));
-  return [formatVersion(version), ...known, requestId].join('/');
+  return prefix + [formatVersion(version), ...known, requestId].join('/');
 }
 
 /** The attempt in what {@link formatAttempt} returned; `undefined` for any other text. */
 export function parseAttempt(text: string): Attempt | undefined {
+  const [prefix = '', count, sum = ''] = /^(\d{1,4}):(-?\d{1,19}):/.exec(text) ?? [];
+  const attempt = parseWithoutShare(text.slice(prefix.length));
+  if (attempt === undefined || count === undefined) return attempt;
+  // A retry appends the count to the request id, which must stay valid.
+  if (Number(count) >= batchSizeMax || !isRequestId(`${attempt.requestId}.${count}`))
+    return undefined;
+  return { ...attempt, share: { laterCount: Number(count), laterSum: BigInt(sum) } };
+}
+
+function parseWithoutShare(text: string): Attempt | undefined {
   const found =
     /^([^/]+)\/([0-9a-f]{1,16})\/([0-9a-f]{0,16})\/(\d{0,15})\/(?:(text|bytes|json)(-?\d{1,19}))?\/(.+)$/.exec(
       text,

@@ -11,6 +11,8 @@ import type { RingView } from './ring.ts';
 export const capabilities = [
   // The handshake carries the node's version and capabilities.
   'release-info',
+  // The node accepts the intermediate versions and the attempts of batched increments from clients.
+  'increment-batches',
 ] as const;
 
 export type Capability = (typeof capabilities)[number];

@@ -80,6 +80,8 @@ export type Change =
   | {
       readonly kind: 'add';
       readonly by: bigint;
+      /** For a batch: how far the number must be from the 64-bit limits so that no partial sum overflows. */
+      readonly headroom?: bigint;
       /** How long the number lives, if the addition creates it. */
       readonly ttlMs?: number | undefined;
     };

@@ -14,7 +14,18 @@ export interface Version {
   readonly node: string;
   /** How many conditional writes it is after the write with this clock and node; left out if 0. */
   readonly number?: number;
+  /**
+   * Marks the intermediate version of a batched increment: this many increments followed it in the batch that was
+   * stored under this version. It appears only in responses, and is never stored or compared.
+   */
+  readonly laterCount?: number;
 }
+
+/** Largest number of increments in a batch: an intermediate version has three hexadecimal digits for them. */
+export const batchSizeMax = 0xfff;
+
+/** No record has this version, so a condition on it never holds. */
+export const unmatchedVersion: Version = { clock: 0n, node: '' };
 
 const counterBits = 16n;
 const clockDigits = 16;
@@ -88,7 +99,14 @@ export function isFloorVersion(version: Version | undefined): boolean {
   return version?.node === floorNode && version.number === undefined;
 }
 
-/** Parses what {@link formatVersion} returns; `undefined` for any other text. */
+/** Parses the version in a client's condition. An intermediate version is valid, but has always been replaced. */
+export function parseExpectedVersion(text: string): Version | undefined {
+  return (
+    parseVersion(text) ?? (parseVersion(text.replace(/!0[0-9a-f]{3}$/, '')) && unmatchedVersion)
+  );
+}
+
+/** Parses a stored version as {@link formatVersion} returns it; `undefined` for any other text. */
 export function parseVersion(text: string): Version | undefined {
   const [, clock, node, length = '0', digits = ''] =
     /^([0-9a-f]{16})-([A-Za-z0-9._-]{1,63}|!)(?:!([1-9a-e])([1-9a-f][0-9a-f]*))?$/.exec(text) ?? [];
@@ -104,7 +122,12 @@ export function parseVersion(text: string): Version | undefined {
  */
 export function formatVersion(version: Version | undefined): string {
   if (version === undefined) return '';
-  const { clock, node, number } = version;
+  const { clock, node, number, laterCount } = version;
+  if (laterCount !== undefined && number !== undefined) {
+    // Sorts after the previous version and before the stored one.
+    const step = (batchSizeMax - laterCount).toString(16).padStart(4, '0');
+    return `${formatVersion(versionWith(clock, node, number - 1))}!${step}`;
+  }
   const root = `${clock.toString(16).padStart(clockDigits, '0')}-${node}`;
   if (number === undefined) return root;
   const digits = number.toString(16);

@@ -8,7 +8,7 @@ import { type Attempt, isRequestId, parseAttempt } from '../model/attempt.ts';
 import type { Condition } from '../model/condition.ts';
 import { type ConsistencyLevel, isLinearizable } from '../model/consistency-level.ts';
 import type { ConditionalRequest } from '../model/request.ts';
-import { parseVersion } from '../model/version.ts';
+import { parseExpectedVersion } from '../model/version.ts';
 
 /** The parts of requests that only conditional writes have. */
 
@@ -36,7 +36,7 @@ export function conditionFromWire(
       return { kind };
     }
     case 'ifVersion': {
-      const version = parseVersion(form.value);
+      const version = parseExpectedVersion(form.value);
       if (version !== undefined) return { kind: 'version', version };
       const sentence = `if_version "${form.value}" is no version as answers show it; for a key that was never written use if_absent`;
       throw QuorateError.invalid('if_version', sentence);

@@ -521,6 +521,13 @@ const voter = 'src/replica/voter.js';
 /** Mistakes in the protocol of conditional writes. */
 export const votePlants: readonly Plant[] = [
   {
+    name: 'gives every increment of a batch the final sum',
+    edits: [
+      { file: 'src/coordinator/increment-batch.js', find: 'total - laterSum', replace: 'total' },
+    ],
+    profile: { ...voting, counters: 1, clients: 24, restMsMax: 5, timeoutsMs: [500] },
+  },
+  {
     name: 'gives a repeated request a new base although the first try may take effect',
     edits: [
       {
@@ -914,16 +921,23 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
   {
     name: 'answers a conditional write from the last one though it came after others had seen that',
     edits: [
-      { file: 'src/coordinator/coordinator.js', find: 'if (!isStored)', replace: 'if (true)' },
+      { file: 'src/coordinator/cas-scheduler.js', find: 'if (!isStored)', replace: 'if (true)' },
     ],
     test: ['test/coordinator/conditional-operation.test.js', 'who came after a replica had shown'],
   },
   {
     name: 'leaves no mark where a replica may have stored what nobody else has heard of',
     edits: [
-      { file: 'src/coordinator/coordinator.js', find: 'if (doubts > 0)', replace: 'if (false)' },
+      { file: 'src/coordinator/cas-scheduler.js', find: 'if (doubts > 0)', replace: 'if (false)' },
     ],
     test: ['test/coordinator/conditional-operation.test.js', 'leaves a mark if nobody heard'],
+  },
+  {
+    name: 'retries a member of a batch under the request id of the batch',
+    edits: [
+      { file: 'src/coordinator/cas-scheduler.js', find: 'resumeMember(write)', replace: 'write' },
+    ],
+    test: ['test/scenarios/hot-keys.test.js', 'applied exactly once'],
   },
   {
     name: 'lets one vote decide long after it was asked for',

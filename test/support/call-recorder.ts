@@ -68,7 +68,8 @@ export class CallRecorder {
       const asked =
         wanted.condition === undefined && kind !== 'add'
           ? this.#ask(wanted, text)
-          : this.#askIf(wanted, text, { requestId, attempt });
+          : // Like the typed client, increments carry no id, so that the coordinator can batch them.
+            this.#askIf(wanted, text, kind === 'add' ? { attempt } : { requestId, attempt });
       asked.then((answer) => {
         giveUp.cancel();
         resolve(answer);

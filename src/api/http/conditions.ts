@@ -1,6 +1,6 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { Condition } from '../../model/condition.ts';
-import { formatVersion, parseVersion, type Version } from '../../model/version.ts';
+import { formatVersion, parseExpectedVersion, type Version } from '../../model/version.ts';
 import type { HttpRequest } from './route.ts';
 
 /** Versions as the tags of HTTP, and the headers that make a request depend on one. */
@@ -36,7 +36,7 @@ export function conditionIn({ headers }: HttpRequest): Condition | undefined {
   const [tag = '', ...others] = tagsIn(match);
   if (others.length > 0) throw unkept('If-Match with several versions');
   if (tag === '*') return { kind: 'present' };
-  const version = parseVersion(tag.replace(/^"(.*)"$/, '$1'));
+  const version = parseExpectedVersion(tag.replace(/^"(.*)"$/, '$1'));
   if (version !== undefined) return { kind: 'version', version };
   throw QuorateError.invalid('if-match', `If-Match is ${match}: give the ETag of an answer, or *`);
 }

@@ -29,7 +29,11 @@ export function repeated(
   const { conditional } = outgoing;
   if (conditional === undefined) return undefined;
   const told = error.details['attempt'];
-  const known = fate === 'lost' ? (conditional.attempt ?? attemptOf(conditional)) : undefined;
+  // A lost retry of an increment may have added under a later version, which its attempt does not name.
+  const known =
+    fate === 'lost' && conditional.by === undefined
+      ? (conditional.attempt ?? attemptOf(conditional))
+      : undefined;
   const attempt = typeof told === 'string' ? told : known;
   return attempt === undefined
     ? undefined
