@@ -185,9 +185,8 @@ export class Engine {
     this.#newHealer = (target) => new Healer(healing, target);
     disk.onSpace((space) => this.#onSpace(space));
     this.#readRepair = new ReadRepair(clock, this.#replicas);
-    const { capabilities } = this.links;
-    const helpers = { capabilities, hints: disk.ledger, readRepair: this.#readRepair };
-    this.coordinator = new Coordinator({ ...healing, ...helpers });
+    const helpers = { hints: disk.ledger, capabilities: this.links.capabilities };
+    this.coordinator = new Coordinator({ ...healing, ...helpers, readRepair: this.#readRepair });
     const parts = { ...healing, coordinator: this.coordinator };
     this.#departure = new Departure(parts, () => this.#onDeparting());
     this.watches = new Watches(parts);

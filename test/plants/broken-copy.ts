@@ -1,4 +1,12 @@
-import { linkSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  copyFileSync,
+  linkSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Edit } from './plants.ts';
@@ -19,6 +27,8 @@ export function brokenCopy(name: string, edits: readonly Edit[]): string {
   rmSync(folder, { recursive: true, force: true });
   for (const part of ['src', 'generated', 'test'])
     linkAll(join(compiled, part), join(folder, part));
+  // The code reads its version from the manifest above the compiled folder.
+  copyFileSync(join(compiled, '..', 'package.json'), join(copies, 'package.json'));
   for (const { file, find, replace } of edits) {
     const path = join(folder, file);
     const text = readFileSync(path, 'utf8');

@@ -219,8 +219,9 @@ describe('a conditional write', () => {
     const cluster = await SimulatedCluster.start({ isDurable: true, flushMs: () => 100 });
     const outcomes = await cluster.time.settle(
       Promise.allSettled(
-        Array.from({ length: 5 }, () =>
-          cluster.startWriteIf('replica0', key, add(1), { timeoutMs: 500 }),
+        Array.from({ length: 5 }, (_, n) =>
+          // Increments with a request id are not batched.
+          cluster.startWriteIf('replica0', key, add(1), { timeoutMs: 500, requestId: `r${n}` }),
         ),
       ),
     );

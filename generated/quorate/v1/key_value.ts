@@ -316,7 +316,8 @@ export interface IncrementRequest {
   requestId: string;
   /**
    * Repeats a request whose outcome was uncertain: the `attempt` in the metadata of its error, with
-   * everything else as it was, request_id included. It is never added twice.
+   * everything else as it was, request_id included. It is never added twice. Use an attempt only once:
+   * continue with the one from the latest error, and stop if a retry gets no response.
    */
   attempt: string;
   /** Ask for an explanation of which replicas said what. */
