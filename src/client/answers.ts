@@ -14,7 +14,7 @@ import { type PlainKey, plainKeyFromWire, spellingToWire } from '../wire/key-for
 import {
   type ExactValueForm,
   type PlainValue,
-  plainFromWire,
+  plainFromResponse,
   plainToWire,
 } from '../wire/value-form.ts';
 import { durationToMs, timestampToMs, timestampToWire } from '../wire/version-form.ts';
@@ -54,7 +54,7 @@ export type WriteOutcome<T> =
 
 export function getAnswer(response: GetResponse): GetAnswer {
   return {
-    value: plainFromWire(response.valueForm),
+    value: plainFromResponse(response),
     expireTimeMs: timestampToMs(response.expireTime),
     ...writeAnswer(response),
   };
@@ -118,7 +118,7 @@ export function listedAnswer(
 ): ListedAnswer {
   return {
     key: plainKeyFromWire(entry.keyForm),
-    value: plainFromWire(entry.valueForm),
+    value: plainFromResponse(entry),
     version: entry.version,
     writeTimeMs: timestampToMs(entry.writeTime),
     expireTimeMs: timestampToMs(entry.expireTime),

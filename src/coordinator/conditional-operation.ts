@@ -13,6 +13,7 @@ import type {
   ReadResult,
 } from '../model/request.ts';
 import { compareVersions, type Version, versionAfter } from '../model/version.ts';
+import { expectsOlderVersion, raiseRecord } from '../model/version-baseline.ts';
 import { abridged, madeAt, type VersionedValue } from '../model/versioned-value.ts';
 import { Acceptance, promisedIn } from './acceptance.ts';
 import { attemptOf, recordOfAttempt } from './attempts.ts';
@@ -228,7 +229,6 @@ export class ConditionalOperation {
       case 'forgotten':
         return this.#failForgotten();
       case 'judge':
-        this.#own = undefined;
         return this.#judge(step.base);
     }
   }
@@ -241,6 +241,7 @@ export class ConditionalOperation {
   }
 
   #judge(base: Base): void {
+    this.#own = undefined;
     if (this.#isOwn(base.record)) return this.#confirm(base.record);
     const outcome = this.#outcomeOn(base);
     if (outcome.kind === 'write') this.#write(base, outcome);
@@ -264,17 +265,16 @@ export class ConditionalOperation {
   #write(base: Base, { value, restsOn }: WriteOutcome): void {
     const made = this.#nextClock(base.record && madeAt(base.record));
     if (made === undefined) return this.#again();
-    this.#own = {
-      version: versionAfter(base.version),
-      value,
-      origin: { madeAt: made, requestId: this.#request.requestId, restsOn },
-    };
+    const origin = { madeAt: made, requestId: this.#request.requestId, restsOn };
+    const record = { version: versionAfter(base.version), value, origin };
+    this.#own = raiseRecord(record, this.#context.ring.current.versionBaseline);
     this.#ownBallots = new OwnBallots(false);
     this.#propose(this.#own);
   }
 
   /** Proposes the record of the earlier try once more. */
   #repeat(base: Base): void {
+    if (expectsOlderVersion(this.#request.change, base.version)) return this.#judge(base);
     const own = this.#own;
     if (own?.origin === undefined) return this.#prepare();
     // A client that heard nothing does not know when it was made, and says "with the first of its chain".

@@ -22,6 +22,7 @@ import type {
 } from '../model/request.ts';
 import type { Version } from '../model/version.ts';
 import { unmatchedVersion } from '../model/version.ts';
+import { raiseAttempt } from '../model/version-baseline.ts';
 import { recordBytes } from '../model/versioned-value.ts';
 import { readClock, sleep } from '../runtime/clock.ts';
 import { Deadlines } from '../runtime/deadlines.ts';
@@ -195,10 +196,11 @@ export class Coordinator {
    * have an `attempt`: with that, the same request can be repeated.
    */
   writeIf(request: ConditionalRequest): Promise<ConditionalResult> {
-    const { attempt, timeoutMs } = request;
+    const { timeoutMs } = request;
+    const attempt = raiseAttempt(request.attempt, this.#context.ring.current.versionBaseline);
     const done = this.#run<ConditionalResult>(conditionalBytes(request), (resolve, reject) => {
       const deadlineMs = this.#context.clock.monotonicMs() + timeoutMs;
-      this.#cas.submit({ request, deadlineMs, resolve, reject });
+      this.#cas.submit({ request: { ...request, attempt }, deadlineMs, resolve, reject });
     });
     if (attempt === undefined) return done;
     return done.catch((error: unknown) => {

@@ -1,7 +1,9 @@
 import type { ReplicaDirectory } from '../coordinator/ports.ts';
+import type { TokenSet } from '../model/token-set.ts';
 import type { NodeContext } from '../runtime/node-context.ts';
 import type { KeptTimes } from '../storage/kept-times.ts';
 import { Pause } from './pause.ts';
+import type { SplitDetector } from './split-detector.ts';
 import type { CopyProgress, TokenCopier } from './token-copier.ts';
 
 /**
@@ -13,8 +15,9 @@ import type { CopyProgress, TokenCopier } from './token-copier.ts';
  * begins with the replicas whose day is over.
  */
 export interface DailyComparisonContext extends NodeContext {
-  readonly copier: Pick<TokenCopier, 'copyFrom' | 'sourcesOf'>;
   readonly replicas: ReplicaDirectory;
+  readonly splits: Pick<SplitDetector, 'scan'>;
+  readonly copier: Pick<TokenCopier, 'copyFrom' | 'sourcesOf'>;
   /** When the last comparison with each node began that came to its end. */
   readonly comparedAt: KeptTimes;
 }
@@ -23,6 +26,8 @@ const everyMs = 24 * 60 * 60 * 1_000;
 const lookEveryMs = 10 * 60 * 1_000;
 
 export class DailyComparison {
+  /** When the last value scan with each node completed. A restart forgets splits, so it scans again. */
+  readonly #scannedAtMs = new Map<string, number>();
   readonly #context: DailyComparisonContext;
   readonly #pause: Pause;
   #running: Promise<void> | undefined;
@@ -61,6 +66,7 @@ export class DailyComparison {
     while (!this.#pause.isEnded) {
       for (const source of this.#others()) {
         if (this.#isDue(source) && !this.#pause.isEnded) await this.#compare(source);
+        await this.#scanForSplits(source);
       }
       await this.#pause.rest(lookEveryMs);
     }
@@ -73,12 +79,27 @@ export class DailyComparison {
     return agoMs >= everyMs || agoMs < 0;
   }
 
+  async #scanForSplits(source: string): Promise<void> {
+    const { clock, splits } = this.#context;
+    const agoMs = clock.monotonicMs() - (this.#scannedAtMs.get(source) ?? Number.NEGATIVE_INFINITY);
+    const tokens = this.#comparableTokens(source);
+    if (agoMs < everyMs || tokens === undefined) return;
+    const isDone = await splits.scan({ source, tokens, isStopped: () => this.#pause.isEnded });
+    if (isDone) this.#scannedAtMs.set(source, clock.monotonicMs());
+  }
+
+  /** The tokens shared with another node, if both nodes serve reads. */
+  #comparableTokens(source: string): TokenSet | undefined {
+    const { copier, node, replicas, ring } = this.#context;
+    if (!replicas.servesReads(node) || !replicas.servesReads(source)) return undefined;
+    return copier.sourcesOf(ring.current.tokensHeld(node)).get(source);
+  }
+
   async #compare(source: string): Promise<void> {
-    const { clock, comparedAt, copier, logger, node, replicas } = this.#context;
+    const { clock, comparedAt, copier, logger } = this.#context;
     const ring = this.#context.ring.current;
-    const isPossible = [node, source].every((one) => replicas.servesReads(one));
-    const tokens = copier.sourcesOf(ring.tokensHeld(node)).get(source);
-    if (!isPossible || tokens === undefined) return;
+    const tokens = this.#comparableTokens(source);
+    if (tokens === undefined) return;
     const beganMs = clock.realtimeMs();
     const total = { copied: 0, damaged: 0 };
     const onProgress = async ({ copied, damaged }: CopyProgress) => {

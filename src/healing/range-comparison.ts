@@ -25,6 +25,8 @@ export interface RangeComparisonInit {
   /** The other replica. */
   readonly source: string;
   readonly tokens: TokenSet;
+  /** See DigestRequest. */
+  readonly coversValues?: true;
   /** See Planned. */
   readonly epoch?: number | undefined;
 }
@@ -102,10 +104,10 @@ export class RangeComparison {
   }
 
   #question({ start: key, end }: KeyRange, partKeys: number) {
-    const { epoch } = this.#init;
+    const { epoch, coversValues } = this.#init;
     const tokens = this.#init.tokens.toBytes();
     const round = this.#round;
-    return { operation: 'digest', epoch, key, end, tokens, partKeys, round } as const;
+    return { operation: 'digest', epoch, key, end, tokens, partKeys, round, coversValues } as const;
   }
 }
 

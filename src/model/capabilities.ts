@@ -13,6 +13,8 @@ export const capabilities = [
   'release-info',
   // The node accepts the intermediate versions and the attempts of batched increments from clients.
   'increment-batches',
+  // Conditional writes honour the ring's version baseline.
+  'version-baseline',
 ] as const;
 
 export type Capability = (typeof capabilities)[number];

@@ -172,6 +172,8 @@ export interface DigestRequest {
   readonly tokens: Uint8Array;
   /** How many keys of the replica one digest stands for, whatever their tokens. */
   readonly partKeys: number;
+  /** Whether the digests also cover record checksums. Older releases ignore this. */
+  readonly coversValues?: true | undefined;
   /** Only digests of the same round can be compared. */
   readonly round: bigint;
   /** One digest is enough, which others may have had made: see SharedDigests for the number. */

@@ -157,11 +157,11 @@ export function isTurnedBack({ change, owners }: Ring): boolean {
 /** The next epoch of a ring, in which all that is not named is as before. */
 export function nextEpoch(
   ring: Ring,
-  changed: Partial<Pick<RingInit, 'addresses' | 'owners' | 'change' | 'places'>>,
+  changed: Partial<
+    Pick<RingInit, 'addresses' | 'owners' | 'change' | 'places' | 'versionBaseline'>
+  >,
 ): Ring {
-  const { addresses, change, partitioner, replicationFactor, owners, places, origin } = ring;
-  const same = { addresses, change, partitioner, replicationFactor, owners, places, origin };
-  return new Ring({ ...same, ...changed, epoch: ring.epoch + 1 });
+  return new Ring({ ...ring, ...changed, epoch: ring.epoch + 1 });
 }
 
 /** A place with other lists, in which those that hold the token already stay what they are. */

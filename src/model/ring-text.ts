@@ -16,6 +16,7 @@ export function formatRing(ring: Ring): string {
     owners: runsOf(owners),
     change: change && { ...change, owners: runsOf(change.owners) },
     places: runsOf(places),
+    versionBaseline: ring.versionBaseline === 0n ? undefined : String(ring.versionBaseline),
   });
 }
 
@@ -38,6 +39,7 @@ export function parseRing(text: string): Ring | undefined {
       owners: itemsIn<string>(parsed.owners),
       places: itemsIn<TokenPlace>(parsed.places),
       change,
+      versionBaseline: BigInt(parsed.versionBaseline ?? 0),
     });
   } catch {
     return undefined;

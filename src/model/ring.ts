@@ -25,6 +25,7 @@ export interface RingInit {
   readonly origin?: string;
   /** Where the nodes are, those that own nothing included. */
   readonly addresses?: readonly NodeAddress[];
+  readonly versionBaseline?: bigint;
 }
 
 /** Who holds a token, and since when. */
@@ -97,6 +98,8 @@ export class Ring {
   readonly origin: string;
   /** The epoch in which a token changed its replicas last: who knows it has missed nothing. */
   readonly lastMove: number;
+  /** The hybrid clock of the latest restore, or 0; see `version-baseline.ts`. */
+  readonly versionBaseline: bigint;
   /** By node, as far as somebody has asked. */
   readonly #held = new Map<string, TokenSet>();
 
@@ -108,6 +111,7 @@ export class Ring {
     this.replicationFactor = init.replicationFactor;
     this.owners = init.owners;
     this.change = init.change;
+    this.versionBaseline = init.versionBaseline ?? 0n;
     this.addresses = init.addresses ?? [];
     const named = this.addresses.map(({ name }) => name);
     const { owners = [], leaver } = init.change ?? {};

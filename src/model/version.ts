@@ -70,9 +70,13 @@ export function versionAfter(base: Version | undefined): Version {
   return { clock, node, number: number + 1 };
 }
 
-/** Whether two versions go back to the same write without a condition. */
-export function haveSameRoot(left: Version, right: Version): boolean {
-  return left.clock === right.clock && left.node === right.node;
+/** The node name in chains of conditional writes that start at the version baseline. */
+export const baselineNode = '_baseline';
+
+/** Whether two versions go back to the same unconditional write, directly or through the baseline. */
+export function haveSameRoot(held: Version, next: Version): boolean {
+  if (held.clock === next.clock) return held.node === next.node;
+  return next.node === baselineNode && held.number === undefined && held.clock < next.clock;
 }
 
 /** The newer of two versions. */

@@ -1,5 +1,5 @@
 import { assert } from '../base/assert.ts';
-import type { NodeAddress } from '../model/node-address.ts';
+import { formatHostPort, type NodeAddress } from '../model/node-address.ts';
 import type { RingView } from '../model/ring.ts';
 
 /**
@@ -9,6 +9,8 @@ import type { RingView } from '../model/ring.ts';
 export class AddressBook {
   readonly #file: readonly NodeAddress[];
   readonly #ring: RingView;
+  /** Addresses that changed in a restore, by node. Each applies until the ring replaces `from`. */
+  readonly #relocations = new Map<string, { readonly from: string; readonly to: NodeAddress }>();
 
   constructor(file: readonly NodeAddress[], ring: RingView) {
     this.#file = file;
@@ -36,8 +38,32 @@ export class AddressBook {
     return this.#file.find(({ name }) => name === node);
   }
 
+  /** Overrides the ring's address of a restored node until the ring is updated. */
+  relocate(to: NodeAddress): void {
+    const old = this.#inRing(to.name);
+    if (old === undefined || this.inFile(to.name) !== undefined) return;
+    const from = formatHostPort(old);
+    if (from !== formatHostPort(to)) this.#relocations.set(to.name, { from, to });
+  }
+
+  /** Whether the ring is still missing an address passed to {@link relocate}. */
+  get hasRelocations(): boolean {
+    return this.#ring.current.nodes.some((node) => this.#relocated(node) !== undefined);
+  }
+
+  #relocated(node: string): NodeAddress | undefined {
+    const relocation = this.#relocations.get(node);
+    const listed = this.#inRing(node);
+    if (listed && relocation?.from === formatHostPort(listed)) return relocation.to;
+    this.#relocations.delete(node);
+    return undefined;
+  }
+
+  #inRing(node: string): NodeAddress | undefined {
+    return this.#ring.current.addresses.find(({ name }) => name === node);
+  }
+
   #find(node: string): NodeAddress | undefined {
-    const known = [...this.#file, ...this.#ring.current.addresses];
-    return known.find(({ name }) => name === node);
+    return this.inFile(node) ?? this.#relocated(node) ?? this.#inRing(node);
   }
 }

@@ -7,6 +7,7 @@ import type { RingChanges } from '../healing/ring-changes.ts';
 import { formatHostPort, type NodeAddress, peerPortOf } from '../model/node-address.ts';
 import { tokenCount } from '../model/partitioner.ts';
 import { isNodeName } from '../model/replicas-file.ts';
+import { Ring } from '../model/ring.ts';
 import { withNode } from '../model/ring-nodes.ts';
 import { formatRing } from '../model/ring-text.ts';
 import type { NodeContext } from '../runtime/node-context.ts';
@@ -23,6 +24,8 @@ export interface AdmissionComponents extends NodeContext {
   readonly addresses: AddressBook;
   readonly clusterName: string;
   readonly isDurable: boolean;
+  /** Whether this node is completing a snapshot restore; see ClusterRestore. */
+  readonly isRestoring: () => boolean;
   readonly links: LinkSet;
   readonly ownData: OwnData;
   readonly ringChanges: RingChanges;
@@ -39,7 +42,7 @@ export class Admission {
 
   /** @param proven the node that the caller's certificate names, where certificates are asked for. */
   async admit(request: JoinRequest, proven: string | undefined): Promise<JoinResponse> {
-    const { logger, ownData, ring } = this.#components;
+    const { addresses, logger, ownData, ring } = this.#components;
     const { node: name, host, port } = request;
     const address = { name, host, port };
     try {
@@ -52,7 +55,13 @@ export class Admission {
         return { refusal, ring: '', clusterId: '' };
       }
       logger.info('a node has joined the ring', { node: name, address: formatHostPort(address) });
-      return { refusal: '', ring: formatRing(ring.current), clusterId: ownData.clusterId };
+      // The ring of a restored cluster may still have the addresses from the snapshot.
+      const located = new Ring({ ...ring.current, addresses: addresses.all });
+      return {
+        refusal: '',
+        ring: formatRing(request.isRebuilding ? located : ring.current),
+        clusterId: ownData.clusterId,
+      };
     } catch (error: unknown) {
       return { refusal: QuorateError.from(error).message, ring: '', clusterId: '' };
     }
@@ -71,7 +80,9 @@ export class Admission {
     if (request.clusterName !== clusterName) {
       return `${node} is in cluster "${clusterName}", not in "${request.clusterName}": name the right one with --cluster-name, or another node with --join`;
     }
-    if (ownData.clusterId === '') return `${node} is in no cluster yet: wait until it is ready`;
+    if (ownData.clusterId === '' && !this.#isRestoredPeer(request)) {
+      return `${node} is in no cluster yet: wait until it is ready`;
+    }
     if (request.clusterId !== '' && request.clusterId !== ownData.clusterId) {
       return `the data of ${name} belongs to cluster ${shortId(request.clusterId)}, and this is ${shortId(ownData.clusterId)}: start it with another --data-dir`;
     }
@@ -82,6 +93,10 @@ export class Admission {
   /** Has the others decide on it. @returns why its name or address is not free, even if only since just now. */
   async #enter(address: NodeAddress, request: JoinRequest): Promise<string | undefined> {
     const { addresses, ringChanges } = this.#components;
+    if (this.#isRestoredPeer(request)) {
+      addresses.relocate(address);
+      return undefined;
+    }
     let refusal: string | undefined;
     await ringChanges.decide((now) => {
       refusal = this.#refuseName(address, request);
@@ -89,6 +104,11 @@ export class Admission {
       return refusal !== undefined || isThere ? undefined : withNode(now, address, addresses.all);
     });
     return refusal;
+  }
+
+  #isRestoredPeer({ node, isRebuilding }: JoinRequest): boolean {
+    const { addresses, isRestoring } = this.#components;
+    return isRebuilding && isRestoring() && addresses.find(node) !== undefined;
   }
 
   /** Whether the name and the address are free, or its own. */

@@ -15,6 +15,7 @@ import { KeptTimes } from '../storage/kept-times.ts';
 import type { NodeState } from '../storage/node-state.ts';
 import { Outcomes } from '../storage/outcomes.ts';
 import { Promises } from '../storage/promises.ts';
+import { RestoreMarker } from '../storage/restore-marker.ts';
 import { SharedDigests } from '../storage/shared-digests.ts';
 import type { StateFile } from '../storage/state-file.ts';
 import type { Storage } from '../storage/storage.ts';
@@ -44,6 +45,7 @@ export interface Disk {
   readonly outcomes: Outcomes;
   /** See DailyComparison. */
   readonly comparedAt: KeptTimes;
+  readonly restoreMarker: RestoreMarker;
   readonly ownData: OwnData;
   readonly peerData: PeerDataBook;
   readonly writeGuard: WriteGuard;
@@ -132,6 +134,7 @@ export async function openDisk(
     promises,
     outcomes: new Outcomes(promises.all),
     comparedAt: new KeptTimes(tables, 'compared-at'),
+    restoreMarker: new RestoreMarker(tables),
     ownData: new DurableOwnData(state, dataId, () => directory.isRebuilding),
     peerData: new DurablePeerData(tables),
     writeGuard,

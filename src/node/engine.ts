@@ -17,6 +17,7 @@ import { Rebuild } from '../healing/rebuild.ts';
 import { ReclaimMember } from '../healing/reclaim-member.ts';
 import { RingChanges } from '../healing/ring-changes.ts';
 import { Scrubber } from '../healing/scrubber.ts';
+import { SplitDetector } from '../healing/split-detector.ts';
 import { TokenCopier } from '../healing/token-copier.ts';
 import { TombstoneReclaim, tombstoneAgeMsDefault } from '../healing/tombstone-reclaim.ts';
 import { UnfinishedVotes } from '../healing/unfinished-votes.ts';
@@ -34,6 +35,7 @@ import type { NodeContext } from '../runtime/node-context.ts';
 import type { DebtLedger } from '../storage/debt-ledger.ts';
 import type { Storage } from '../storage/storage.ts';
 import type { TokenFloors } from '../storage/token-floors.ts';
+import { BaselineKeeper } from './baseline-keeper.ts';
 import type { Disk, DiskSpace } from './disk.ts';
 import { LoadMeter } from './load-meter.ts';
 import { NodeReplicaDirectory } from './replica-directory.ts';
@@ -99,6 +101,7 @@ export class Engine {
   readonly rebuild: Rebuild | undefined;
   readonly damageHealer: DamageHealer;
   readonly dailyComparison: DailyComparison;
+  readonly splits: SplitDetector;
   readonly watches: Watches;
   readonly loadMeter: LoadMeter;
   readonly scrubber: Scrubber;
@@ -107,6 +110,7 @@ export class Engine {
   readonly #changes: RecentChanges;
   readonly #arrivals: Arrivals;
   readonly ringChanges: RingChanges;
+  readonly baseline: BaselineKeeper;
   readonly #departure: Departure;
   readonly #replicas: ReplicaDirectory;
   readonly #floorExchange: FloorExchange;
@@ -156,15 +160,15 @@ export class Engine {
     this.#replicas = new NodeReplicaDirectory(node, replica, this.links);
     const healing = { ...shared, replicas: this.#replicas };
     this.ringChanges = new RingChanges(healing);
+    this.baseline = new BaselineKeeper(healing, this.links, this.ringChanges);
     this.#floorExchange = new FloorExchange({
       ...healing,
       isAdopting: () => disk.kind === 'memory' || this.rebuild?.status().isOver === false,
     });
     this.copier = new TokenCopier({ ...healing, floorsOf: this.#floorExchange, own: replica });
+    const copying = { ...healing, copier: this.copier, replica };
     const member = new ReclaimMember({
-      ...healing,
-      copier: this.copier,
-      replica,
+      ...copying,
       isDurable: disk.kind === 'durable',
       onRaised: () => this.reclaim.lookSoon(),
       compareFloors: () => this.#floorExchange.verify(),
@@ -173,14 +177,13 @@ export class Engine {
     this.rebuild =
       disk.rebuild &&
       new Rebuild({
-        ...shared,
-        replica,
-        copier: this.copier,
+        ...copying,
         progress: disk.rebuild,
         hasShownRing: (peer) => this.links.hasShownRing(peer),
       });
     this.damageHealer = new DamageHealer(healing);
-    this.dailyComparison = new DailyComparison({ ...healing, copier: this.copier });
+    this.splits = new SplitDetector(healing);
+    this.dailyComparison = new DailyComparison({ ...copying, splits: this.splits });
     this.scrubber = new Scrubber(shared);
     this.#newHealer = (target) => new Healer(healing, target);
     disk.onSpace((space) => this.#onSpace(space));
@@ -214,6 +217,7 @@ export class Engine {
     this.#followNodes(this.ring.current.nodes);
     this.#arrivals.start({ replicas: this.#replicas, copier: this.copier });
     this.ringChanges.start();
+    this.baseline.start();
     this.#departure.start();
     this.#watchClock();
     this.rebuild?.start();
@@ -310,6 +314,7 @@ export class Engine {
       this.copier.stop(),
       this.#arrivals.stop(),
       this.ringChanges.stop(),
+      this.baseline.stop(),
       this.rebuild?.stop(),
       this.damageHealer.stop(),
       this.dailyComparison.stop(),

@@ -6,6 +6,7 @@ import { ringOfOrigin } from '../model/ring-origin.ts';
 import type { NodeContext } from '../runtime/node-context.ts';
 import { defaultHintLimits, type HintLimits } from '../storage/debt-ledger.ts';
 import { DataDirectory } from '../storage/directory/data-directory.ts';
+import { RestoreMarker } from '../storage/restore-marker.ts';
 import { type Disk, type OpenDirectory, openDisk } from './disk.ts';
 import { type JoinedCluster, joinCluster } from './joining.ts';
 import { MemoryDirectory } from './memory-directory.ts';
@@ -99,6 +100,8 @@ async function join(
 ): Promise<JoinedCluster | undefined> {
   const { identity, logger, node } = components;
   if (through === undefined) return undefined;
+  // ClusterRestore announces a restored node, which keeps the ring of its snapshot.
+  if (opened !== undefined && new RestoreMarker(opened.tables).isSet) return undefined;
   const { isRebuilding } = opened ?? { isRebuilding: rebuild };
   const clusterId = opened?.stateFile.read().provenance.clusterId ?? '';
   const addresses = opened?.ringFile.read().ring?.addresses ?? [];

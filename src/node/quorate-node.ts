@@ -18,6 +18,7 @@ import { SystemClock } from '../runtime/system-clock.ts';
 import { SystemRandom } from '../runtime/system-random.ts';
 import { AddressBook } from './address-book.ts';
 import { Admission } from './admission.ts';
+import { ClusterRestore } from './cluster-restore.ts';
 import type { Disk, OpenDirectory } from './disk.ts';
 import { Engine } from './engine.ts';
 import { NodeEngineService } from './engine-service.ts';
@@ -102,12 +103,20 @@ export interface NodePorts {
   readonly peerPort: number;
 }
 
+interface OpenedParts {
+  readonly addresses: AddressBook;
+  readonly disk: Disk;
+  readonly identity: PeerIdentity | undefined;
+  readonly restore: ClusterRestore;
+}
+
 /** A node: the engine, the door for clients, and a port for the other nodes. */
 export class QuorateNode {
   readonly #context: NodeContext;
   readonly #options: QuorateNodeOptions;
   readonly #own: NodeAddress;
   readonly #engine: Engine;
+  readonly #restore: ClusterRestore;
   readonly #service: NodeEngineService;
   readonly #door: Door;
   readonly #peerServer: PeerServer;
@@ -139,21 +148,28 @@ export class QuorateNode {
       { ...options, clusterName },
     );
     const context = { ...parts, ring: disk.ring };
-    return new QuorateNode(context, { disk, identity }, options, (sentence) =>
+    const addresses = new AddressBook(options.replicas, disk.ring);
+    const marker = disk.restoreMarker;
+    const restore = new ClusterRestore({ ...context, addresses, identity, marker });
+    await restore.announce(options, clusterName).catch(async (error: unknown) => {
+      await disk.close(false);
+      throw error;
+    });
+    return new QuorateNode(context, { addresses, disk, identity, restore }, options, (sentence) =>
       components.onOutdated?.(sentence),
     );
   }
 
   private constructor(
     context: NodeContext,
-    { disk, identity }: { readonly disk: Disk; readonly identity: PeerIdentity | undefined },
+    { addresses, disk, identity, restore }: OpenedParts,
     options: QuorateNodeOptions,
     onOutdated: (sentence: string) => void,
   ) {
     const { node, random, ring } = context;
-    const { replicas, mode } = options;
+    const { mode } = options;
     const clusterName = options.clusterName ?? clusterNameDefault;
-    const addresses = new AddressBook(replicas, ring);
+    this.#restore = restore;
     this.#context = context;
     this.#options = options;
     this.#own = addresses.of(node);
@@ -204,7 +220,7 @@ export class QuorateNode {
         addresses,
         storageKind: disk.kind,
         status: () => this.#status,
-        warnings: () => this.#warnings.sentences,
+        warnings: () => [...this.#warnings.sentences, ...this.#engine.splits.warnings()],
       },
     );
     const transport = { ...context, transportClock: new SystemClock() };
@@ -221,6 +237,7 @@ export class QuorateNode {
       addresses,
       clusterName,
       isDurable: disk.kind === 'durable',
+      isRestoring: () => disk.restoreMarker.isSet,
       links,
       ownData: disk.ownData,
       ringChanges,
@@ -269,7 +286,10 @@ export class QuorateNode {
     // Its doors take a moment to begin.
     if (this.#stopping !== undefined) return;
     await Promise.all([this.#engine.start(), this.#zookeeper?.start(zookeeperWaitMsMax)]);
-    const { message } = (await this.#untilJoined()) ?? this.#outcastFor ?? {};
+    const rejection = await this.#untilJoined();
+    const isEnding = () => Boolean(this.#stopping ?? this.#outcastFor ?? this.#zookeeper?.problem);
+    if (rejection === undefined) await this.#restore.commit(this.#engine, isEnding);
+    const { message } = rejection ?? this.#outcastFor ?? {};
     const refusal = this.#zookeeper?.problem ?? message ?? this.#engine.rebuildProblem;
     if (refusal !== undefined) {
       await this.stop();

@@ -36,6 +36,7 @@ export interface SharedDigest {
 
 interface DigestOptions {
   readonly round: bigint;
+  readonly coversValues?: true | undefined;
   /** How many keys a digest stands for. */
   readonly partKeys: number;
   /** How many keys it passes at most. */
@@ -67,10 +68,10 @@ export class RangeDigests {
    * @param keysMax how many keys it passes at most; then the last digest ends before the range does.
    */
   make(
-    { key: start, end, tokens, partKeys, round }: DigestRequest,
+    { key: start, end, tokens, partKeys, round, coversValues }: DigestRequest,
     keysMax: number = digestedAtOnce,
   ): readonly RangeDigest[] {
-    const options = { round, partKeys, keysMax };
+    const options = { round, partKeys, keysMax, coversValues };
     const digests = this.#make({ start, end }, [TokenSet.fromBytes(tokens)], options);
     return digests.map(({ end: behind, sums: [sum] }) => ({ end: behind, sum, number: 0 }));
   }
@@ -86,12 +87,12 @@ export class RangeDigests {
   #make(
     range: KeyRange,
     sets: readonly TokenSet[],
-    { round, partKeys, keysMax, isOpen = false }: DigestOptions,
+    { round, partKeys, keysMax, coversValues, isOpen = false }: DigestOptions,
   ): readonly SharedDigest[] {
     const { ring, storage } = this.#context;
     const { partitioner } = ring.current;
     const sumsOf = sumsByToken(sets);
-    const sums = new VersionSums(round, sets.length);
+    const sums = new VersionSums(round, sets.length, coversValues);
     const digests: SharedDigest[] = [];
     let { start } = range;
     const close = (end: Uint8Array | undefined) => {

@@ -1,4 +1,4 @@
-import { clockOffset, nameOffset, numberOffsetOf } from '../model/record-layout.ts';
+import { clockOffset, nameOffset, numberOffsetOf, sumBytes } from '../model/record-layout.ts';
 
 /**
  * Adds up hashes of keys and their versions, as they are on the disk: 64 bits that are equal for two
@@ -17,8 +17,11 @@ export class VersionSums {
   #lowHash = 0;
   readonly #highs: Int32Array;
   readonly #lows: Int32Array;
+  readonly #coversValues: boolean;
 
-  constructor(seed: bigint, count: number) {
+  /** @param coversValues whether to include each record's checksum, which covers its value. */
+  constructor(seed: bigint, count: number, coversValues = false) {
+    this.#coversValues = coversValues;
     this.#highSeed = Number(seed >> 32n) | 0;
     this.#lowSeed = Number(seed & 0xffff_ffffn) | 0;
     this.#highs = new Int32Array(count);
@@ -36,6 +39,7 @@ export class VersionSums {
     this.#hash(record, clockOffset, nameOffset + (record[nameOffset - 1] ?? 0));
     const numberOffset = numberOffsetOf(record);
     if (numberOffset !== undefined) this.#hash(record, numberOffset, numberOffset + 8);
+    if (this.#coversValues) this.#hash(record, 0, sumBytes);
     const high = mix(this.#highHash);
     const low = mix(this.#lowHash);
     for (const sum of to) {

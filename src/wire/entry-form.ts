@@ -1,5 +1,5 @@
-import type { Entry } from '../../generated/quorate/v1/cluster.ts';
-import { jsonGrowth } from '../base/limits.ts';
+import { type Entry, ImportEntriesRequest } from '../../generated/quorate/v1/cluster.ts';
+import { jsonGrowth, requestsInFlightMax } from '../base/limits.ts';
 import { QuorateError } from '../base/quorate-error.ts';
 import { PackedRecord } from '../model/packed-records.ts';
 import type { Ring } from '../model/ring.ts';
@@ -13,6 +13,7 @@ import {
   type VersionedValue,
 } from '../model/versioned-value.ts';
 import { keyFromWire, keyToWire } from './key-form.ts';
+import { decodeStrictly } from './protobuf.ts';
 import { exactFromWire, exactToWire } from './value-form.ts';
 import { timestampToMs, timestampToWire, writeTimeToWire } from './version-form.ts';
 
@@ -25,8 +26,7 @@ const expireTimeMsMax = 8_640_000_000_000_000;
 const messageBytes = 512 * 1024;
 
 /**
- * The first of these records that fit in one message as entries. A long one goes alone: it fits,
- * since its value fitted when it was written.
+ * The first of these records that fit in one message as entries. A long one goes alone.
  */
 export function firstMessageOf<
   Keyed extends Pick<KeyedRecord, 'key'> & { readonly record: VersionedValue | undefined },
@@ -89,6 +89,27 @@ export function entryFromWire(entry: Entry): KeyedRecord {
     key,
     record: { ...record, origin: { madeAt, requestId: 'import', restsOn: undefined } },
   };
+}
+
+/**
+ * Decodes an import request. It counts the entries first: a message has room for two million empty
+ * ones, which would exhaust the heap.
+ *
+ * @throws QuorateError INVALID_ARGUMENT
+ */
+export function decodeImport(message: Buffer): ImportEntriesRequest {
+  return decodeStrictly((reader) => {
+    let entries = 0;
+    while (reader.pos < reader.len) {
+      const [field, wireType] = reader.tag();
+      reader.skip(wireType, field);
+      if (field === 1 && ++entries > requestsInFlightMax) {
+        throw new RangeError(`an import request may have ${requestsInFlightMax} entries at most`);
+      }
+    }
+    reader.pos = 0;
+    return ImportEntriesRequest.decode(reader);
+  }, message);
 }
 
 function recordValue({ tombstone, valueForm, expireTime }: Entry): Value | undefined {

@@ -12,6 +12,7 @@ import {
 import { asBuffer } from '../base/bytes.ts';
 import { QuorateError } from '../base/quorate-error.ts';
 import { contracts } from './contract-registry.ts';
+import { decodeAroundValues, encodeAroundValues } from './json-values.ts';
 import { isWritePath, type Method } from './methods.ts';
 
 /**
@@ -21,7 +22,7 @@ import { isWritePath, type Method } from './methods.ts';
 export interface JsonMethod extends Method<unknown, unknown> {
   /** As `package.Service/Method`. */
   readonly name: string;
-  /** @throws QuorateError CONFIGURATION that says what does not fit. */
+  /** @throws QuorateError CONFIGURATION that says what does not fit, or INVALID_VALUE. */
   readonly requestSerialize: (request: unknown) => Buffer;
   readonly responseStream: boolean;
 }
@@ -53,6 +54,9 @@ function takesOneRequest(method: DescMethod): method is Described {
 
 function jsonMethod(registry: Registry, { parent, name, input, output, methodKind }: Described) {
   const fullName = `${parent.typeName}/${name}`;
+  const encode = (json: unknown) =>
+    toBinary(input, fromJson(input, json as JsonValue, { registry }));
+  const decode = (bytes: Uint8Array) => toJson(output, fromBinary(output, bytes), { registry });
   return {
     name: fullName,
     path: `/${fullName}`,
@@ -60,13 +64,14 @@ function jsonMethod(registry: Registry, { parent, name, input, output, methodKin
     responseStream: methodKind === 'server_streaming',
     requestSerialize: (request: unknown) => {
       try {
-        return asBuffer(toBinary(input, fromJson(input, request as JsonValue, { registry })));
+        return asBuffer(encodeAroundValues(input, request, encode));
       } catch (error: unknown) {
+        if (error instanceof QuorateError) throw error;
         const message = explain(registry, error instanceof Error ? error.message : String(error));
         throw new QuorateError('CONFIGURATION', {}, message);
       }
     },
-    responseDeserialize: (bytes: Buffer) => toJson(output, fromBinary(output, bytes), { registry }),
+    responseDeserialize: (bytes: Buffer) => decodeAroundValues(output, bytes, decode),
   };
 }
 

@@ -11,7 +11,7 @@ import { clockOffset, nameLengthOffset, nameOffset } from '../model/record-layou
 import { clockToMs, formatVersion } from '../model/version.ts';
 import { madeAt, type VersionedValue } from '../model/versioned-value.ts';
 import { FieldWriter } from './field-writer.ts';
-import { valueToWire } from './value-form.ts';
+import { valueToResponse } from './value-form.ts';
 
 /** Encodes a part once, however many lists got the same records. */
 export function encodeListed(part: ListPart): Buffer {
@@ -48,8 +48,11 @@ function encodeAnew({ entries, isKeysOnly }: ListPart): Buffer {
 const otherBytes = 32;
 const otherBytesMax = 192;
 
+/** `undefined` for JSON that is sent as text. */
 function encodedJson({ value }: VersionedValue): Uint8Array | undefined {
-  return value && JsonValue.encode(JsonValue.wrap(valueToWire(value).value)).finish();
+  const { valueForm } = valueToResponse(value);
+  if (valueForm?.$case !== 'json') return undefined;
+  return JsonValue.encode(JsonValue.wrap(valueForm.value)).finish();
 }
 
 function isText({ memory, keyStart, start, key }: PackedRecord): boolean {
@@ -58,7 +61,8 @@ function isText({ memory, keyStart, start, key }: PackedRecord): boolean {
 }
 
 function writeValue(writer: FieldWriter, { kind, memory, valueStart, end }: PackedRecord): void {
-  writer.copy(kind === 'text' ? 5 : 6, memory, valueStart, end);
+  writer.copy(kind === 'bytes' ? 6 : 5, memory, valueStart, end);
+  if (kind === 'json') writer.number(11, 1);
 }
 
 /** Writes a version as `formatVersion` has it, and its time. */

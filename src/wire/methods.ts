@@ -1,5 +1,6 @@
 import { ClusterServiceService as cluster } from '../../generated/quorate/v1/cluster.ts';
 import { KeyValueServiceService as keyValue } from '../../generated/quorate/v1/key_value.ts';
+import { decodeImport } from './entry-form.ts';
 import { encodeListed } from './listed-codec.ts';
 import { encodeRequest } from './outgoing-request.ts';
 import { decodeStrictly, type StrictDecoder } from './protobuf.ts';
@@ -70,7 +71,7 @@ export const methods = {
   snapshot: { ...strict(cluster.snapshot), ...inspect },
   exportEntries: { ...strict(cluster.exportEntries), ...inspect },
   changeRing: { ...strict(cluster.changeRing), ...manage },
-  importEntries: { ...strict(cluster.importEntries), ...manage },
+  importEntries: { ...cluster.importEntries, requestDeserialize: decodeImport, ...manage },
 } as const;
 
 const writes: ReadonlySet<string> = new Set(

@@ -71,6 +71,7 @@ function writeRangeParts(writer: BinaryWriter, request: ReplicaRequest): void {
   if (request.end !== undefined) writer.uint32(bytes(17)).bytes(request.end);
   if (request.operation !== 'digest') return;
   writer.uint32(varint(18)).uint32(request.partKeys);
+  if (request.coversValues) writer.uint32(varint(30)).bool(true);
   if (request.firstNumber !== undefined) writer.uint32(varint(19)).uint32(request.firstNumber);
 }
 
@@ -146,6 +147,7 @@ interface RareParts {
   ringVote: RingVote | undefined;
   end: Uint8Array | undefined;
   partKeys: number;
+  coversValues: boolean;
   firstNumber: number | undefined;
 }
 
@@ -162,6 +164,7 @@ function noRareParts(): RareParts {
     ringVote: undefined,
     end: undefined,
     partKeys: 0,
+    coversValues: false,
     firstNumber: undefined,
   };
 }
@@ -178,6 +181,7 @@ function readRarePart(tag: number, reader: PeerReader, rare: RareParts): void {
   else if (tag === bytes(15)) rare.ringVote = readRingVote(reader);
   else if (tag === bytes(17)) rare.end = reader.bytes();
   else if (tag === varint(18)) rare.partKeys = reader.uint32();
+  else if (tag === varint(30)) rare.coversValues = reader.bool();
   else if (tag === varint(19)) rare.firstNumber = reader.uint32();
   else reader.skip(tag & 7, tag >>> 3);
 }
@@ -277,11 +281,12 @@ function rareRequestOf(
   // The slice after a key begins one byte longer.
   check(key.length <= keyBytesMax + 1, 'a key of a wrong length');
   if (operation === 'list-proposals') return { operation, key, tokens };
-  const { end, partKeys, firstNumber } = rest;
+  const { end, partKeys, firstNumber, coversValues } = rest;
   check(end === undefined || end.length <= keyBytesMax + 1, 'a range of keys that are too long');
   if (operation === 'list') return { operation, key, end, tokens };
   check(partKeys > 0, 'a digest of no keys');
-  return { operation, key, end, tokens, partKeys, round, firstNumber };
+  const digest = { operation, key, end, tokens, partKeys, round, firstNumber };
+  return coversValues ? { ...digest, coversValues } : digest;
 }
 
 type CallOperation =

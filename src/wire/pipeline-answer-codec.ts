@@ -8,13 +8,13 @@ import {
   IncrementResponse,
   PutResponse,
 } from '../../generated/quorate/v1/key_value.ts';
-import { jsonGrowth } from '../base/limits.ts';
+import { jsonGrowth, requestBytesMax } from '../base/limits.ts';
 import type { QuorateError } from '../base/quorate-error.ts';
 import { errorFromStatus, errorToWire } from './error-status.ts';
 import { bytes, encodeMessage, varint } from './protobuf.ts';
 import type { RequestKind } from './request-codec.ts';
 import { type KeyResult, writeResult, writeSum } from './result-codec.ts';
-import { type PlainValue, plainFromWire } from './value-form.ts';
+import { type PlainValue, plainFromResponse } from './value-form.ts';
 
 const answerTag = bytes(1);
 const idTag = varint(1);
@@ -111,12 +111,14 @@ export class PipelineAnswerReader {
         const tag = reader.uint32();
         if (tag === bytes(2)) {
           const length = reader.uint32();
+          // Long text may be oversized JSON, which a later field flags.
+          if (length * jsonGrowth > requestBytesMax) return plainFromResponse(this.read());
           const text = this.#message.toString('utf8', reader.pos, reader.pos + length);
           return { kind: 'text', text };
         }
         // A copy: a view would keep the whole message in memory.
         if (tag === bytes(3)) return { kind: 'bytes', bytes: Buffer.from(reader.bytes()) };
-        if (tag === bytes(4)) return plainFromWire(this.read().valueForm);
+        if (tag === bytes(4)) return plainFromResponse(this.read());
         reader.skip(tag & 7, tag >>> 3);
       }
       return undefined;

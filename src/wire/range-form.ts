@@ -21,7 +21,7 @@ import { formatVersion } from '../model/version.ts';
 import { keyFromWire, keyToWire } from './key-form.ts';
 import { levelFromWire } from './level-form.ts';
 import { decodeStrictly } from './protobuf.ts';
-import { valueToWire } from './value-form.ts';
+import { valueToResponse } from './value-form.ts';
 import { timestampToWire, writeTimeToWire } from './version-form.ts';
 
 /** Requests for many keys and their answers, to and from the contract. */
@@ -125,7 +125,7 @@ function resultToWire({ key, record, expireTimeMs }: KeyedResult): KeyValue {
   return {
     keyForm: keyToWire(key),
     found: value !== undefined,
-    valueForm: value && valueToWire(value),
+    ...valueToResponse(value),
     version: formatVersion(record?.version),
     writeTime: writeTimeToWire(record),
     expireTime: timestampToWire(expireTimeMs),

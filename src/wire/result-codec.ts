@@ -15,7 +15,7 @@ import type { ConditionalResult, ReadResult, WriteResult } from '../model/reques
 import { clockToMs, formatVersion, type Version } from '../model/version.ts';
 import { explanationToWire } from './explanation-form.ts';
 import { bytes, encodeMessage, varint } from './protobuf.ts';
-import { valueToWire } from './value-form.ts';
+import { valueToResponse } from './value-form.ts';
 import { timestampToWire, writeTimeToWire } from './version-form.ts';
 
 export type KeyResult = ReadResult | WriteResult | ConditionalResult;
@@ -79,7 +79,7 @@ export function readResultToWire(result: ReadResult): GetResponse {
   const { record, expireTimeMs, explanation } = result;
   return {
     found: record?.value !== undefined,
-    valueForm: record?.value && valueToWire(record.value),
+    ...valueToResponse(record?.value),
     version: formatVersion(record?.version),
     writeTime: writeTimeToWire(record),
     expireTime: timestampToWire(expireTimeMs),

@@ -1,8 +1,9 @@
 import { Value as JsonValue } from '../../generated/google/protobuf/struct.ts';
 import { asBuffer, decodeText, encodeText } from '../base/bytes.ts';
-import { valueBytesMax } from '../base/limits.ts';
+import { jsonGrowth, requestBytesMax, valueBytesMax } from '../base/limits.ts';
 import { QuorateError } from '../base/quorate-error.ts';
 import type { Value } from '../model/versioned-value.ts';
+import { checkEncodedJson, checkValueBytes, encodedJsonBytes } from './value-size.ts';
 
 /**
  * How deep JSON may be nested. The generated decoder stops at 100 messages, and an object within an
@@ -45,7 +46,7 @@ export function valueFromWire(form: ValueForm | undefined): Value {
     case 'rawValue':
       return checkLength('raw_value', { kind: 'bytes', bytes: form.value });
     case 'json':
-      return checkLength('json', { kind: 'json', bytes: encodeText(formatJson(form.value)) });
+      return { kind: 'json', bytes: encodeText(checkedJsonText('json', form.value)) };
   }
 }
 
@@ -55,17 +56,20 @@ export function valueFromWire(form: ValueForm | undefined): Value {
  * @throws QuorateError INVALID_VALUE if it is no JSON, or none that gRPC can carry.
  */
 export function valueFromJsonText(bytes: Uint8Array): Value {
+  checkedJsonText('value', parseJsonText(bytes));
+  return { kind: 'json', bytes };
+}
+
+function parseJsonText(bytes: Uint8Array): unknown {
+  checkValueBytes('json', bytes.length);
   const text = decodeText(bytes);
   if (text === undefined) throw invalidValue('json', 'the value is not JSON: it is not UTF-8');
-  let json: unknown;
   try {
-    json = JSON.parse(text);
+    return JSON.parse(text) as unknown;
   } catch (error: unknown) {
     const { reason } = QuorateError.from(error).details;
     throw invalidValue('json', `the value is not JSON: ${reason}`);
   }
-  outgoingValue({ kind: 'json', json });
-  return checkLength('json', { kind: 'json', bytes });
 }
 
 /** The form of a stored value. */
@@ -80,19 +84,51 @@ export function valueToWire(value: Value): ValueForm {
   }
 }
 
-/** The form of a stored value that {@link exactFromWire} brings back to the byte. */
-export function exactToWire(value: Value): ExactValueForm {
-  const form = valueToWire(value);
-  if (form.$case !== 'json') return form;
-  const text = decodeText(value.bytes) ?? '';
-  return JSON.stringify(form.value) === text ? form : { $case: 'jsonText', value: text };
+/** The value fields of GetResponse and KeyValue. */
+interface ResponseValue<Form = ValueForm> {
+  readonly valueForm: Form | undefined;
+  readonly valueIsJson: boolean | undefined;
 }
 
-/** @throws QuorateError INVALID_VALUE naming the field. */
+/** Earlier releases accepted JSON whose encoding exceeds a gRPC message. It is sent as text. */
+export function valueToResponse(value: Value | undefined): ResponseValue {
+  const valueForm = value && valueToWire(value);
+  const mayOverflow = value?.kind === 'json' && value.bytes.length * jsonGrowth > requestBytesMax;
+  if (!mayOverflow || encodedJsonBytes(valueForm?.value) <= requestBytesMax) {
+    return { valueForm, valueIsJson: undefined };
+  }
+  return { valueForm: valueToWire({ kind: 'text', bytes: value.bytes }), valueIsJson: true };
+}
+
+/** The user's value in a response; `undefined` if there is none. */
+export function plainFromResponse(
+  response: Partial<ResponseValue<ExactValueForm>>,
+): PlainValue | undefined {
+  const { valueForm, valueIsJson } = response;
+  if (!valueIsJson || valueForm?.$case !== 'value') return plainFromWire(valueForm);
+  return { kind: 'json', json: JSON.parse(valueForm.value) };
+}
+
+/** The form of a stored value that {@link exactFromWire} brings back to the byte. */
+export function exactToWire(value: Value): ExactValueForm {
+  const { valueForm: form } = valueToResponse(value);
+  if (form !== undefined && value.kind !== 'json') return form;
+  const text = decodeText(value.bytes) ?? '';
+  const isExact = form?.$case === 'json' && JSON.stringify(form.value) === text;
+  return isExact ? form : { $case: 'jsonText', value: text };
+}
+
+/**
+ * The value of an imported entry. JSON text is exempt from the limit on its encoded size, because a
+ * backup must restore whatever an earlier release accepted.
+ *
+ * @throws QuorateError INVALID_VALUE naming the field.
+ */
 export function exactFromWire(form: ExactValueForm | undefined): Value {
-  return form?.$case === 'jsonText'
-    ? valueFromJsonText(encodeText(form.value))
-    : valueFromWire(form);
+  if (form?.$case !== 'jsonText') return valueFromWire(form);
+  const bytes = encodeText(form.value);
+  checkJson(parseJsonText(bytes), 1);
+  return { kind: 'json', bytes };
 }
 
 /**
@@ -123,29 +159,21 @@ export type OutgoingValue =
  * @throws QuorateError INVALID_VALUE
  */
 export function outgoingValue(value: PlainValue): OutgoingValue {
-  const form = plainToWire(value);
-  switch (form.$case) {
-    case 'value':
+  switch (value.kind) {
+    case 'text':
       // A character takes three bytes at most.
-      if (form.value.length * 3 > valueBytesMax) checkValueLength('value', encodeText(form.value));
-      return { field: 4, text: form.value };
-    case 'rawValue':
-      return { field: 5, encoded: checkValueLength('value', form.value) };
+      if (value.text.length * 3 > valueBytesMax) {
+        checkValueBytes('value', Buffer.byteLength(value.text));
+      }
+      return { field: 4, text: value.text };
+    case 'bytes':
+      checkValueBytes('value', value.bytes.length);
+      return { field: 5, encoded: asBuffer(value.bytes) };
     case 'json':
-      checkValueLength('value', encodeText(JSON.stringify(form.value) ?? ''));
-      return { field: 6, encoded: encodeJson(form.value) };
+      checkedJsonText('value', value.json);
+      return { field: 6, encoded: JsonValue.encode(JsonValue.wrap(value.json)).finish() };
   }
 }
-
-/** JSON may take seven times its bytes in a message, and must still fit in one. */
-function encodeJson(json: unknown): Uint8Array {
-  const encoded = JsonValue.encode(JsonValue.wrap(json)).finish();
-  if (encoded.length <= encodedJsonBytesMax) return encoded;
-  const message = `json takes ${encoded.length} bytes in a message, at most ${encodedJsonBytesMax} are allowed: store it as text`;
-  throw invalidValue('json', message);
-}
-
-const encodedJsonBytesMax = 3.5 * 1024 * 1024;
 
 /** A user's value, or `undefined` where there is none. */
 export function plainFromWire(form: ExactValueForm | undefined): PlainValue | undefined {
@@ -163,9 +191,14 @@ export function plainFromWire(form: ExactValueForm | undefined): PlainValue | un
   }
 }
 
-function formatJson(value: unknown): string {
-  checkJson(value, 1);
-  return JSON.stringify(value) ?? 'null';
+/** Applies every limit on a JSON value, whichever route it arrives on, and returns its text. */
+function checkedJsonText(field: string, json: unknown): string {
+  checkJson(json, 1);
+  const text = JSON.stringify(json) ?? 'null';
+  const bytes = Buffer.byteLength(text);
+  checkValueBytes(field, bytes);
+  if (bytes * jsonGrowth > valueBytesMax) checkEncodedJson(json);
+  return text;
 }
 
 /**
@@ -180,6 +213,10 @@ function checkJson(value: unknown, depth: number): void {
   if (typeof value !== 'object' || value === null) return;
   if (depth > jsonDepthMax) {
     throw invalidValue('json', `json is nested deeper than ${jsonDepthMax} levels`);
+  }
+  if (Array.isArray(value)) {
+    for (const item of value) checkJson(item, depth + 1);
+    return;
   }
   if (Object.hasOwn(value, '__proto__')) {
     throw invalidValue('json', 'json has a member named __proto__, which cannot be carried');
@@ -203,15 +240,8 @@ function parseJson(bytes: Uint8Array): unknown {
 }
 
 function checkLength(field: string, value: Value): Value {
-  checkValueLength(field, value.bytes);
+  checkValueBytes(field, value.bytes.length);
   return value;
-}
-
-/** The same bytes. @throws QuorateError INVALID_VALUE naming the field if they are too many. */
-function checkValueLength<Bytes extends Uint8Array>(field: string, bytes: Bytes): Bytes {
-  if (bytes.length <= valueBytesMax) return bytes;
-  const message = `${field} has ${bytes.length} bytes, it may have ${valueBytesMax} at most`;
-  throw invalidValue(field, message);
 }
 
 function invalidValue(field: string, message: string): QuorateError {

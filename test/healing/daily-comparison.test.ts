@@ -41,7 +41,8 @@ describe('DailyComparison', () => {
       clientOf: assert.fail,
     };
     const comparedAt = new KeptTimes(tables, 'compared-at');
-    comparison = new DailyComparison({ ...contextOf(clock), copier, replicas, comparedAt });
+    const splits = { scan: async () => true };
+    comparison = new DailyComparison({ ...contextOf(clock), splits, copier, replicas, comparedAt });
     comparison.start();
   };
 

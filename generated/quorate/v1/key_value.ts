@@ -118,7 +118,14 @@ export interface GetResponse {
     | Timestamp
     | undefined;
   /** Which replicas said what; set when asked for. */
-  explanation: Explanation | undefined;
+  explanation:
+    | Explanation
+    | undefined;
+  /**
+   * Set if `value` holds the text of a JSON value that is too large for `json`. Only earlier
+   * releases and imports store such values.
+   */
+  valueIsJson?: boolean | undefined;
 }
 
 /** Stores one value. */
@@ -377,7 +384,14 @@ export interface KeyValue {
     | Timestamp
     | undefined;
   /** From when on the value reads as absent; unset if it never expires. */
-  expireTime: Timestamp | undefined;
+  expireTime:
+    | Timestamp
+    | undefined;
+  /**
+   * Set if `value` holds the text of a JSON value that is too large for `json`. Only earlier
+   * releases and imports store such values.
+   */
+  valueIsJson?: boolean | undefined;
 }
 
 /** Keys from one up to another, in the order of their bytes. */
@@ -801,6 +815,7 @@ function createBaseGetResponse(): GetResponse {
     writeTime: undefined,
     expireTime: undefined,
     explanation: undefined,
+    valueIsJson: undefined,
   };
 }
 
@@ -831,6 +846,9 @@ export const GetResponse: MessageFns<GetResponse> = {
     }
     if (message.explanation !== undefined) {
       Explanation.encode(message.explanation, writer.uint32(66).fork()).join();
+    }
+    if (message.valueIsJson !== undefined) {
+      writer.uint32(72).bool(message.valueIsJson);
     }
     return writer;
   },
@@ -912,6 +930,14 @@ export const GetResponse: MessageFns<GetResponse> = {
             message.explanation = Explanation.decode(reader, reader.uint32());
             continue;
           }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.valueIsJson = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -960,6 +986,7 @@ export const GetResponse: MessageFns<GetResponse> = {
     message.explanation = (object.explanation !== undefined && object.explanation !== null)
       ? Explanation.fromPartial(object.explanation)
       : undefined;
+    message.valueIsJson = object.valueIsJson ?? undefined;
     return message;
   },
 };
@@ -1913,6 +1940,7 @@ function createBaseKeyValue(): KeyValue {
     version: "",
     writeTime: undefined,
     expireTime: undefined,
+    valueIsJson: undefined,
   };
 }
 
@@ -1948,6 +1976,9 @@ export const KeyValue: MessageFns<KeyValue> = {
     }
     if (message.expireTime !== undefined) {
       Timestamp.encode(message.expireTime, writer.uint32(82).fork()).join();
+    }
+    if (message.valueIsJson !== undefined) {
+      writer.uint32(88).bool(message.valueIsJson);
     }
     return writer;
   },
@@ -2037,6 +2068,14 @@ export const KeyValue: MessageFns<KeyValue> = {
             message.expireTime = Timestamp.decode(reader, reader.uint32());
             continue;
           }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.valueIsJson = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2096,6 +2135,7 @@ export const KeyValue: MessageFns<KeyValue> = {
     message.expireTime = (object.expireTime !== undefined && object.expireTime !== null)
       ? Timestamp.fromPartial(object.expireTime)
       : undefined;
+    message.valueIsJson = object.valueIsJson ?? undefined;
     return message;
   },
 };

@@ -50,6 +50,7 @@ function fromJson(
   try {
     return requestSerialize(request);
   } catch (error: unknown) {
+    if (QuorateError.from(error).code === 'INVALID_VALUE') throw error;
     // To the command line, which shares this code, it is a mistake in what was typed.
     const details = { mayHaveApplied: false };
     throw new QuorateError('INVALID_ARGUMENT', details, QuorateError.from(error).message);

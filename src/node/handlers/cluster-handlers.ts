@@ -37,13 +37,15 @@ import { roundMs } from '../../wire/explanation-form.ts';
 import { keyFromWire } from '../../wire/key-form.ts';
 import { durationToWire, timestampToWire } from '../../wire/version-form.ts';
 import type { AddressBook } from '../address-book.ts';
-import { exportEntries, importEntries } from './backup-handlers.ts';
 import { knownDebt } from './debts.ts';
+import { exportEntries } from './export-handler.ts';
+import { type ImportComponents, importEntries } from './import-handler.ts';
 import { obstaclesOf, type RingComponents, ringHandlers } from './ring-handlers.ts';
 import { type SnapshotWriter, snapshot } from './snapshot-handler.ts';
 
 /** What the cluster service reports on. */
 export interface ClusterComponents extends RingComponents {
+  readonly baseline: ImportComponents['baseline'];
   readonly clockMonitor: ClockMonitor;
   readonly coordinator: Coordinator;
   readonly ledger: DebtLedger;

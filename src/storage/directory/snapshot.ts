@@ -4,7 +4,7 @@ import { keyAfter } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { everything } from '../../model/key-range.ts';
 import { tokenCount } from '../../model/partitioner.ts';
-import type { Ring } from '../../model/ring.ts';
+import { Ring } from '../../model/ring.ts';
 import { TokenSet } from '../../model/token-set.ts';
 import { madeAt, type VersionedValue } from '../../model/versioned-value.ts';
 import type { Clock } from '../../runtime/clock.ts';
@@ -17,6 +17,7 @@ import { LmdbTables } from '../lmdb-tables.ts';
 import { metaChanges } from '../meta-rows.ts';
 import { type NodeState, nodeStateFormat, noProvenance } from '../node-state.ts';
 import { decodeRecord, encodeRecord } from '../record-format.ts';
+import { RestoreMarker } from '../restore-marker.ts';
 import type { Change, Entry, TableName, Tables } from '../tables.ts';
 import { floorsKey } from '../token-floors.ts';
 import {
@@ -126,8 +127,10 @@ export async function restoreSnapshot(
   const dataId = drawId(components.random);
   const ringPath = join(directory, ringFileName);
   // There is none in a snapshot of an older version.
-  const ring = DiskStateFile.salvage(ringFormat, ringPath)?.state ?? noKeptRing;
-  replaceFile(ringFormat, ringPath, dataId, ring);
+  const kept = DiskStateFile.salvage(ringFormat, ringPath)?.state ?? noKeptRing;
+  // The restored nodes agree on a new baseline before they serve clients.
+  const ring = kept.ring && new Ring({ ...kept.ring, versionBaseline: 0n });
+  replaceFile(ringFormat, ringPath, dataId, { ...kept, ring });
   replaceFile(nodeStateFormat, statePath, dataId, salvaged.state);
   createJournal(directory, dataId);
   flushFolder(directory);
@@ -170,6 +173,7 @@ async function writeIdentity(
       // The floors of snapshots of different moments would contradict each other.
       { table: 'meta', key: floorsKey, value: undefined },
       ...movedMark(undefined),
+      ...(identity.snapshotMs === undefined ? [RestoreMarker.change] : []),
       ...peers.map((key) => ({ table: 'meta', key, value: undefined }) as const),
     ]);
   } finally {

@@ -348,7 +348,11 @@ export interface PeerRequest {
   /** How many keys a digest stands for. */
   partKeys: number;
   /** A digest that others have asked for is new enough if it has this number or a greater one. */
-  firstNumber?: number | undefined;
+  firstNumber?:
+    | number
+    | undefined;
+  /** Digests also cover record checksums, which reveals different values under one version. */
+  coversValues?: boolean | undefined;
 }
 
 /** What is asked. */
@@ -2637,6 +2641,7 @@ function createBasePeerRequest(): PeerRequest {
     endKey: Buffer.alloc(0),
     partKeys: 0,
     firstNumber: undefined,
+    coversValues: undefined,
   };
 }
 
@@ -2704,6 +2709,9 @@ export const PeerRequest: MessageFns<PeerRequest> = {
     }
     if (message.firstNumber !== undefined) {
       writer.uint32(152).uint32(message.firstNumber);
+    }
+    if (message.coversValues !== undefined) {
+      writer.uint32(240).bool(message.coversValues);
     }
     return writer;
   },
@@ -2873,6 +2881,14 @@ export const PeerRequest: MessageFns<PeerRequest> = {
             message.firstNumber = reader.uint32();
             continue;
           }
+          case 30: {
+            if (tag !== 240) {
+              break;
+            }
+
+            message.coversValues = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2917,6 +2933,7 @@ export const PeerRequest: MessageFns<PeerRequest> = {
     message.endKey = object.endKey ?? Buffer.alloc(0);
     message.partKeys = object.partKeys ?? 0;
     message.firstNumber = object.firstNumber ?? undefined;
+    message.coversValues = object.coversValues ?? undefined;
     return message;
   },
 };

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import type { Coordinator } from '../../../src/coordinator/coordinator.ts';
 import { clockAtMs } from '../../../src/model/version.ts';
 import type { Value } from '../../../src/model/versioned-value.ts';
-import { importEntries } from '../../../src/node/handlers/backup-handlers.ts';
+import { importEntries } from '../../../src/node/handlers/import-handler.ts';
 import { entryToWire } from '../../../src/wire/entry-form.ts';
 import { SimulatedCluster } from '../../support/simulated-cluster.ts';
 
@@ -12,7 +12,7 @@ describe('an import as new', () => {
 
   /** Imports a value for the key, while clients do something before it is written. */
   async function importWhile(cluster: SimulatedCluster, meanwhile: () => Promise<unknown>) {
-    const { coordinator, ring } = cluster.engine('replica0');
+    const { baseline, coordinator, ring } = cluster.engine('replica0');
     await cluster.put('replica0', 7, 'old');
     const { record } = await cluster.read('replica0', 7);
     assert.ok(record !== undefined);
@@ -21,12 +21,13 @@ describe('an import as new', () => {
     const entries = [entryToWire({ key, record: { ...record, value } }, ring.current)];
     await cluster.delete('replica0', 7);
     const watched = {
+      get: coordinator.get.bind(coordinator),
       writeIf: async (request: Parameters<Coordinator['writeIf']>[0]) => {
         await meanwhile();
         return coordinator.writeIf(request);
       },
     } as unknown as Coordinator;
-    const components = { clock: cluster.host('replica0'), coordinator: watched, ring };
+    const components = { baseline, clock: cluster.host('replica0'), coordinator: watched, ring };
     const request = { entries, asNew: true, overwrite: false, dryRun: false };
     const context = { timeoutMs: 2_000, onCancel: () => undefined };
     await cluster.time.settle(importEntries(components, request, context));
@@ -56,7 +57,7 @@ describe('an import as new', () => {
 describe('a plain import', () => {
   it('keeps what a conditional write has made later, whose version may be lower', async () => {
     const cluster = await SimulatedCluster.start();
-    const { coordinator, ring } = cluster.engine('replica0');
+    const { baseline, coordinator, ring } = cluster.engine('replica0');
     const clock = cluster.host('replica0');
     const textOf = (text: string) => ({ kind: 'text', bytes: Buffer.from(text) }) as const;
     const importOf = async (atMs: number) => {
@@ -65,7 +66,9 @@ describe('a plain import', () => {
       const entries = [entryToWire(keyed, ring.current)];
       const request = { entries, asNew: false, overwrite: false, dryRun: false };
       const context = { timeoutMs: 2_000, onCancel: () => undefined };
-      await cluster.time.settle(importEntries({ clock, coordinator, ring }, request, context));
+      await cluster.time.settle(
+        importEntries({ baseline, clock, coordinator, ring }, request, context),
+      );
       return cluster.get('replica1', 7);
     };
     const beforeMs = clock.realtimeMs();
