@@ -1,4 +1,6 @@
+import type { QuorateError } from '../base/quorate-error.ts';
 import type { Activity } from '../model/activity.ts';
+import type { ConsistencyLevel } from '../model/consistency-level.ts';
 import type { DiskNumbers } from '../model/disk-numbers.ts';
 import type { CallContext } from '../model/request.ts';
 import type { methods } from '../wire/methods.ts';
@@ -13,6 +15,8 @@ export interface EngineService {
   readonly node: string;
   readonly handlers: Handlers;
   readonly health: EngineHealth;
+  /** Why some requests at a level cannot succeed through this node; `undefined` if all can. */
+  unavailability(level: ConsistencyLevel): QuorateError | undefined;
   /** What the engine counts and measures, apart from what its handlers tell. */
   numbers(): Promise<EngineNumbers>;
   /**

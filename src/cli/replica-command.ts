@@ -146,7 +146,7 @@ async function serve(
   const node = await QuorateNode.open(
     {
       logger,
-      clock: nodeClock(),
+      clock: nodeClock(logger),
       onDiskFailure: (reason) => endOnDiskFailure(logger, reason),
       onOutdated: (sentence) => foundOutdated(sentence),
     },

@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import type { Logger } from '../runtime/logger.ts';
 import { SystemClock } from '../runtime/system-clock.ts';
 
 /**
@@ -10,9 +11,13 @@ import { SystemClock } from '../runtime/system-clock.ts';
 const rereadMs = 20;
 
 /** The clock of this process, with an offset if a test asks for one. */
-export function nodeClock(): SystemClock {
+export function nodeClock(logger: Logger): SystemClock {
   const path = process.env['QUORATE_TEST_CLOCK_OFFSET_FILE'];
   if (path === undefined || path === '') return new SystemClock();
+  logger.warn(
+    'QUORATE_TEST_CLOCK_OFFSET_FILE shifts the clock of this node; unset it in production',
+    { path },
+  );
   const stopwatch = new SystemClock();
   let offsetMs = 0;
   let readAtMs = Number.NEGATIVE_INFINITY;

@@ -38,6 +38,8 @@ export interface LinkSetContext extends PeerLinkContext {
   readonly service: ReplicaService;
   /** What this node tells the others of itself. */
   readonly news: () => NodeNews;
+  /** Called with each heartbeat of a live peer. */
+  readonly onNews?: (news: NodeNews) => void;
   readonly ownData: OwnData;
   readonly peerData: PeerDataBook;
   /** Where a new cluster gets its id, if not from its first node. */
@@ -238,8 +240,11 @@ export class LinkSet {
           for (const listener of this.#dataRefusedListeners) listener(refusal);
         },
         onAttempted: (node) => this.#onAttempted(node),
-        onClock: (node, clockMs, sent, received) =>
-          this.#context.clockMonitor.addSample(node, clockMs, sent, received),
+        onClock: (node, clockMs, sent, received) => {
+          this.#context.clockMonitor.addSample(node, clockMs, sent, received);
+          const news = this.linkTo(node)?.news;
+          if (news !== undefined && this.isLive(node)) this.#context.onNews?.(news);
+        },
       },
     });
   }

@@ -19,9 +19,16 @@ import { Acceptance, promisedIn } from './acceptance.ts';
 import { attemptOf, recordOfAttempt } from './attempts.ts';
 import { applyChange, numberIn, type Outcome } from './change.ts';
 import type { OperationContext } from './context.ts';
-import { expireTimeAfter, trustedTimeMs, unjudged } from './expiry.ts';
+import {
+  correctedExpireTime,
+  expireTimeAfter,
+  leaseExtensionMs,
+  trustedTimeMs,
+  unjudged,
+} from './expiry.ts';
 import { describeReplicas } from './explanation.ts';
 import { OwnBallots } from './own-ballots.ts';
+import { nextPaxosClock } from './paxos-clock.ts';
 import { type Base, type KeptBallot, PrepareCore } from './prepare-core.ts';
 import { ReadOperation } from './read-operation.ts';
 import { isCutOff, planAgain, type ReplicaPlan } from './replica-plan.ts';
@@ -163,7 +170,7 @@ export class ConditionalOperation {
     this.#epoch = this.#plan.ringEpoch;
     this.#greaterBallot = this.#proposer?.greaterBallot ?? this.#greaterBallot;
     if (this.#greaterBallot !== undefined) this.#listener.onOutvoted();
-    const clock = this.#nextClock(this.#greaterBallot?.clock);
+    const clock = nextPaxosClock(this.#context, this.#greaterBallot?.clock);
     if (clock === undefined) return this.#again();
     const ballot = { clock, node: this.#context.node };
     this.#judgedAtMs = trustedTimeMs(this.#context);
@@ -258,12 +265,16 @@ export class ConditionalOperation {
   }
 
   #outcomeOn(base: Base): Outcome {
-    return applyChange(this.#request.change, base, this.#judgedAtMs, this.#expireTimeMs);
+    const { change } = this.#request;
+    const atMs =
+      this.#judgedAtMs && this.#judgedAtMs - leaseExtensionMs(this.#context, base.record);
+    const expireTimeMs = correctedExpireTime(this.#context, this.#expireTimeMs, change.ttlMs);
+    return applyChange(change, base, atMs, expireTimeMs);
   }
 
   /** Proposes the new record as the next after its base. */
   #write(base: Base, { value, restsOn }: WriteOutcome): void {
-    const made = this.#nextClock(base.record && madeAt(base.record));
+    const made = nextPaxosClock(this.#context, base.record && madeAt(base.record));
     if (made === undefined) return this.#again();
     const origin = { madeAt: made, requestId: this.#request.requestId, restsOn };
     const record = { version: versionAfter(base.version), value, origin };
@@ -280,7 +291,7 @@ export class ConditionalOperation {
     // A client that heard nothing does not know when it was made, and says "with the first of its chain".
     // Stored like that it would pass for older than its base, and be refused below a floor.
     if (own.origin.madeAt <= own.version.clock) {
-      const made = this.#nextClock(base.record && madeAt(base.record));
+      const made = nextPaxosClock(this.#context, base.record && madeAt(base.record));
       if (made === undefined) return this.#again();
       this.#own = { ...own, origin: { ...own.origin, madeAt: made } };
     }
@@ -451,14 +462,6 @@ export class ConditionalOperation {
   #isHopeless(isStuck = false): boolean {
     const isLost = isStuck || isCutOff(this.#plan, this.#context.replicas);
     return isLost && this.#voters.leftMs < this.#request.timeoutMs / 2;
-  }
-
-  /** A clock after another; `undefined` while that is too far ahead. */
-  #nextClock(after: bigint | undefined): bigint | undefined {
-    const { clock, hybridClock } = this.#context;
-    const realtimeMs = clock.realtimeMs();
-    if (after !== undefined && !hybridClock.observe(after, realtimeMs)) return undefined;
-    return hybridClock.next(realtimeMs);
   }
 
   #succeed(record: VersionedValue | undefined, explanation: Explanation | undefined): void {

@@ -147,7 +147,7 @@ export class Coordinator {
       if (packed.isLasting) return true;
       const { value } = packed.record;
       if (value?.expireTimeMs === undefined) return false;
-      const isExpired = value.isDropped ?? hadExpired(this.#context, value.expireTimeMs, askedAtMs);
+      const isExpired = value.isDropped ?? hadExpired(this.#context, packed.record, askedAtMs);
       if (isExpired === undefined) throw new QuorateError('CLOCK_SKEW', {}, unjudged(node));
       return !isExpired;
     };

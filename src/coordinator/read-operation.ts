@@ -222,7 +222,7 @@ export class ReadOperation implements Operation {
     const { expireTimeMs, isDropped } = newest?.value ?? {};
     let record = newest;
     if (newest !== undefined && expireTimeMs !== undefined && !this.#isRaw) {
-      const isExpired = isDropped ?? hadExpired(this.#context, expireTimeMs, this.#askedAtMs);
+      const isExpired = isDropped ?? hadExpired(this.#context, newest, this.#askedAtMs);
       if (isExpired === undefined) return this.#failToJudge();
       if (isExpired) record = { ...newest, value: undefined };
     }

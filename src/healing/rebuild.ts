@@ -2,7 +2,7 @@ import { requestLifeMsMax } from '../base/limits.ts';
 import { QuorateError } from '../base/quorate-error.ts';
 import type { ClockMonitor } from '../model/clock-monitor.ts';
 import { requiredAcks } from '../model/consistency-level.ts';
-import { clockDriftMsMax } from '../model/hybrid-clock.ts';
+import { clockDriftMsMax, type HybridClock } from '../model/hybrid-clock.ts';
 import type { ReplicaStanding } from '../model/replica-messages.ts';
 import type { RingKeeper } from '../model/ring.ts';
 import { noTokens, type TokenSet } from '../model/token-set.ts';
@@ -52,6 +52,7 @@ export interface RebuildContext extends NodeContext {
   readonly hasShownRing: (node: string) => boolean;
   /** By a wrong clock it would promise things for a time to come. */
   readonly clockMonitor: Pick<ClockMonitor, 'verdict'>;
+  readonly hybridClock: Pick<HybridClock, 'timeAt'>;
 }
 
 /** How far a rebuild has come. */
@@ -215,8 +216,8 @@ export class Rebuild {
 
   /** What the lost disk had promised and seen is not known, only that it was before now. */
   async #joinVotes(): Promise<void> {
-    const { clock, outcomes, promises } = this.#context;
-    const nowMs = clock.realtimeMs() + clockDriftMsMax;
+    const { clock, hybridClock, outcomes, promises } = this.#context;
+    const nowMs = hybridClock.timeAt(clock.realtimeMs()) + clockDriftMsMax;
     const until = laterClock(this.#promised, clockAtMs(nowMs));
     outcomes.forget(until);
     await promises.raiseAll(until);

@@ -143,7 +143,9 @@ function isShortLived({ value, origin }: VersionedValue): boolean {
 function droppedUntil({ clock, clockMonitor }: ReclaimWalkContext): number {
   const now = readClock(clock);
   if (!clockMonitor.mayJudgeTimes(now)) return Number.NEGATIVE_INFINITY;
-  return now.realtimeMs - requestLifeMsMax - clockDriftMsMax;
+  return (
+    now.realtimeMs - clockMonitor.forwardSteps(now).totalMs - requestLifeMsMax - clockDriftMsMax
+  );
 }
 
 function isWorthDropping({ value }: VersionedValue, untilMs: number): boolean {

@@ -207,7 +207,10 @@ export class TombstoneReclaim {
     const { clock, clockMonitor, logger } = this.#context;
     for (let attempt = 0; attempt < attemptsMax && !this.#pause.isEnded; attempt++) {
       if (!clockMonitor.mayJudgeTimes(readClock(clock))) return false;
-      const outcome = await this.#round(tokens, floorClock(clock.realtimeMs(), ageMs));
+      // Leases outlive their stored expiry times by the size of a forward clock step.
+      const steppedMs = clockMonitor.forwardSteps(readClock(clock)).totalMs;
+      const floor = floorClock(clock.realtimeMs(), Math.max(ageMs, steppedMs));
+      const outcome = await this.#round(tokens, floor);
       if (outcome === 'held-up') return false;
       if (outcome === 'raised') {
         logger.info('deletes that are old enough are forgotten', {

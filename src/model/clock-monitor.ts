@@ -1,3 +1,5 @@
+import { ForwardClockSteps } from './forward-clock-steps.ts';
+
 /**
  * Compares this node's wall clock with its peers' clocks, using ping samples. Pure: callers pass
  * the time in.
@@ -50,12 +52,19 @@ export class ClockMonitor {
   #replicaCount: number;
   /** The best recent sample of each peer since the last local step. */
   readonly #samples = new Map<string, Sample>();
+  readonly #forwardSteps: ForwardClockSteps;
+  #hasStepped = false;
   #stepBaseMs: number;
   #samplingSinceMs: number;
   #assessment: Assessment | undefined;
 
   /** @param otherNodes number of other nodes in the ring. */
-  constructor(start: ClockReading, otherNodes: number) {
+  constructor(
+    start: ClockReading,
+    otherNodes: number,
+    steps: ForwardClockSteps = new ForwardClockSteps(),
+  ) {
+    this.#forwardSteps = steps;
     this.#stepBaseMs = baseMs(start);
     this.#samplingSinceMs = start.monotonicMs;
     this.#nodeCount = otherNodes + 1;
@@ -96,6 +105,7 @@ export class ClockMonitor {
     if (previous?.isLive && isMorePrecise(previous, sample)) return true;
     this.#samples.set(node, sample);
     this.#assessment = undefined;
+    this.#observeAgreedTime(received);
     return true;
   }
 
@@ -136,16 +146,28 @@ export class ClockMonitor {
     return !isApart && (hasMajority || (hasReplicaQuorum && hasSampledAll));
   }
 
-  /** The wall time on which the cluster agrees, even if the local clock is wrong. */
-  agreedTimeMs(now: ClockReading): number | undefined {
-    if (this.isTrusted(now)) return now.realtimeMs;
-    const { majorityAheadMs } = this.#assess(now);
-    return majorityAheadMs === undefined ? undefined : now.realtimeMs + majorityAheadMs;
+  /** Whether the clock may be so far ahead that a ballot made from it would block later ones. */
+  mayBeFarAhead(now: ClockReading): boolean {
+    if (this.isTrusted(now)) return false;
+    const isResampling = this.#hasStepped && now.monotonicMs - this.#samplingSinceMs < samplingMs;
+    return isResampling || this.aheadOfOthersMs() > 2 * clockApartMsMax;
+  }
+
+  /** The forward steps of the cluster's time that this node has observed up to `now`. */
+  forwardSteps(now: ClockReading): ForwardClockSteps {
+    this.#observeAgreedTime(now);
+    return this.#forwardSteps;
   }
 
   /** How far the local clock is ahead of the peers' median; negative if behind. */
   aheadOfOthersMs(): number {
     return -median([...this.#samples.values()].map(({ aheadMs }) => aheadMs));
+  }
+
+  /** Whether the clock leads every live peer by more than the limit, which blocks quorum writes. */
+  isAheadOfAll(): boolean {
+    const live = [...this.#samples.values()].filter(({ isLive }) => isLive);
+    return live.length > 0 && live.every((sample) => provenAheadMs(sample) < -clockApartMsMax);
   }
 
   /** Whether the only live peer disagrees, so that either clock may be the wrong one. */
@@ -154,10 +176,18 @@ export class ClockMonitor {
     return live.length === 1 && countNear(live, 0) === 0;
   }
 
+  /** Follows the majority's time even while the local clock is wrong. */
+  #observeAgreedTime(now: ClockReading): void {
+    const aheadMs = this.isTrusted(now) ? 0 : this.#assess(now).majorityAheadMs;
+    if (aheadMs !== undefined)
+      this.#forwardSteps.observe(now.realtimeMs + aheadMs, now.monotonicMs);
+  }
+
   #noticeStep(now: ClockReading): void {
     if (Math.abs(baseMs(now) - this.#stepBaseMs) < clockStepMsMin) return;
     this.#stepBaseMs = baseMs(now);
     this.#samplingSinceMs = now.monotonicMs;
+    this.#hasStepped = true;
     this.#samples.clear();
     this.#assessment = undefined;
   }

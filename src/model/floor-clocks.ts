@@ -1,5 +1,6 @@
 import { assert } from '../base/assert.ts';
 import { type Token, tokenCount } from './partitioner.ts';
+import { laterClock } from './version.ts';
 
 const clockBytes = 8;
 
@@ -9,9 +10,12 @@ export const floorsBytes = tokenCount * clockBytes;
 /** A hybrid clock for each token, 0 for none. Immutable. */
 export class FloorClocks {
   readonly #clocks: BigUint64Array;
+  /** The highest clock of any token. */
+  readonly highest: bigint;
 
   private constructor(clocks: BigUint64Array) {
     this.#clocks = clocks;
+    this.highest = clocks.reduce(laterClock);
   }
 
   /** Decodes what {@link toBytes} returns. */

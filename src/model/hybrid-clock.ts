@@ -14,10 +14,28 @@ export const clockDriftMsMax = 500;
 
 export class HybridClock {
   #last: bigint;
+  readonly #timeMsMin: () => number;
 
-  /** @param ceiling an upper bound on all clocks made before; 0 if there were none. */
-  constructor(ceiling = 0n) {
+  /**
+   * @param ceiling an upper bound on all clocks made before; 0 if there were none.
+   * @param timeMsMin lower bound for {@link timeAt}.
+   */
+  constructor(ceiling = 0n, timeMsMin: () => number = () => 0) {
     this.#last = ceiling;
+    this.#timeMsMin = timeMsMin;
+  }
+
+  /** The highest clock made or observed. */
+  get last(): bigint {
+    return this.#last;
+  }
+
+  /**
+   * The version clock: the time against which versions and ballots are made and checked. It equals
+   * the wall time, except after a backward correction of the cluster's clocks.
+   */
+  timeAt(realtimeMs: number): number {
+    return Math.max(realtimeMs, this.#timeMsMin());
   }
 
   /**
@@ -26,7 +44,7 @@ export class HybridClock {
    * @returns whether it was within the limit.
    */
   observe(clock: bigint, realtimeMs: number): boolean {
-    if (isTooFarAhead(clock, realtimeMs)) return false;
+    if (isTooFarAhead(clock, this.timeAt(realtimeMs))) return false;
     if (clock > this.#last) this.#last = clock;
     return true;
   }
@@ -37,9 +55,10 @@ export class HybridClock {
    * @returns `undefined`, and nothing changes, if that would be too far ahead of `realtimeMs`.
    */
   next(realtimeMs: number): bigint | undefined {
-    const physical = clockAtMs(realtimeMs);
+    const timeMs = this.timeAt(realtimeMs);
+    const physical = clockAtMs(timeMs);
     const next = physical > this.#last ? physical : this.#last + 1n;
-    if (isTooFarAhead(next, realtimeMs)) return undefined;
+    if (isTooFarAhead(next, timeMs)) return undefined;
     this.#last = next;
     return next;
   }

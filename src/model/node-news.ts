@@ -1,6 +1,7 @@
 import type { Activity } from './activity.ts';
+import type { NodeHealth } from './node-health.ts';
 
-/** What nodes tell each other for people to see: nothing else depends on it. */
+/** Heartbeat statistics. Only `versionTimeMsMin` affects requests. */
 export interface NodeNews {
   /** How many keys the node holds, tombstones included. */
   readonly entries: number;
@@ -10,6 +11,10 @@ export interface NodeNews {
   readonly activity: readonly Activity[];
   /** What there is of each token, and how often it is called; see `unpackLoads`. */
   readonly loads: Uint8Array;
+  /** Lower bound of the node's version clock. Older releases omit it. */
+  readonly versionTimeMsMin?: number;
+  /** Older releases omit it. */
+  readonly health?: NodeHealth;
 }
 
 /** What a node may lack. */

@@ -6,11 +6,13 @@ import {
 } from './handlers/cluster-handlers.ts';
 import { keyHandlers } from './handlers/key-handlers.ts';
 import { rangeHandlers } from './handlers/range-handlers.ts';
+import { reportingFailures } from './handlers/reporting-failures.ts';
 
 /** The engine as the door sees it, inside the engine's process. */
 export class NodeEngineService implements EngineService {
   readonly node: string;
   readonly handlers: Handlers;
+  readonly unavailability: EngineService['unavailability'];
   readonly numbers: EngineService['numbers'];
   readonly exchangeActivity: EngineService['exchangeActivity'];
   readonly #listeners: ((health: EngineHealth) => void)[] = [];
@@ -23,11 +25,12 @@ export class NodeEngineService implements EngineService {
     this.node = components.node;
     this.numbers = components.numbers;
     this.exchangeActivity = components.exchangeActivity;
-    this.handlers = {
+    this.unavailability = (level) => components.healthMonitor.unavailability(level);
+    this.handlers = reportingFailures(components.healthMonitor, {
       ...keyHandlers(components.coordinator),
       ...rangeHandlers(components),
       ...clusterHandlers(components, options),
-    };
+    });
   }
 
   get health(): EngineHealth {

@@ -22,21 +22,22 @@ import { TokenCopier } from '../healing/token-copier.ts';
 import { TombstoneReclaim, tombstoneAgeMsDefault } from '../healing/tombstone-reclaim.ts';
 import { UnfinishedVotes } from '../healing/unfinished-votes.ts';
 import type { Activity } from '../model/activity.ts';
-import { ClockMonitor, type ClockVerdict } from '../model/clock-monitor.ts';
-import { clockDriftMsMax, HybridClock } from '../model/hybrid-clock.ts';
+import type { ClockMonitor, ClockVerdict } from '../model/clock-monitor.ts';
+import type { HybridClock } from '../model/hybrid-clock.ts';
 import type { NodeNews } from '../model/node-news.ts';
 import type { RepairMode } from '../model/repair-mode.ts';
 import type { RingKeeper } from '../model/ring.ts';
-import { clockToMs } from '../model/version.ts';
 import { RecentChanges } from '../replica/recent-changes.ts';
 import { type CopyRounds, type ReclaimRounds, Replica } from '../replica/replica.ts';
-import { readClock, sleep, type Timer } from '../runtime/clock.ts';
+import type { Timer } from '../runtime/clock.ts';
 import type { NodeContext } from '../runtime/node-context.ts';
 import type { DebtLedger } from '../storage/debt-ledger.ts';
 import type { Storage } from '../storage/storage.ts';
 import type { TokenFloors } from '../storage/token-floors.ts';
 import { BaselineKeeper } from './baseline-keeper.ts';
+import { ClockSupervisor } from './clock-supervisor.ts';
 import type { Disk, DiskSpace } from './disk.ts';
+import { HealthMonitor } from './health-monitor.ts';
 import { LoadMeter } from './load-meter.ts';
 import { NodeReplicaDirectory } from './replica-directory.ts';
 
@@ -74,14 +75,13 @@ export interface EngineOptions {
   readonly onOutdated?: (sentence: string) => void;
 }
 
-const clockCheckMs = 500;
-/** How long a node that rebuilds its disk waits for the clocks of others. */
-const comparedMsMax = 2_000;
-const comparedEveryMs = 20;
 const markEveryMs = 60 * 60 * 1_000;
 
 export class Engine {
   readonly clockMonitor: ClockMonitor;
+  readonly hybridClock: HybridClock;
+  readonly healthMonitor: HealthMonitor;
+  readonly #clocks: ClockSupervisor;
   readonly coordinator: Coordinator;
   readonly floors: TokenFloors;
   readonly ledger: DebtLedger;
@@ -117,21 +117,19 @@ export class Engine {
   #activity: readonly Activity[] = [];
   readonly #unfinished: UnfinishedVotes;
   #isOutdated = false;
-  #clockTimer: Timer | undefined;
   #markTimer: Timer | undefined;
-  #verdict: ClockVerdict = 'uncompared';
-  #isAlarming = false;
   #isStopped = false;
 
   constructor(given: EngineContext, options: EngineOptions) {
     const { clock, membership, node, disk } = given;
-    const { ring } = disk;
-    const context = { ...given, ring };
-    this.ring = ring;
-    const { tombstoneAgeMs = tombstoneAgeMsDefault, acceptsLoss = false } = options;
+    const context = { ...given, ring: disk.ring };
+    this.ring = disk.ring;
+    const settings = { tombstoneAgeMs: tombstoneAgeMsDefault, acceptsLoss: false, ...options };
     this.context = context;
     this.#options = options;
-    this.clockMonitor = new ClockMonitor(readClock(clock), ring.current.nodes.length - 1);
+    this.#clocks = new ClockSupervisor(context, disk);
+    this.clockMonitor = this.#clocks.monitor;
+    this.hybridClock = this.#clocks.hybridClock;
     this.membership = membership;
     this.#disk = disk;
     this.storage = disk.storage;
@@ -142,13 +140,12 @@ export class Engine {
     const shared = {
       ...context,
       ...disk,
-      ...options,
-      tombstoneAgeMs,
-      acceptsLoss,
+      ...settings,
       clockMonitor: this.clockMonitor,
       changes: this.#changes,
       arrivals: this.#arrivals,
-      hybridClock: new HybridClock(disk.clockCeiling),
+      hybridClock: this.hybridClock,
+      onNews: (news: NodeNews) => this.#clocks.advanceVersionClock(news.versionTimeMsMin ?? 0),
       onOutdated: () => this.#onOutdated(),
       knowsFloors: () => this.#floorExchange.knowsAll,
       hasHandedOver: () => this.#departure.isOver,
@@ -159,6 +156,7 @@ export class Engine {
     this.links = new LinkSet({ ...shared, service: replica, news: () => this.#news() });
     this.#replicas = new NodeReplicaDirectory(node, replica, this.links);
     const healing = { ...shared, replicas: this.#replicas };
+    this.healthMonitor = new HealthMonitor({ ...healing, clocks: this.#clocks, links: this.links });
     this.ringChanges = new RingChanges(healing);
     this.baseline = new BaselineKeeper(healing, this.links, this.ringChanges);
     this.#floorExchange = new FloorExchange({
@@ -194,10 +192,8 @@ export class Engine {
     this.#departure = new Departure(parts, () => this.#onDeparting());
     this.watches = new Watches(parts);
     this.loadMeter = new LoadMeter(parts);
-    this.#unfinished = new UnfinishedVotes({
-      ...shared,
-      finish: (key) => this.coordinator.finishVotes(key),
-    });
+    const finish = (key: Uint8Array) => this.coordinator.finishVotes(key);
+    this.#unfinished = new UnfinishedVotes({ ...shared, finish });
   }
 
   /** Starts everything; settles when the node is able to take requests, within about 2 s. */
@@ -219,7 +215,8 @@ export class Engine {
     this.ringChanges.start();
     this.baseline.start();
     this.#departure.start();
-    this.#watchClock();
+    this.#clocks.start(this.links, this.#options.onClockVerdict);
+    this.healthMonitor.start();
     this.rebuild?.start();
     this.damageHealer.start();
     this.dailyComparison.start();
@@ -229,21 +226,13 @@ export class Engine {
       this.scrubber.start();
       this.reclaim.start();
     }
-    await Promise.all([this.links.start(), this.#passed(this.#clockWaitMs())]);
-    if (this.rebuild !== undefined) await this.#untilClockIsCompared();
-  }
-
-  /** The first answers to pings come a little after the peers have met. */
-  async #untilClockIsCompared(): Promise<void> {
-    const { clock } = this.context;
-    const untilMs = clock.monotonicMs() + comparedMsMax;
-    while (this.#judgeClock() === 'uncompared' && clock.monotonicMs() < untilMs) {
-      await sleep(clock, comparedEveryMs);
-    }
-  }
-
-  #judgeClock(): ClockVerdict {
-    return this.clockMonitor.verdict(readClock(this.context.clock));
+    await Promise.all([this.links.start(), this.#clocks.untilPastPreviousRun()]);
+    // The first clock sample of a peer arrives one round trip after its link is up.
+    const isUnsampled = (peer: string) =>
+      peer !== node && this.links.isLive(peer) && this.clockMonitor.aheadMs(peer) === undefined;
+    await this.#clocks.untilCompared(
+      () => this.rebuild !== undefined || this.ring.current.nodes.some(isUnsampled),
+    );
   }
 
   /** Takes requests from now on. */
@@ -256,7 +245,7 @@ export class Engine {
   /** Why a lost disk cannot be rebuilt now, as a sentence; `undefined` if nothing is in the way. */
   get rebuildProblem(): string | undefined {
     if (this.rebuild?.status().isOver !== false) return undefined;
-    if (this.#judgeClock() !== 'apart') return undefined;
+    if (this.#clocks.verdict !== 'apart') return undefined;
     const aheadMs = this.clockMonitor.aheadOfOthersMs();
     const distance = `${Math.abs(aheadMs / 1_000).toFixed(1)} s ${aheadMs > 0 ? 'ahead of' : 'behind'}`;
     return `${this.context.node} cannot rebuild its data, for its clock is ${distance} the others: set it right, then start again`;
@@ -301,7 +290,8 @@ export class Engine {
     this.watches.stop();
     this.#changes.answerAll();
     this.coordinator.accept(false);
-    this.#clockTimer?.cancel();
+    this.#clocks.stop();
+    this.healthMonitor.stop();
     this.#markTimer?.cancel();
     const healed = [...this.#healers.values()].map((healer) => healer.stop());
     this.links.stop();
@@ -325,24 +315,14 @@ export class Engine {
     await this.#disk.close(!isKilled && this.coordinator.isIdle);
   }
 
-  /**
-   * How long until the clock has passed the versions of the last run. A node in memory does not
-   * remember them, but they were at most this far ahead. If the clock was set back by more, writes
-   * are refused.
-   */
-  #clockWaitMs(): number {
-    const { clockCeiling } = this.#disk;
-    if (clockCeiling === undefined) return clockDriftMsMax;
-    const aheadMs = clockToMs(clockCeiling) + 1 - this.context.clock.realtimeMs();
-    return Math.max(0, Math.min(clockDriftMsMax, aheadMs));
-  }
-
   #news(): NodeNews {
     return {
       entries: this.storage.entryCount(),
       debts: this.context.ring.current.nodes.flatMap((node) => this.ledger.debtOf(node) ?? []),
       activity: this.#activity,
       loads: this.loadMeter.packed,
+      versionTimeMsMin: this.#clocks.versionTimeMsMin,
+      health: this.healthMonitor.report(),
     };
   }
 
@@ -395,28 +375,6 @@ export class Engine {
   #markHourly(): void {
     this.#disk.ownData.mark(this.context.random.uint64());
     this.#markTimer = this.context.clock.schedule(markEveryMs, () => this.#markHourly());
-  }
-
-  #passed(delayMs: number): Promise<void> {
-    return sleep(this.context.clock, delayMs);
-  }
-
-  #watchClock(): void {
-    const verdict = this.#judgeClock();
-    if (verdict !== this.#verdict) {
-      const level = verdict === 'apart' ? 'error' : 'info';
-      this.context.logger[level]('clock judged by the others', { verdict });
-      this.#verdict = verdict;
-      this.#options.onClockVerdict?.(verdict);
-    }
-    const isAlarming = this.clockMonitor.isAlarming();
-    if (isAlarming && !this.#isAlarming) {
-      this.context.logger.warn(
-        'this clock and the only other are apart, nobody can tell which is wrong',
-      );
-    }
-    this.#isAlarming = isAlarming;
-    this.#clockTimer = this.context.clock.schedule(clockCheckMs, () => this.#watchClock());
   }
 }
 

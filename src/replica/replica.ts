@@ -316,7 +316,7 @@ export class Replica {
     if (this.#ring.isUncertain) return refused('rebuilding');
     const { version } = record;
     const isNew = operation === 'store';
-    if (isNew && isTooFarAhead(version.clock, this.#clock.realtimeMs())) {
+    if (isNew && isTooFarAhead(version.clock, this.#hybridClock.timeAt(this.#clock.realtimeMs()))) {
       return refused('clock-ahead');
     }
     // Until the floors are known, an old hint could bring back what the others have purged.
@@ -370,7 +370,7 @@ export class Replica {
     if (isFloorVersion(version)) return this.#takeFloor(request);
     const isDoubted =
       request.operation === 'spread' &&
-      isFromTheFuture(madeAt(request.record), this.#clock.realtimeMs());
+      isFromTheFuture(madeAt(request.record), this.#hybridClock.timeAt(this.#clock.realtimeMs()));
     return isDoubted ? this.#fetchInstead(request) : undefined;
   }
 

@@ -1,7 +1,7 @@
 import { isSucceededBy, mayAccept, mayPromise } from '../agreement/acceptor.ts';
 import { decisiveMsMax } from '../base/limits.ts';
 import { holds } from '../model/condition.ts';
-import { isTooFarAhead } from '../model/hybrid-clock.ts';
+import { type HybridClock, isTooFarAhead } from '../model/hybrid-clock.ts';
 import type { Token } from '../model/partitioner.ts';
 import {
   byVersion,
@@ -47,6 +47,7 @@ export interface VoterContext extends NodeContext {
   readonly floors: TokenFloors;
   readonly promises: Promises;
   readonly outcomes: Outcomes;
+  readonly hybridClock: HybridClock;
   readonly arrivals: { isWhole(token: Token): boolean };
 }
 
@@ -85,7 +86,7 @@ export class Voter {
    * @throws QuorateError RECORD_DAMAGED.
    */
   prepare(token: Token, request: PrepareRequest): ReplicaReply | Promise<ReplicaReply> {
-    const { clock, floors, promises, storage } = this.#context;
+    const { floors, promises, storage } = this.#context;
     const { key, ballot, condition, judgedAtMs, attempt } = request;
     const { version, record } = this.#reads.read(token, { operation: 'read-value', key });
     const answer = {
@@ -99,7 +100,7 @@ export class Voter {
     // What it holds may be older than what was read, and must not pass for an answer to a read.
     if (condition && storage.isDoubted(key)) return refused('not-now');
     if (condition && holds(condition, version, record, judgedAtMs) === false) return answer;
-    if (isTooFarAhead(ballot.clock, clock.realtimeMs())) return refused('clock-ahead');
+    if (isTooFarAhead(ballot.clock, this.#versionTimeMs())) return refused('clock-ahead');
     const proposal = storage.proposalOf(key);
     const promised = this.#promisedOf(key, proposal);
     if (!mayPromise(promised, ballot)) return { outcome: 'outvoted', promised };
@@ -125,7 +126,7 @@ export class Voter {
     // Only a forged attempt has a version from later than it was made: no put could ever replace that.
     const recordClock = laterClock(record.version.clock, madeAt(record));
     const newestClock = laterClock(ballot.clock, recordClock);
-    if (isTooFarAhead(newestClock, clock.realtimeMs())) return refused('clock-ahead');
+    if (isTooFarAhead(newestClock, this.#versionTimeMs())) return refused('clock-ahead');
     const before = storage.proposalOf(key);
     const promised = this.#promisedOf(key, before);
     if (!mayAccept(promised, ballot)) return { outcome: 'outvoted', promised };
@@ -155,9 +156,13 @@ export class Voter {
       const clockMs = clock.realtimeMs();
       const accepted = { outcome: 'ok', version: undefined, record: undefined, clockMs } as const;
       // Whoever asked has to know by when nothing is stored without being told.
-      const isLate = clockToMs(madeAt(record)) < clockMs - decisiveMsMax;
+      const isLate = clockToMs(madeAt(record)) < this.#versionTimeMs() - decisiveMsMax;
       return request.isDecisive && !isLate ? this.#storeChosen(request, accepted) : accepted;
     }, failure);
+  }
+
+  #versionTimeMs(): number {
+    return this.#context.hybridClock.timeAt(this.#context.clock.realtimeMs());
   }
 
   /** Stores what was accepted just now. It counts as accepted even if that fails. */

@@ -72,6 +72,7 @@ export interface NodeAnswer
   extends Omit<
     NodeDescription,
     | 'liveness'
+    | 'health'
     | 'hintsWaiting'
     | 'missedWrites'
     | 'mayLack'
@@ -81,6 +82,8 @@ export interface NodeAnswer
     | 'clockAheadMilliseconds'
   > {
   readonly liveness: 'up' | 'down' | 'unknown';
+  /** The node's report on itself; absent if it is unreachable or runs an older release. */
+  readonly health?: NodeDescription['health'];
   readonly hintsWaiting: number;
   /** How many missed writes all nodes that can be reached keep for it. */
   readonly missedWrites: number;

@@ -220,8 +220,17 @@ function responseToWire(
   }
 }
 
-function newsToWire({ entries, debts, activity, loads }: NodeNews): WireNews {
+function newsToWire({
+  entries,
+  debts,
+  activity,
+  loads,
+  health,
+  versionTimeMsMin,
+}: NodeNews): WireNews {
   return {
+    health,
+    versionTimeMsMin: versionTimeMsMin === undefined ? undefined : msToWire(versionTimeMsMin),
     loads: asBuffer(loads),
     activity: activity as WireNews['activity'],
     entries: BigInt(entries),
@@ -234,6 +243,10 @@ function newsToWire({ entries, debts, activity, loads }: NodeNews): WireNews {
 function newsFromWire(wire: WireNews | undefined): NodeNews {
   const { entries = 0n, hints = [], activity = [], loads = noBytes } = wire ?? {};
   return {
+    ...(wire?.health && { health: wire.health }),
+    ...(wire?.versionTimeMsMin !== undefined && {
+      versionTimeMsMin: Number(wire.versionTimeMsMin),
+    }),
     activity,
     loads,
     entries: Number(entries),

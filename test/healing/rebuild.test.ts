@@ -83,6 +83,7 @@ class Node {
         },
       },
       hasShownRing: () => true,
+      hybridClock: { timeAt: (realtimeMs) => realtimeMs },
       clockMonitor: { verdict: () => (this.isClockApart ? 'apart' : 'agrees') },
       ledger: {
         mark: async (target) => void this.events.push(`marks ${target}`),

@@ -56,6 +56,10 @@ export class OneCopyEngine implements EngineService {
 
   onHealth(): void {}
 
+  unavailability(): undefined {
+    return undefined;
+  }
+
   exchangeActivity(): readonly [] {
     return [];
   }

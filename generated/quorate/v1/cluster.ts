@@ -346,7 +346,18 @@ export interface NodeDescription {
   /** Of how many keys it may lack the newest value, at most, as far as all nodes know that can be reached. */
   mayLack: bigint;
   /** Since when it may lack them; unset if it lacks nothing. */
-  mayLackSince: Timestamp | undefined;
+  mayLackSince:
+    | Timestamp
+    | undefined;
+  /** The node's report on itself; unset if it is unreachable or runs an older release. */
+  health:
+    | NodeHealth
+    | undefined;
+  /**
+   * Milliseconds since the answering node lost contact with it; unset if it is up, or has not been
+   * reachable since the answering node started.
+   */
+  downForMs?: number | undefined;
 }
 
 /** Whether the node can be reached now. */
@@ -368,6 +379,36 @@ export namespace NodeDescription_Liveness {
   export type UP = typeof NodeDescription_Liveness.UP;
   export type DOWN = typeof NodeDescription_Liveness.DOWN;
   export type UNKNOWN = typeof NodeDescription_Liveness.UNKNOWN;
+}
+
+/** A node's report on itself. */
+export interface NodeHealth {
+  /** Kinds of requests that fail when this node coordinates them. */
+  failing: NodeHealth_FailingRequests[];
+  /** Milliseconds since the node started. */
+  uptimeMs: number;
+  /** How many milliseconds new versions are ahead of the wall clock, after clocks were set back. */
+  versionLeadMs: number;
+  /** Unset for an in-memory node. */
+  disk: NodeHealth_DiskUse | undefined;
+}
+
+/** A kind of request that is failing. */
+export interface NodeHealth_FailingRequests {
+  /** "get", "put", "delete", "cas", "increment", "ttl", "list" or "watch". */
+  kind: string;
+  /** The error code that clients receive, such as CLOCK_SKEW. */
+  code: string;
+}
+
+/** Disk use, in bytes. */
+export interface NodeHealth_DiskUse {
+  /** Size of the data file. */
+  dataBytes: number;
+  /** Free space on its file system. */
+  freeBytes: number;
+  /** Size of its file system. */
+  sizeBytes: number;
 }
 
 /** Asks where a key lives. */
@@ -1810,6 +1851,8 @@ function createBaseNodeDescription(): NodeDescription {
     missedWrites: 0n,
     mayLack: 0n,
     mayLackSince: undefined,
+    health: undefined,
+    downForMs: undefined,
   };
 }
 
@@ -1880,6 +1923,12 @@ export const NodeDescription: MessageFns<NodeDescription> = {
     }
     if (message.mayLackSince !== undefined) {
       Timestamp.encode(message.mayLackSince, writer.uint32(146).fork()).join();
+    }
+    if (message.health !== undefined) {
+      NodeHealth.encode(message.health, writer.uint32(154).fork()).join();
+    }
+    if (message.downForMs !== undefined) {
+      writer.uint32(161).double(message.downForMs);
     }
     return writer;
   },
@@ -2041,6 +2090,22 @@ export const NodeDescription: MessageFns<NodeDescription> = {
             message.mayLackSince = Timestamp.decode(reader, reader.uint32());
             continue;
           }
+          case 19: {
+            if (tag !== 154) {
+              break;
+            }
+
+            message.health = NodeHealth.decode(reader, reader.uint32());
+            continue;
+          }
+          case 20: {
+            if (tag !== 161) {
+              break;
+            }
+
+            message.downForMs = reader.double();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2082,6 +2147,249 @@ export const NodeDescription: MessageFns<NodeDescription> = {
     message.mayLackSince = (object.mayLackSince !== undefined && object.mayLackSince !== null)
       ? Timestamp.fromPartial(object.mayLackSince)
       : undefined;
+    message.health = (object.health !== undefined && object.health !== null)
+      ? NodeHealth.fromPartial(object.health)
+      : undefined;
+    message.downForMs = object.downForMs ?? undefined;
+    return message;
+  },
+};
+
+function createBaseNodeHealth(): NodeHealth {
+  return { failing: [], uptimeMs: 0, versionLeadMs: 0, disk: undefined };
+}
+
+export const NodeHealth: MessageFns<NodeHealth> = {
+  encode(message: NodeHealth, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.failing) {
+      NodeHealth_FailingRequests.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.uptimeMs !== 0) {
+      writer.uint32(17).double(message.uptimeMs);
+    }
+    if (message.versionLeadMs !== 0) {
+      writer.uint32(25).double(message.versionLeadMs);
+    }
+    if (message.disk !== undefined) {
+      NodeHealth_DiskUse.encode(message.disk, writer.uint32(34).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): NodeHealth {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseNodeHealth();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.failing.push(NodeHealth_FailingRequests.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 17) {
+              break;
+            }
+
+            message.uptimeMs = reader.double();
+            continue;
+          }
+          case 3: {
+            if (tag !== 25) {
+              break;
+            }
+
+            message.versionLeadMs = reader.double();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.disk = NodeHealth_DiskUse.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<NodeHealth>): NodeHealth {
+    return NodeHealth.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<NodeHealth>): NodeHealth {
+    const message = createBaseNodeHealth();
+    message.failing = object.failing?.map((e) => NodeHealth_FailingRequests.fromPartial(e)) || [];
+    message.uptimeMs = object.uptimeMs ?? 0;
+    message.versionLeadMs = object.versionLeadMs ?? 0;
+    message.disk = (object.disk !== undefined && object.disk !== null)
+      ? NodeHealth_DiskUse.fromPartial(object.disk)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseNodeHealth_FailingRequests(): NodeHealth_FailingRequests {
+  return { kind: "", code: "" };
+}
+
+export const NodeHealth_FailingRequests: MessageFns<NodeHealth_FailingRequests> = {
+  encode(message: NodeHealth_FailingRequests, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.kind !== "") {
+      writer.uint32(10).string(message.kind);
+    }
+    if (message.code !== "") {
+      writer.uint32(18).string(message.code);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): NodeHealth_FailingRequests {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseNodeHealth_FailingRequests();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.kind = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.code = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<NodeHealth_FailingRequests>): NodeHealth_FailingRequests {
+    return NodeHealth_FailingRequests.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<NodeHealth_FailingRequests>): NodeHealth_FailingRequests {
+    const message = createBaseNodeHealth_FailingRequests();
+    message.kind = object.kind ?? "";
+    message.code = object.code ?? "";
+    return message;
+  },
+};
+
+function createBaseNodeHealth_DiskUse(): NodeHealth_DiskUse {
+  return { dataBytes: 0, freeBytes: 0, sizeBytes: 0 };
+}
+
+export const NodeHealth_DiskUse: MessageFns<NodeHealth_DiskUse> = {
+  encode(message: NodeHealth_DiskUse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.dataBytes !== 0) {
+      writer.uint32(9).double(message.dataBytes);
+    }
+    if (message.freeBytes !== 0) {
+      writer.uint32(17).double(message.freeBytes);
+    }
+    if (message.sizeBytes !== 0) {
+      writer.uint32(25).double(message.sizeBytes);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): NodeHealth_DiskUse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseNodeHealth_DiskUse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 9) {
+              break;
+            }
+
+            message.dataBytes = reader.double();
+            continue;
+          }
+          case 2: {
+            if (tag !== 17) {
+              break;
+            }
+
+            message.freeBytes = reader.double();
+            continue;
+          }
+          case 3: {
+            if (tag !== 25) {
+              break;
+            }
+
+            message.sizeBytes = reader.double();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<NodeHealth_DiskUse>): NodeHealth_DiskUse {
+    return NodeHealth_DiskUse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<NodeHealth_DiskUse>): NodeHealth_DiskUse {
+    const message = createBaseNodeHealth_DiskUse();
+    message.dataBytes = object.dataBytes ?? 0;
+    message.freeBytes = object.freeBytes ?? 0;
+    message.sizeBytes = object.sizeBytes ?? 0;
     return message;
   },
 };

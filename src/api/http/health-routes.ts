@@ -1,10 +1,13 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { EngineService } from '../engine.ts';
 import { errorAnswer } from './errors.ts';
+import { levelIn } from './query.ts';
 import type { Route } from './route.ts';
 
 /** Probes of supervisors and load balancers, which reach a node by any name. */
-export function healthRoutes(engine: Pick<EngineService, 'health'>): readonly Route[] {
+export function healthRoutes(
+  engine: Pick<EngineService, 'health' | 'unavailability'>,
+): readonly Route[] {
   const shared = {
     method: 'GET',
     isForAnyHost: true,
@@ -22,9 +25,14 @@ export function healthRoutes(engine: Pick<EngineService, 'health'>): readonly Ro
     {
       ...shared,
       path: '/readyz',
-      summary: 'whether the node takes requests',
-      handle: () =>
-        engine.health.isReady ? isFine : errorAnswer(new QuorateError('NODE_NOT_READY')),
+      summary: 'whether the node takes requests; with ?consistency=, for every key at that level',
+      handle: ({ query }) => {
+        const level = query.has('consistency') ? levelIn(query) : undefined;
+        const error = engine.health.isReady
+          ? level && engine.unavailability(level)
+          : new QuorateError('NODE_NOT_READY');
+        return error === undefined ? isFine : { ...errorAnswer(error), status: 503 };
+      },
     },
   ];
 }

@@ -36,6 +36,7 @@ export class Metrics {
       get health() {
         return engine.health;
       },
+      unavailability: (level) => engine.unavailability(level),
       numbers: () => engine.numbers(),
       exchangeActivity: (recent) => engine.exchangeActivity(recent),
       onHealth: (listener) => engine.onHealth(listener),

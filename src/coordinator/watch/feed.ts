@@ -12,7 +12,7 @@ import type { Timer } from '../../runtime/clock.ts';
 import { type Deadline, Deadlines } from '../../runtime/deadlines.ts';
 import type { NodeContext } from '../../runtime/node-context.ts';
 import type { Coordinator } from '../coordinator.ts';
-import { hadExpired } from '../expiry.ts';
+import { hadExpired, leaseExtensionMs } from '../expiry.ts';
 import type { ReplicaDirectory } from '../ports.ts';
 import { quorumsOf } from '../replica-plan.ts';
 import { FeedCore, type Generations, type Reading, type Settled } from './feed-core.ts';
@@ -290,7 +290,8 @@ export class Feed {
 
   #settle(read: Settled, change: KeyedResult, nowMs: number): void {
     const { mapKey } = read;
-    const { record, expireTimeMs } = change;
+    const { record, expireTimeMs: storedMs } = change;
+    const expireTimeMs = storedMs && storedMs + leaseExtensionMs(this.#context, record, storedMs);
     const found = { version: record?.version, isPresent: record?.value !== undefined };
     const audience = this.#core.settle(read, found, nowMs);
     this.#expireLater(mapKey, found.isPresent ? expireTimeMs : undefined);
@@ -306,7 +307,7 @@ export class Feed {
     const { expireTimeMs, isDropped } = outline.value ?? {};
     const nowMs = this.#context.clock.monotonicMs();
     const isGone =
-      isDropped ?? (expireTimeMs && hadExpired(this.#context, expireTimeMs, nowMs)) === true;
+      isDropped ?? (expireTimeMs && hadExpired(this.#context, outline, nowMs)) === true;
     return { key, record: isGone ? { ...outline, value: undefined } : outline, expireTimeMs };
   }
 

@@ -37,6 +37,7 @@ import { roundMs } from '../../wire/explanation-form.ts';
 import { keyFromWire } from '../../wire/key-form.ts';
 import { durationToWire, timestampToWire } from '../../wire/version-form.ts';
 import type { AddressBook } from '../address-book.ts';
+import type { HealthMonitor } from '../health-monitor.ts';
 import { knownDebt } from './debts.ts';
 import { exportEntries } from './export-handler.ts';
 import { type ImportComponents, importEntries } from './import-handler.ts';
@@ -48,6 +49,7 @@ export interface ClusterComponents extends RingComponents {
   readonly baseline: ImportComponents['baseline'];
   readonly clockMonitor: ClockMonitor;
   readonly coordinator: Coordinator;
+  readonly healthMonitor: HealthMonitor;
   readonly ledger: DebtLedger;
   readonly membership: Membership;
   readonly rebuild: Pick<Rebuild, 'status'> | undefined;
@@ -129,7 +131,7 @@ function describe(components: ClusterComponents, options: ClusterOptions): Descr
     damagedKeys: BigInt(storage.damagedKeys().length),
     lastScrubTime: timestampToWire(components.scrubber.lastPassMs),
     lastComparisonTime: timestampToWire(components.dailyComparison.lastMs),
-    warnings: [...options.warnings()],
+    warnings: [...options.warnings(), ...components.healthMonitor.warnings()],
     ringChange: ringChangeToWire(components),
   };
 }
@@ -160,7 +162,7 @@ function rebuildToWire(rebuild: ClusterComponents['rebuild']): RebuildProgress |
 }
 
 function describeNode(
-  { node, ring, links, ledger, clockMonitor, storage }: ClusterComponents,
+  { node, ring, links, ledger, clockMonitor, healthMonitor, storage }: ClusterComponents,
   { name, host, port }: NodeAddress,
   view: MembershipView,
 ): NodeDescription {
@@ -186,6 +188,8 @@ function describeNode(
     missedWrites: BigInt(debt.missedWrites),
     mayLack: BigInt(debt.mayLack),
     mayLackSince: timestampToWire(debt.sinceMs),
+    health: healthMonitor.healthOf(name),
+    downForMs: healthMonitor.downForMs(name),
   };
 }
 

@@ -20,6 +20,7 @@ import {
   type ServiceError,
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
+import { NodeHealth } from "../../v1/cluster.ts";
 
 /**
  * What Quorate nodes say to each other. Not an API: it changes without notice, and the handshake
@@ -251,7 +252,7 @@ export interface Pong {
   news: NodeNews | undefined;
 }
 
-/** What nodes tell each other for people to see: nothing else depends on it. */
+/** Heartbeat statistics. Only version_time_ms_min affects requests. */
 export interface NodeNews {
   /** How many keys it holds, tombstones included. */
   entries: bigint;
@@ -264,6 +265,15 @@ export interface NodeNews {
    * was called lately through this node. Each stands for 2^(n/6) - 1.
    */
   loads: Buffer;
+  /**
+   * Lower bound of the node's version clock, in milliseconds since 1970; 0 unless clocks were set
+   * back. Older releases omit it.
+   */
+  versionTimeMsMin?:
+    | bigint
+    | undefined;
+  /** The node's report on itself. Older releases omit it. */
+  health: NodeHealth | undefined;
 }
 
 /** What clients asked of a node in one second. */
@@ -2256,7 +2266,14 @@ export const Pong: MessageFns<Pong> = {
 };
 
 function createBaseNodeNews(): NodeNews {
-  return { entries: 0n, hints: [], activity: [], loads: Buffer.alloc(0) };
+  return {
+    entries: 0n,
+    hints: [],
+    activity: [],
+    loads: Buffer.alloc(0),
+    versionTimeMsMin: undefined,
+    health: undefined,
+  };
 }
 
 export const NodeNews: MessageFns<NodeNews> = {
@@ -2275,6 +2292,15 @@ export const NodeNews: MessageFns<NodeNews> = {
     }
     if (message.loads.length !== 0) {
       writer.uint32(34).bytes(message.loads);
+    }
+    if (message.versionTimeMsMin !== undefined) {
+      if (BigInt.asUintN(64, message.versionTimeMsMin) !== message.versionTimeMsMin) {
+        throw new globalThis.Error("value provided for field message.versionTimeMsMin of type uint64 too large");
+      }
+      writer.uint32(80).uint64(message.versionTimeMsMin);
+    }
+    if (message.health !== undefined) {
+      NodeHealth.encode(message.health, writer.uint32(90).fork()).join();
     }
     return writer;
   },
@@ -2324,6 +2350,22 @@ export const NodeNews: MessageFns<NodeNews> = {
             message.loads = Buffer.from(reader.bytes());
             continue;
           }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.versionTimeMsMin = reader.uint64() as bigint;
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.health = NodeHealth.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2345,6 +2387,12 @@ export const NodeNews: MessageFns<NodeNews> = {
     message.hints = object.hints?.map((e) => KeptHints.fromPartial(e)) || [];
     message.activity = object.activity?.map((e) => Activity.fromPartial(e)) || [];
     message.loads = object.loads ?? Buffer.alloc(0);
+    message.versionTimeMsMin = (object.versionTimeMsMin !== undefined && object.versionTimeMsMin !== null)
+      ? BigInt(object.versionTimeMsMin)
+      : undefined;
+    message.health = (object.health !== undefined && object.health !== null)
+      ? NodeHealth.fromPartial(object.health)
+      : undefined;
     return message;
   },
 };

@@ -1,0 +1,37 @@
+/** A node's report on itself, sent with heartbeats and shown by status and the dashboard. */
+export interface NodeHealth {
+  /** Kinds of requests that fail when this node coordinates them. */
+  readonly failing: FailingRequests[];
+  readonly uptimeMs: number;
+  /** How far new versions are ahead of the wall clock, after clocks were set back. */
+  readonly versionLeadMs: number;
+  /** `undefined` for an in-memory node. */
+  readonly disk: DiskUse | undefined;
+}
+
+export interface FailingRequests {
+  /** A {@link RequestKind}; newer releases may add kinds. */
+  readonly kind: string;
+  /** The error code that clients receive. */
+  readonly code: string;
+}
+
+interface DiskUse {
+  readonly dataBytes: number;
+  readonly freeBytes: number;
+  readonly sizeBytes: number;
+}
+
+/** `ttl` is any request that sets or evaluates a TTL, which includes sessions and locks. */
+export const requestKinds = [
+  'get',
+  'put',
+  'delete',
+  'cas',
+  'increment',
+  'ttl',
+  'list',
+  'watch',
+] as const;
+
+export type RequestKind = (typeof requestKinds)[number];
