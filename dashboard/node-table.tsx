@@ -1,13 +1,15 @@
 import type { DashboardState } from '../src/api/dashboard/dashboard-state.ts';
 import { clockApartMsMax } from '../src/model/clock-monitor.ts';
 import { formatHostPort } from '../src/model/node-address.ts';
-import { formatCount, formatMs, formatSpan } from './format.ts';
+import { formatBytes, formatCount, formatMs, formatSpan } from './format.ts';
 import { nodeColour } from './node-colour.ts';
 
 type NodeState = DashboardState['nodes'][number];
 
 /** All nodes, each with a link to the same page as that node sees it. */
 export function NodeTable({ state }: { readonly state: DashboardState }) {
+  // An unreachable node may hold the only record of which writes other replicas missed.
+  const seesAll = state.nodes.every(({ liveness }) => liveness === 'up');
   return (
     <section class="card nodes">
       <h2>Nodes</h2>
@@ -20,11 +22,19 @@ export function NodeTable({ state }: { readonly state: DashboardState }) {
             <th class="number">Round trip</th>
             <th class="number">Clock</th>
             <th class="number">Missed writes</th>
+            <th class="number">Disk</th>
+            <th class="number">Uptime</th>
           </tr>
         </thead>
         <tbody>
           {state.nodes.map((node, index) => (
-            <Row key={node.name} node={node} index={index} isSelf={node.name === state.node} />
+            <Row
+              key={node.name}
+              node={node}
+              index={index}
+              seesAll={seesAll}
+              isSelf={node.name === state.node}
+            />
           ))}
         </tbody>
       </table>
@@ -36,11 +46,13 @@ interface RowProps {
   readonly node: NodeState;
   readonly index: number;
   readonly isSelf: boolean;
+  readonly seesAll: boolean;
 }
 
-function Row({ node, index, isSelf }: RowProps) {
+function Row({ node, index, isSelf, seesAll }: RowProps) {
   const address = formatHostPort(node);
   const { name, liveness, entries, roundTripMs, clockAheadMs, problem } = node;
+  const missed = formatDebt(node);
   const isUp = liveness === 'up';
   return (
     <tr class={liveness}>
@@ -53,7 +65,7 @@ function Row({ node, index, isSelf }: RowProps) {
       <Figure label="keys" value={entries !== undefined && formatCount(entries)} />
       {isUp || isSelf ? (
         <>
-          <Figure label="away" value={roundTripMs !== undefined && formatMs(roundTripMs)} />
+          <Figure label="round trip" value={roundTripMs !== undefined && formatMs(roundTripMs)} />
           <Figure
             label="clock"
             value={clockAheadMs !== undefined && formatAhead(clockAheadMs)}
@@ -65,7 +77,13 @@ function Row({ node, index, isSelf }: RowProps) {
           {problem}
         </td>
       )}
-      <Figure label="missed" value={formatDebt(node)} isAlarming />
+      <Figure
+        label="missed"
+        value={missed || (!seesAll && 'unknown')}
+        isAlarming={missed !== false}
+      />
+      <Figure label="disk" value={formatDisk(node)} />
+      <Figure label="uptime" value={formatUptime(node)} />
     </tr>
   );
 }
@@ -93,6 +111,7 @@ function Standing({ node }: { readonly node: NodeState }) {
   if (liveness === 'unknown') return <span class="tag">not met yet</span>;
   if (!takesWrites) return <span class="tag warning">disk full</span>;
   if (!servesReads) return <span class="tag healing">rebuilding</span>;
+  if (node.health?.failing.length) return <span class="tag bad">requests fail</span>;
   return null;
 }
 
@@ -105,4 +124,17 @@ function formatAhead(ms: number): string {
 function formatDebt({ missedWrites, mayLack }: NodeState): string | false {
   if (mayLack > missedWrites) return `up to ${formatCount(mayLack)}`;
   return missedWrites > 0 && formatCount(missedWrites);
+}
+
+function formatDisk({ health }: NodeState): string | false {
+  if (health === undefined) return 'unknown';
+  const { disk } = health;
+  return (
+    disk !== undefined && `${formatBytes(disk.dataBytes)}, ${formatBytes(disk.freeBytes)} free`
+  );
+}
+
+function formatUptime({ health, downForMs }: NodeState): string {
+  if (downForMs !== undefined) return `down for ${formatSpan(downForMs)}`;
+  return health === undefined ? 'unknown' : formatSpan(health.uptimeMs);
 }

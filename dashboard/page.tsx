@@ -29,9 +29,17 @@ export function Page() {
         <Logo />
         <strong>Quorate</strong>
         <span class="crumb">{state.clusterName}</span>
-        <span class="seen">seen by {state.node}</span>
+        <span class="seen">
+          seen by {state.node}
+          {state.user !== undefined && ` · signed in as ${state.user}`}
+        </span>
       </header>
       <Status sight={sight} state={state} />
+      {state.failures.map((line) => (
+        <p key={line} class="notice bad">
+          Failing: {line}
+        </p>
+      ))}
       {state.headline.advice && silentSinceMs === undefined && (
         <p class={`notice ${state.headline.tone}`}>{state.headline.advice}</p>
       )}

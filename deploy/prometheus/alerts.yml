@@ -143,3 +143,45 @@ groups:
         annotations:
           summary: "The certificate of {{ $labels.instance }} runs out in {{ $value | printf \"%.0f\" }} days; then clients refuse the node."
           action: Run quorate certificates and give the node its new file, which it takes by itself.
+
+      - alert: QuorateQuorumUnavailable
+        expr: |
+          quorate_level_available{level="QUORUM"} == 0
+            and on (instance) quorate_ready == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} cannot serve every key at QUORUM."
+          action: Run `quorate status` against it to see whether replicas, disks or clocks are the cause.
+
+      - alert: QuorateRequestKindFailing
+        expr: |
+          quorate_requests_failing == 1
+            and on (instance) quorate_level_available{level="QUORUM"} == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.kind }} requests keep failing through {{ $labels.instance }}, although it has a quorum."
+          action: Run `quorate status` for the error code, then check the log of the node.
+
+      - alert: QuorateClocksSetBack
+        expr: quorate_version_clock_lead_seconds > 3600
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Versions on {{ $labels.instance }} are over an hour ahead of the wall clock, which delays tombstone GC."
+          action: Watch disk use. If the lead is too large to wait out, export the data and import it into a new cluster with --as-new.
+
+      - alert: QuorateTombstoneGcSuspended
+        expr: |
+          predict_linear(quorate_disk_free_bytes[1h], 24 * 3600) < 0
+            and on (instance) max_over_time(quorate_peer_up[1h]) == 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Tombstone GC is suspended while a node is down, and the disk of {{ $labels.instance }} will fill within a day."
+          action: Restore the missing node, or remove it from the ring.

@@ -1,11 +1,15 @@
 import type { ClusterAnswer } from '../client/answers.ts';
+import { parseDuration } from '../model/duration.ts';
 import { headlineOf } from '../model/headline.ts';
 import { formatHostPort } from '../model/replicas-file.ts';
+import { failureLines } from '../model/request-failures.ts';
+import { SystemClock } from '../runtime/system-clock.ts';
 import { defineCommand } from './command.ts';
 import { copiesSentence } from './copies-sentence.ts';
-import { exitCodes } from './exit-code.ts';
-import { askFlags } from './flags.ts';
+import { exitCodes, usageError } from './exit-code.ts';
+import { askFlags, optional, toggle } from './flags.ts';
 import { countOf } from './progress-line.ts';
+import { healthExitCode, waitUntilHealthy } from './status-check.ts';
 import { printRows } from './table.ts';
 import { paintFor } from './terminal.ts';
 
@@ -16,25 +20,38 @@ import { paintFor } from './terminal.ts';
  * mode, membership, membershipState, leader, standby, storage, clock, entries, rebuild,
  * damagedKeys, lastScrubTimeMs, lastComparisonTimeMs, nodes: [{name, host, port, incarnation,
  * liveness, registered, servesReads, takesWrites, tokensOwned, entries, hintsWaiting, missedWrites,
- * dirtyTokens, mayLack, mayLackSinceMs, roundTripMs, clockAheadMs, problem}],
+ * dirtyTokens, mayLack, mayLackSinceMs, roundTripMs, clockAheadMs, problem, health, downForMs}],
  * tokenRanges: [{first, last, preferenceList}], warnings}`.
  */
 export const statusCommand = defineCommand({
   names: ['status'],
   describe: 'Show the cluster as one node sees it',
-  flags: askFlags,
+  positionals: { duration: optional('how long --wait waits [default: 60s]', parseDuration) },
+  flags: {
+    ...askFlags,
+    check: toggle('exit 0 if healthy, 1 if degraded but serving QUORUM, 3 if requests fail'),
+    wait: toggle('wait until the cluster is healthy, then exit as --check does'),
+  },
   examples: [
     ['$0 status', 'as the first node sees it'],
     ['$0 status -s 127.0.0.1:9091 -o json', 'another view, for scripts'],
+    ['$0 status --wait 5m', 'before restarting the next node'],
   ],
-  run: (args, session) =>
-    session.ask(args, async (client) => {
-      const cluster = await client.describeCluster();
-      printRows(session, args.output, { json: cluster, head, rows: cluster.nodes.map(rowOf) });
-      if (args.output === 'table') for (const line of summaryOf(cluster)) session.say(line);
-      return exitCodes.ok;
-    }),
+  run: async (args, session) => {
+    if (args.duration !== undefined && !args.wait) {
+      throw usageError('a duration needs --wait, as in: status --wait 5m');
+    }
+    const describe = () => session.ask(args, (client) => client.describeCluster());
+    const cluster = await (args.wait
+      ? waitUntilHealthy(describe, args.duration ?? waitMsDefault, new SystemClock(), session)
+      : describe());
+    printRows(session, args.output, { json: cluster, head, rows: cluster.nodes.map(rowOf) });
+    if (args.output === 'table') for (const line of summaryOf(cluster)) session.say(line);
+    return args.check || args.wait ? healthExitCode(cluster) : exitCodes.ok;
+  },
 });
+
+const waitMsDefault = 60_000;
 
 const head = [
   'node',
@@ -76,6 +93,7 @@ function summaryOf(cluster: ClusterAnswer): readonly string[] {
   return [
     `${headline.state}: ${headline.effect}`,
     ...(headline.advice === undefined ? [] : [headline.advice]),
+    ...failureLines(cluster).map((line) => `failing: ${line}`),
     `seen by node ${serverId} of ${nodeCount} (${node}) of ${clusterName}, which is ${status}; its clock ${clockSentences[cluster.clock]}`,
     `ring epoch ${ringEpoch}, ${partitioner}, replication factor ${replicationFactor}, mode ${cluster.mode}`,
     `membership ${membershipOf(cluster)}, storage ${cluster.storage}, ${countOf(cluster.entries, 'entry', 'entries')} on this node`,
@@ -85,8 +103,13 @@ function summaryOf(cluster: ClusterAnswer): readonly string[] {
   ];
 }
 
-function troubleOf({ rebuild, damagedKeys }: ClusterAnswer): readonly string[] {
+function troubleOf({ rebuild, damagedKeys, nodes }: ClusterAnswer): readonly string[] {
   const lines: string[] = [];
+  const unreported = nodes.filter(({ liveness, health }) => liveness === 'up' && !health);
+  if (unreported.length > 0) {
+    const names = unreported.map(({ name }) => name).join(', ');
+    lines.push(`request errors: unknown for ${names} (older releases do not report them)`);
+  }
   if (rebuild !== undefined) {
     const { sourcesDone, sources, keysCopied } = rebuild;
     lines.push(
@@ -107,6 +130,6 @@ function membershipOf(cluster: ClusterAnswer): string {
 
 const clockSentences = {
   agrees: 'agrees with the others',
-  uncompared: 'has not been compared yet, so it takes no writes at ONE, TWO or THREE',
+  uncompared: 'is not confirmed by a majority, so it takes no writes at ONE, TWO or THREE',
   apart: 'differs from the others, so it takes no writes',
 } as const;

@@ -1,59 +1,9 @@
-import type { ClockVerdict } from './clock-monitor.ts';
 import { clockApartMsMax } from './clock-monitor.ts';
+import type { ClusterSight, Headline, NodeSight } from './cluster-sight.ts';
 import { requiredAcks } from './consistency-level.ts';
 import { tokenCount } from './partitioner.ts';
+import { failureHeadline } from './request-failures.ts';
 import type { HeldRange } from './ring.ts';
-
-/**
- * The state of a cluster in one sentence: is all well, and if not, what still works? What stops
- * requests comes first, then what could be the next thing to stop them, then what heals by itself.
- */
-export interface Headline {
-  /** `bad`: some requests fail. `warning`: somebody should look. `healing`: it mends by itself. */
-  readonly tone: 'good' | 'healing' | 'warning' | 'bad';
-  /** What happened. */
-  readonly state: string;
-  /** What that means for requests. */
-  readonly effect: string;
-  /** What somebody has to do about it, if that does not go without saying. */
-  readonly advice?: string | undefined;
-}
-
-/** A cluster as one node sees it. */
-export interface ClusterSight {
-  readonly node: string;
-  readonly status: 'initializing' | 'ready' | 'draining';
-  /** What the others' clocks say about this node's. */
-  readonly clock: ClockVerdict;
-  readonly partitioner: string;
-  readonly rebuild: RebuildSight | undefined;
-  /** How many keys of this node wait to be healed. */
-  readonly damagedKeys: number;
-  /** All tokens, with the nodes that hold them. */
-  readonly tokenRanges: readonly HeldRange[];
-  readonly nodes: readonly NodeSight[];
-}
-
-interface RebuildSight {
-  readonly sourcesDone: number;
-  readonly sources: number;
-  readonly keysCopied: number;
-}
-
-export interface NodeSight {
-  readonly name: string;
-  readonly liveness: 'up' | 'down' | 'unknown';
-  /** Not while it rebuilds a lost disk. */
-  readonly servesReads: boolean;
-  /** Not while its disk is full. */
-  readonly takesWrites: boolean;
-  /** How many writes it has missed that are kept for it. */
-  readonly missedWrites: number;
-  /** How many of its tokens have to be copied from other nodes. */
-  readonly dirtyTokens: number;
-  /** How far its clock is ahead of the observer's; `undefined` if not known. */
-  readonly clockAheadMs: number | undefined;
-}
 
 /** Finds the sentence for what a node sees. */
 export function headlineOf(sight: ClusterSight): Headline {
@@ -61,6 +11,7 @@ export function headlineOf(sight: ClusterSight): Headline {
     ownStart(sight) ??
     outage(sight) ??
     wrongClock(sight) ??
+    failureHeadline(sight) ??
     absence(sight) ??
     healing(sight) ??
     allWell(sight)
@@ -84,8 +35,9 @@ function ownStart({ node, status, nodes }: ClusterSight): Headline | undefined {
 function outage(sight: ClusterSight): Headline | undefined {
   const lost = { reads: 0, writes: 0 };
   const areas: { readonly first: number; last: number }[] = [];
-  for (const { first, last, preferenceList } of sight.tokenRanges) {
-    const reach = quorumReach(preferenceList, sight.nodes);
+  for (const range of sight.tokenRanges) {
+    const { first, last } = range;
+    const reach = quorumReach(range, sight.nodes);
     if (reach === 'all') continue;
     const tokens = last - first + 1;
     lost.writes += tokens;
@@ -108,12 +60,19 @@ function outage(sight: ClusterSight): Headline | undefined {
 /** Which calls at QUORUM enough replicas can take: reads and writes, reads alone, or none. */
 export type QuorumReach = 'all' | 'reads' | 'none';
 
-/** Says what still works for the keys that some nodes hold. */
-export function quorumReach(holders: readonly string[], nodes: readonly NodeSight[]): QuorumReach {
-  const { readers, writers } = sparesOf(holders, nodes);
+/** The requests that a token range can serve. */
+export function quorumReach(range: HeldRange, nodes: readonly NodeSight[]): QuorumReach {
+  const { readers, writers } = sparesOfRange(range, nodes);
   // Such a write begins with a question to a quorum, so what cannot be read cannot be written.
   if (readers < 0) return 'none';
   return writers < 0 ? 'reads' : 'all';
+}
+
+/** A joint range needs a quorum of both its old and its new replicas. */
+function sparesOfRange({ preferenceList, next }: HeldRange, nodes: readonly NodeSight[]) {
+  const old = sparesOf(preferenceList, nodes);
+  const { readers, writers } = next.length === 0 ? old : sparesOf(next, nodes);
+  return { readers: Math.min(old.readers, readers), writers: Math.min(old.writers, writers) };
 }
 
 /** How many more of some nodes can be read, and written, than QUORUM needs. */
@@ -145,7 +104,7 @@ const portions: readonly (readonly [number, string])[] = [
 /** The nodes that do not answer. One that was just added holds nothing, and may have yet to come. */
 function absentNodes({ node, nodes, tokenRanges }: ClusterSight): readonly NodeSight[] {
   const holds = (name: string) =>
-    tokenRanges.some(({ preferenceList }) => preferenceList.includes(name));
+    tokenRanges.some(({ preferenceList, next }) => [...preferenceList, ...next].includes(name));
   return nodes.filter(
     ({ name, liveness }) =>
       name !== node && (liveness === 'down' || (liveness === 'unknown' && holds(name))),
@@ -182,7 +141,9 @@ function wrongClock({ node, nodes, clock }: ClusterSight): Headline | undefined 
   if (clock === 'apart') return clockHeadline(node, -medianMs);
   // Of two clocks nobody can tell which one is wrong.
   if (known.length < 3) return undefined;
-  const wrong = nodes.find((_, index) => {
+  const wrong = nodes.find(({ health }, index) => {
+    // Offsets are imprecise on slow links, so the node's own report takes precedence.
+    if (health?.failing.every(({ code }) => code !== 'CLOCK_SKEW')) return false;
     const ms = aheadMs[index];
     return ms !== undefined && Math.abs(ms - medianMs) > clockApartMsMax;
   });
@@ -234,7 +195,7 @@ function remedy(sight: ClusterSight): string | undefined {
 
 /** How many more nodes may fail, whichever they are, before some keys are out of reach at QUORUM. */
 function spareNodes({ tokenRanges, nodes }: ClusterSight): number {
-  const spares = tokenRanges.map(({ preferenceList }) => sparesOf(preferenceList, nodes));
+  const spares = tokenRanges.map((range) => sparesOfRange(range, nodes));
   return Math.min(...spares.flatMap(({ readers, writers }) => [readers, writers]));
 }
 

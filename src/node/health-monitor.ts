@@ -4,6 +4,7 @@ import { quorumsOf } from '../coordinator/replica-plan.ts';
 import { type ConsistencyLevel, isLinearizable } from '../model/consistency-level.ts';
 import { type NodeHealth, type RequestKind, requestKinds } from '../model/node-health.ts';
 import { isMet, type Quorum } from '../model/quorum-tally.ts';
+import { canStore } from '../model/replica-messages.ts';
 import type { Ring } from '../model/ring.ts';
 import { readClock, type Timer } from '../runtime/clock.ts';
 import type { NodeContext } from '../runtime/node-context.ts';
@@ -122,6 +123,7 @@ export class HealthMonitor {
       return () => 'NOT_ENOUGH_REPLICAS';
     }
     const hasSpace = isMet(quorums, (node) => links.standingOf(node).takesWrites);
+    const mayDelete = isMet(quorums, (node) => canStore(links.standingOf(node), true));
     const now = readClock(clock);
     const verdict = clocks.monitor.verdict(now);
     const isTrusted = clocks.monitor.isTrusted(now);
@@ -131,7 +133,7 @@ export class HealthMonitor {
     return (kind) => {
       if (readKinds.includes(kind)) return undefined;
       if (!mayWrite || (kind === 'ttl' && !isTrusted)) return 'CLOCK_SKEW';
-      return hasSpace ? undefined : 'DISK_FULL';
+      return (kind === 'delete' ? mayDelete : hasSpace) ? undefined : 'DISK_FULL';
     };
   }
 

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { type ClusterSight, headlineOf, type NodeSight } from '../../src/model/headline.ts';
+import type { ClusterSight, NodeSight } from '../../src/model/cluster-sight.ts';
+import { headlineOf } from '../../src/model/headline.ts';
 import { hashPartitioner } from '../../src/model/partitioner.ts';
 import { evenOwners, Ring } from '../../src/model/ring.ts';
 
@@ -51,6 +52,28 @@ const cases: readonly (readonly [ClusterSight, tone: string, sentence: string])[
   [seen({}, { copies: 2 }), 'good', 'All is well · QUORUM needs every node'],
   [seen({}, { count: 1 }), 'good', 'All is well · one node holds the only copy'],
 
+  [
+    seen({ replica2: down }, { clock: 'uncompared' }),
+    'bad',
+    'Requests are failing · TTL (sessions, locks)',
+  ],
+  [
+    seen(
+      { replica2: down, replica3: down },
+      {
+        tokenRanges: [
+          {
+            first: 0,
+            last: 255,
+            preferenceList: ['replica0', 'replica1', 'replica2'],
+            next: ['replica1', 'replica2', 'replica3'],
+          },
+        ],
+      },
+    ),
+    'bad',
+    'replica2 and replica3 are down · all keys take no reads or writes at QUORUM',
+  ],
   [seen({ replica2: down }), 'warning', 'replica2 is down · reads and writes at QUORUM go on'],
   [
     seen({ replica2: { ...down, missedWrites: 9 }, replica1: { missedWrites: 3 } }),

@@ -46,8 +46,8 @@ export class Guard {
   }
 
   /** Refuses those whom nobody knows. @param method what they want, for the log. @throws QuorateError */
-  requireUser(method: string, context: Pick<CallContext, 'caller'>): void {
-    this.#admit(method, context, () => undefined);
+  requireUser(method: string, context: Pick<CallContext, 'caller'>): User | undefined {
+    return this.#admit(method, context, () => undefined);
   }
 
   /** Handlers that do the same for those who may. */

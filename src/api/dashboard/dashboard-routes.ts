@@ -36,8 +36,8 @@ export function dashboardRoutes({ engine, activity }: DashboardComponents): read
       summary: 'what the dashboard shows',
       parameters: ['after'],
       answers: { 200: 'The cluster, and the seconds that began after a time in milliseconds.' },
-      handle: async ({ query, context }) =>
-        jsonAnswer(200, await stateAfter(Number(query.get('after') ?? 0), context)),
+      handle: async ({ query, context, user }) =>
+        jsonAnswer(200, { ...(await stateAfter(Number(query.get('after') ?? 0), context)), user }),
     },
     {
       method: 'GET',

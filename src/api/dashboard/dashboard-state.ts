@@ -1,11 +1,17 @@
 import { changeObstacle, changeSentence } from '../../model/change-sentence.ts';
-import { type Headline, headlineOf, type QuorumReach, quorumReach } from '../../model/headline.ts';
+import type { Headline } from '../../model/cluster-sight.ts';
+import { headlineOf, type QuorumReach, quorumReach } from '../../model/headline.ts';
+import { failureLines } from '../../model/request-failures.ts';
 import type { ClusterAnswer } from '../../wire/cluster-form.ts';
 import { roundMs } from '../../wire/explanation-form.ts';
 
 /** What the page asks for once a second. The page is compiled against these types too. */
 export interface DashboardState extends ClusterAnswer {
   readonly headline: Headline;
+  /** The kinds of requests that are failing, with error codes and nodes. */
+  readonly failures: readonly string[];
+  /** The signed-in user; absent if the cluster has no users. */
+  readonly user?: string | undefined;
   /** What is being done to the ring, and what is in the way of it. */
   readonly change: ChangeState | undefined;
   /** For each of the token ranges, which calls at QUORUM it can take. */
@@ -38,10 +44,17 @@ export function dashboardState(
   activity: readonly ActivityPoint[],
 ): DashboardState {
   const { tokenRanges, nodes } = cluster;
-  const reach = tokenRanges.map(({ preferenceList }) => quorumReach(preferenceList, nodes));
+  const reach = tokenRanges.map((range) => quorumReach(range, nodes));
   const change = changeState(cluster.ringChange);
   const headline = headlineOf(cluster);
-  return { ...cluster, headline, change, reach, activity: activity.map(pointOf) };
+  return {
+    ...cluster,
+    headline,
+    failures: failureLines(cluster),
+    change,
+    reach,
+    activity: activity.map(pointOf),
+  };
 }
 
 function changeState(change: ClusterAnswer['ringChange']): ChangeState | undefined {

@@ -95,7 +95,9 @@ async function answer(
     authorization: headers.authorization,
   });
   // Before its body, so that strangers send none.
-  if (route.isPublic !== true) guard.requireUser(`${method} ${route.path}`, { caller });
+  const user = route.isPublic
+    ? undefined
+    : guard.requireUser(`${method} ${route.path}`, { caller })?.name;
   const mediaType = mediaTypeOf(headers['content-type']);
   const wrongBody = checkBody(route, mediaType, headers['content-encoding']);
   if (wrongBody !== undefined) return wrongBody;
@@ -117,7 +119,7 @@ async function answer(
   const rest = path.slice(route.path.indexOf('{') >>> 0);
   // Whoever asks whether the node is alive must not take a crowd for its death.
   if (route.isForAnyHost !== true) outbox.requireRoom();
-  const asked = { rest, query, headers, mediaType, body, incoming: request, context };
+  const asked = { rest, query, headers, mediaType, body, incoming: request, context, user };
   const ready = await route.handle(asked);
   if (ready.body instanceof Uint8Array) outbox.requireRoomFor(ready.body.length);
   return ready;

@@ -52,6 +52,8 @@ export interface HttpRequest {
   readonly incoming: AsyncIterable<Uint8Array>;
   /** For handlers of the engine: how long the caller waits, and word when it goes away. */
   readonly context: CallContext;
+  /** The authenticated user; absent on public routes and in clusters without users. */
+  readonly user?: string | undefined;
 }
 
 export interface HttpAnswer {

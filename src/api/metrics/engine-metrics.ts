@@ -7,6 +7,7 @@ import {
 import { programVersion } from '../../runtime/program-version.ts';
 import { durationToMs, timestampToMs } from '../../wire/version-form.ts';
 import type { EngineNumbers, EngineService } from '../engine.ts';
+import { writeHealth } from './health-metrics.ts';
 import type { PrometheusText, Sample } from './prometheus-text.ts';
 
 const context = { timeoutMs: 1_000 };
@@ -73,6 +74,7 @@ export async function writeEngine(text: PrometheusText, engine: EngineService): 
     perTarget(({ dirtyTokens }) => dirtyTokens.length),
   );
   writeNumbers(text, numbers);
+  writeHealth(text, engine, cluster.nodes.find(({ name }) => name === node)?.health);
 }
 
 /** How good the copies of the keys are. */
