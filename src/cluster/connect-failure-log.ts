@@ -1,26 +1,30 @@
+import type { LogData } from '../runtime/logger.ts';
 import type { NodeContext } from '../runtime/node-context.ts';
 
 /** Nodes that start together fail to connect for a moment, which deserves no warning. */
 const graceMs = 5_000;
 const reasonsMax = 8;
 
-/** Logs why connections to a peer keep failing, once per cause and outage. */
+/** Logs why connections to a peer or server keep failing, once per cause and outage. */
 export class ConnectFailureLog {
   readonly #context: Pick<NodeContext, 'clock' | 'logger'>;
+  readonly #event: string;
   readonly #logged = new Set<string>();
   #sinceMs: number | undefined;
 
-  constructor(context: Pick<NodeContext, 'clock' | 'logger'>) {
+  constructor(context: Pick<NodeContext, 'clock' | 'logger'>, event: string) {
+    this.#event = event;
     this.#context = context;
   }
 
-  failed(peer: string, reason: string): void {
+  failed(data: LogData): void {
     const nowMs = this.#context.clock.monotonicMs();
     this.#sinceMs ??= nowMs;
     if (nowMs - this.#sinceMs < graceMs) return;
+    const reason = JSON.stringify(data);
     if (this.#logged.has(reason) || this.#logged.size >= reasonsMax) return;
     this.#logged.add(reason);
-    this.#context.logger.warn('cannot connect to peer', { peer, reason });
+    this.#context.logger.warn(this.#event, data);
   }
 
   connected(): void {

@@ -121,7 +121,7 @@ export class PeerLink {
   constructor(context: PeerLinkContext, options: PeerLinkOptions) {
     this.#context = context;
     this.#warnings = new RepeatedWarnings(context);
-    this.#connectFailures = new ConnectFailureLog(context);
+    this.#connectFailures = new ConnectFailureLog(context, 'cannot connect to peer');
     this.#options = options;
   }
 
@@ -430,7 +430,7 @@ export class PeerLink {
   #break(reason: string): void {
     if (this.#state === 'waiting' || this.#state === 'stopped') return;
     if (this.#state === 'connecting' && !this.#isStopping && reason !== this.#refusal?.message) {
-      this.#connectFailures.failed(this.#options.peer, reason);
+      this.#connectFailures.failed({ peer: this.#options.peer, reason });
     }
     this.#state = 'waiting';
     this.#welcome = undefined;

@@ -2,6 +2,7 @@ import { assert } from '../../base/assert.ts';
 import type { Clock, Timer } from '../../runtime/clock.ts';
 import type { LogData, Logger } from '../../runtime/logger.ts';
 import type { Random } from '../../runtime/random.ts';
+import { ConnectFailureLog } from '../connect-failure-log.ts';
 import type {
   ChangeKind,
   OpenConnection,
@@ -70,6 +71,7 @@ export class SessionKeeper {
   readonly #options: KeeperOptions;
   readonly #listener: KeeperListener;
   readonly #rotation: ServerRotation;
+  readonly #connectFailures: ConnectFailureLog;
   #state: SessionState = 'lost';
   #connection: ZookeeperConnection | undefined;
   #isOpen = false;
@@ -89,6 +91,7 @@ export class SessionKeeper {
   constructor(components: KeeperComponents, options: KeeperOptions, listener: KeeperListener) {
     assert(options.servers.length > 0, 'there is a server to connect to');
     this.#components = components;
+    this.#connectFailures = new ConnectFailureLog(components, 'cannot connect to ZooKeeper');
     this.#options = options;
     this.#listener = listener;
     this.#rotation = new ServerRotation(options.servers, components.random);
@@ -176,6 +179,7 @@ export class SessionKeeper {
     if (opened.sessionId !== this.#session?.sessionId) this.#isNewSession = true;
     this.#session = opened;
     this.#isOpen = true;
+    this.#connectFailures.connected();
     this.#openedAtMs = this.#nowMs();
     if (this.#isNewSession || this.#lease === undefined) {
       this.#lease = new SessionLease(opened.sessionTimeoutMs, startedAtMs);
@@ -195,7 +199,7 @@ export class SessionKeeper {
     this.#retryLater();
     if (reason === 'expired') this.#lose('the server has ended it', data);
     else if (this.#state === 'connected') this.#suspend('the connection ended', data);
-    else this.#components.logger.debug('zookeeper connection ended', data);
+    else this.#connectFailures.failed(data);
   }
 
   #retryLater(): void {
