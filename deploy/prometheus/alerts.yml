@@ -137,7 +137,7 @@ groups:
           action: Raise the limit (`ulimit -n`, or LimitNOFILE in systemd) and restart the node.
 
       - alert: QuorateCertificateEnds
-        expr: (quorate_certificate_end_timestamp_seconds - time()) / 86400 < 30
+        expr: (quorate_certificate_end_timestamp_seconds - time()) / 86400 < 30 unless quorate_certificate_renewal_timestamp_seconds > time()
         labels:
           severity: warning
         annotations:

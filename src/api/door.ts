@@ -1,3 +1,4 @@
+import { renewalDueOf } from '../certificates/expiry.ts';
 import { endOf } from '../certificates/identity.ts';
 import { parseUsers } from '../model/users-file.ts';
 import type { Clock } from '../runtime/clock.ts';
@@ -5,6 +6,7 @@ import { FollowedFile } from '../runtime/followed-file.ts';
 import type { Logger } from '../runtime/logger.ts';
 import { openFilesMax } from '../runtime/open-files.ts';
 import type { Random } from '../runtime/random.ts';
+import { readTextFile } from '../runtime/text-file.ts';
 import { Audit } from './access/audit.ts';
 import { Guard } from './access/guard.ts';
 import { Users } from './access/users.ts';
@@ -53,6 +55,7 @@ export class Door {
       connections: this.#front.connections + (this.#doors?.connections ?? 0),
       unreadBytes: outbox.bytes,
       refused: outbox.refused,
+      certificateRenewalMs: tls && renewalDueOf(tls.identity.current),
       certificateEndMs: tls && endOf(tls.identity.current),
     }));
     const components = { ...given, engine: metrics.engine, metrics, outbox };
@@ -144,8 +147,9 @@ function followUsers(
   { path, clusterName }: UsersOptions,
   audit: Audit,
 ): FollowedFile<Users> {
-  const parse = (text: string) => new Users(parseUsers(text, path), clusterName);
-  return new FollowedFile(components, path, parse, (users, before) =>
-    audit.usersChanged(users.changesSince(before)),
-  );
+  return new FollowedFile<Users>(components, [path], (previous) => {
+    const users = new Users(parseUsers(readTextFile(path), path), clusterName);
+    if (previous !== undefined) audit.usersChanged(users.changesSince(previous));
+    return users;
+  });
 }

@@ -6,9 +6,9 @@ import { QuorateError } from '../base/quorate-error.ts';
 import type { CertificateName } from '../model/certificate-name.ts';
 import type { NodeAddress } from '../model/node-address.ts';
 import type { Clock } from '../runtime/clock.ts';
-import { readText } from '../runtime/followed-file.ts';
 import type { Random } from '../runtime/random.ts';
 import { replaceFile } from '../runtime/replace-file.ts';
+import { readTextFile } from '../runtime/text-file.ts';
 import { daysLeft, isVouchedFor, parseIdentity } from './identity.ts';
 import {
   clusterOf,
@@ -83,7 +83,7 @@ export class CertificateFolder {
   requireCluster(): void {
     const path = this.pathOf('authority', '');
     if (!existsSync(path)) return;
-    const [authority] = parseIdentity(readText(path), path).authorities;
+    const [authority] = parseIdentity(readTextFile(path), path).authorities;
     const cluster = authority && clusterOf(authority);
     if (cluster === undefined || cluster === this.#cluster) return;
     const message = `${this.#path} has the certificates of cluster ${cluster}: add --cluster-name ${cluster}, or name another --directory`;
@@ -99,12 +99,12 @@ export class CertificateFolder {
     const certificatePath = this.pathOf('authority', '');
     const keyPath = join(this.#path, 'authority.key');
     if (existsSync(certificatePath)) {
-      const certificate = readText(certificatePath);
+      const certificate = readTextFile(certificatePath);
       const authority = {
         certificate,
         // Only new certificates need it, and it may be kept elsewhere.
         get key() {
-          const key = readText(keyPath);
+          const key = readTextFile(keyPath);
           if (new X509Certificate(certificate).checkPrivateKey(createPrivateKey(key))) return key;
           const message = `${keyPath} does not belong to ${certificatePath}: put the key there that was made with it`;
           throw new QuorateError('CONFIGURATION', { path: keyPath }, message);
@@ -143,7 +143,7 @@ export class CertificateFolder {
 
   /** The certificate in a file, unless it has to be made anew. */
   #kept(path: string, authority: Issued, hosts: readonly string[]): string | undefined {
-    const { own } = parseIdentity(readText(path), path);
+    const { own } = parseIdentity(readTextFile(path), path);
     if (own === undefined || own.name?.cluster !== this.#cluster) return undefined;
     const { certificate } = own;
     const isForAll = hosts.every((host) => {

@@ -1,96 +1,112 @@
-import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
+import type { KeyObject, X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
-import { QuorateError } from '../base/quorate-error.ts';
 import { type CertificateName, parseCertificateName } from '../model/certificate-name.ts';
 import { momentOf } from '../runtime/format-time.ts';
+import { isIssuedBy, issuersOf, trustAnchors } from './chain.ts';
+import { type PemContents, parsePem, unusableFile } from './pem.ts';
 
-/**
- * Who somebody is, and whom they trust, from one PEM file: the certificate of the authority and, for nodes
- * and for users with a certificate, their own with its key. One file cannot be replaced by halves.
- */
+/** The TLS material of a node or client: the CAs that it trusts, and its own certificate. */
 export interface Identity {
-  /** The certificates that others are checked by. */
   readonly authorities: readonly X509Certificate[];
-  /** `undefined` for whoever only checks others. */
+  /** `undefined` for a client that only verifies nodes. */
   readonly own: OwnCertificate | undefined;
 }
 
 interface OwnCertificate {
   readonly certificate: X509Certificate;
+  /** The chain above `certificate`, nearest first. Being in it does not make a CA trusted. */
+  readonly issuers: readonly X509Certificate[];
   readonly key: KeyObject;
-  /** `undefined` for a certificate that was not made for Quorate. */
+  /** `undefined` for a certificate without a `quorate://` URI. */
   readonly name: CertificateName | undefined;
 }
 
-const blocks = /-----BEGIN ([A-Z ]+)-----[^-]+-----END \1-----/g;
+/** An identity as PEM text, in the form that `node:tls` takes. */
+interface TlsMaterial {
+  readonly ca: string[];
+  readonly cert?: string;
+  readonly key?: string;
+}
+
+/** Parses a PEM bundle whose blocks may come in any order. @throws QuorateError CONFIGURATION */
+export function parseIdentity(pem: string, path: string): Identity {
+  return buildIdentity(parsePem(pem, path), path);
+}
 
 /**
- * Parses such a file, whatever the order of its parts.
- *
- * @param path the file, for the error.
- * @throws QuorateError CONFIGURATION
+ * @param trusted the CAs to trust; by default every certificate that does not match the key.
+ * @throws QuorateError CONFIGURATION naming `path`.
  */
-export function parseIdentity(pem: string, path: string): Identity {
-  const found = [...pem.matchAll(blocks)].map(([block, label = '']) => ({ block, label }));
-  const keys = found.filter(({ label }) => label.endsWith('PRIVATE KEY'));
-  const certificates = found
-    .filter(({ label }) => label === 'CERTIFICATE')
-    .map(({ block }) => readBlock(path, () => new X509Certificate(block)));
-  const [keyBlock, anotherKey] = keys;
-  if (anotherKey !== undefined) throw refused(path, 'it has several keys, and only one can be its');
-  if (certificates.length === 0) throw refused(path, 'there is no certificate in it');
-  if (keyBlock === undefined) return { authorities: certificates, own: undefined };
-  const key = readBlock(path, () => createPrivateKey(keyBlock.block));
+export function buildIdentity(
+  { certificates, keys }: PemContents,
+  path: string,
+  trusted?: readonly X509Certificate[],
+): Identity {
+  const [key, anotherKey] = keys;
+  if (anotherKey !== undefined) throw unusableFile(path, 'found several keys; expected one');
+  if (certificates.length === 0) throw unusableFile(path, 'found no certificate in PEM format');
+  if (key === undefined) return { authorities: trusted ?? certificates, own: undefined };
   const certificate = certificates.find((each) => each.checkPrivateKey(key));
-  if (certificate === undefined) throw refused(path, 'no certificate in it fits the key in it');
-  const authorities = certificates.filter((each) => each !== certificate);
-  if (authorities.length === 0) throw refused(path, 'the certificate of the authority is missing');
+  if (certificate === undefined) throw unusableFile(path, 'no certificate matches the private key');
+  const others = certificates.filter((each) => each !== certificate);
+  const authorities = trusted ?? others;
+  if (authorities.length === 0) {
+    throw unusableFile(path, 'the CA certificate is missing; append it or pass --tls-ca');
+  }
   const name = parseCertificateName(certificate.subjectAltName);
-  const identity = { authorities, own: { certificate, key, name } };
-  // What TLS does not accept, such as a short key, must not surprise a node that serves.
-  readBlock(path, () => createSecureContext(tlsOptions(identity)));
+  const issuers = issuersOf(certificate, [...others, ...authorities]);
+  const identity = { authorities, own: { certificate, issuers, key, name } };
+  try {
+    // Fail now, not at the next handshake, if OpenSSL rejects something such as a short key.
+    createSecureContext(tlsOptions(identity));
+  } catch (error: unknown) {
+    throw unusableFile(path, (error as Error).message);
+  }
   return identity;
 }
 
-/** What TLS needs of an identity. */
-export function tlsOptions({ authorities, own }: Identity) {
+export function tlsOptions({ authorities, own }: Identity): TlsMaterial {
   return {
-    ca: authorities.map(String),
+    ca: trustAnchors(authorities),
     ...(own !== undefined && {
-      cert: String(own.certificate),
-      key: own.key.export({ type: 'pkcs8', format: 'pem' }),
+      cert: [own.certificate, ...own.issuers].join(''),
+      key: String(own.key.export({ type: 'pkcs8', format: 'pem' })),
     }),
   };
 }
 
-/** Whether one of the authorities has signed a certificate, however long ago it ran out. */
-export function isVouchedFor({ authorities }: Identity, certificate: X509Certificate): boolean {
-  return authorities.some(
-    (each) => certificate.checkIssued(each) && certificate.verify(each.publicKey),
-  );
+const trustSeparator = '# trusted CAs\n';
+
+/** Encodes a node's identity for its worker processes. */
+export function encodeIdentity(identity: Identity): string {
+  const { cert, key } = tlsOptions(identity);
+  return [key, cert, trustSeparator, ...identity.authorities].join('');
 }
 
-/** When somebody's own certificate runs out, in milliseconds since 1970. */
+export function decodeIdentity(text: string): Identity {
+  const [own = '', trusted = ''] = text.split(trustSeparator);
+  return buildIdentity(parsePem(own, ''), '', parsePem(trusted, '').certificates);
+}
+
+/** Whether a certificate chains to a trusted CA through known intermediates, even if it has expired. */
+export function isVouchedFor(
+  { authorities, own }: Identity,
+  certificate: X509Certificate,
+): boolean {
+  const chain = [certificate, ...issuersOf(certificate, own?.issuers ?? [])];
+  return chain.some((link) => authorities.some((authority) => isIssuedBy(link, authority)));
+}
+
+/** When the own certificate or one of its issuers expires, in milliseconds since 1970. */
 export function endOf({ own }: Identity): number | undefined {
-  return own && momentOf(own.certificate.validTo);
+  return (
+    own && Math.min(...[own.certificate, ...own.issuers].map(({ validTo }) => momentOf(validTo)))
+  );
 }
 
 const dayMs = 86_400_000;
 
-/** How many whole days are left; below 0 once it has run out. */
+/** Whole days until expiry; negative afterwards. */
 export function daysLeft(certificate: X509Certificate, nowMs: number): number {
   return Math.floor((momentOf(certificate.validTo) - nowMs) / dayMs);
-}
-
-function readBlock<Read>(path: string, read: () => Read): Read {
-  try {
-    return read();
-  } catch (error: unknown) {
-    throw refused(path, `a part of it is damaged (${QuorateError.from(error).details['reason']})`);
-  }
-}
-
-function refused(path: string, why: string): QuorateError {
-  const message = `${path} is no file of quorate certificates: ${why}`;
-  return new QuorateError('CONFIGURATION', { path }, message);
 }

@@ -7,8 +7,10 @@ import {
   X509Certificate,
 } from 'node:crypto';
 import { isIP, isIPv6 } from 'node:net';
+import { QuorateError } from '../base/quorate-error.ts';
 import { type CertificateName, formatCertificateName } from '../model/certificate-name.ts';
 import type { Random } from '../runtime/random.ts';
+import { isIssuedBy, tlsPurposes } from './chain.ts';
 import { bits, der, identifier, integer, octets, sequence, set, text, time, yes } from './der.ts';
 
 /**
@@ -70,7 +72,8 @@ export function issueCertificate(
   const issuer = new X509Certificate(authority.certificate);
   const uri = der(0x86, Buffer.from(formatCertificateName(name)));
   const purposes = name.kind === 'node' ? [ids.serverAuth, ids.clientAuth] : [ids.clientAuth];
-  return signed(random, {
+  if (issuer.publicKey.asymmetricKeyType !== 'ec') throw externalAuthority(issuer, name);
+  const issued = signed(random, {
     subject: name.name,
     publicKey,
     validity,
@@ -86,6 +89,14 @@ export function issueCertificate(
       extension(ids.alternativeNames, sequence(uri, ...hosts.map(hostName))),
     ],
   });
+  if (!isIssuedBy(new X509Certificate(issued.certificate), issuer))
+    throw externalAuthority(issuer, name);
+  return issued;
+}
+
+function externalAuthority({ subject }: X509Certificate, name: CertificateName): QuorateError {
+  const message = `cannot issue certificates with the external CA "${subject.replaceAll('\n', ', ')}": request one from that CA with the subject alternative name URI:${formatCertificateName(name)}, or choose another --directory`;
+  return new QuorateError('CONFIGURATION', {}, message);
 }
 
 interface Unsigned {
@@ -169,6 +180,5 @@ const ids = {
   basicConstraints: '551d13',
   authorityKeyId: '551d23',
   extendedKeyUsage: '551d25',
-  serverAuth: '2b06010505070301',
-  clientAuth: '2b06010505070302',
+  ...tlsPurposes,
 } as const;

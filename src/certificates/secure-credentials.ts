@@ -1,5 +1,10 @@
 import type { Socket } from 'node:net';
-import { CallCredentials, ChannelCredentials, type experimental } from '@grpc/grpc-js';
+import {
+  CallCredentials,
+  ChannelCredentials,
+  type ChannelOptions,
+  experimental,
+} from '@grpc/grpc-js';
 
 /**
  * Has gRPC use connections that we have secured ourselves. Its own credentials compare host names, and read
@@ -21,9 +26,14 @@ export class SecureCredentials extends ChannelCredentials {
     return other === this;
   }
 
-  override _createSecureConnector(): experimental.SecureConnector {
+  override _createSecureConnector(
+    target: experimental.GrpcUri,
+    options: ChannelOptions,
+  ): experimental.SecureConnector {
+    const authority = options['grpc.ssl_target_name_override'] ?? target.path;
+    const host = experimental.splitHostPort(authority)?.host;
     return {
-      connect: this.#secure,
+      connect: (socket) => this.#secure(socket, host),
       waitForReady: async () => undefined,
       getCallCredentials: () => CallCredentials.createEmpty(),
       destroy: () => undefined,
@@ -31,5 +41,8 @@ export class SecureCredentials extends ChannelCredentials {
   }
 }
 
-/** Speaks TLS over a new connection. */
-type Secure = (socket: Socket) => Promise<experimental.SecureConnectResult>;
+/** Performs the TLS handshake on a new connection to `host`. */
+type Secure = (
+  socket: Socket,
+  host: string | undefined,
+) => Promise<experimental.SecureConnectResult>;

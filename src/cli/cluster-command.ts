@@ -150,7 +150,13 @@ function nodeArgs(
 function securityArgs(security: LocalSecurity | undefined, node: NodeAddress): readonly string[] {
   if (security === undefined) return ['--no-certificate', '--no-users', '--tls=off'];
   const { certificateOf, users } = security;
-  return [`--certificate=${certificateOf(node)}`, `--users=${users}`, '--tls=required'];
+  return [
+    `--certificate=${certificateOf(node)}`,
+    `--users=${users}`,
+    '--tls=required',
+    '--no-tls-key',
+    '--no-tls-ca',
+  ];
 }
 
 /** Checks the address before it is passed to any node. */

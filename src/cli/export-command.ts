@@ -1,3 +1,4 @@
+import { credentialsOf } from '../client/credentials.ts';
 import { NodeClient } from '../client/node-client.ts';
 import { formatHostPort } from '../model/replicas-file.ts';
 import { SystemClock } from '../runtime/system-clock.ts';
@@ -78,10 +79,10 @@ async function exportTo(
 /** Roughly how many keys there are, estimated from the nodes that can be reached. */
 async function countKeys(
   address: string,
-  { timeout: timeoutMs, certificate, secret }: AskArgs,
+  { timeout: timeoutMs, ...options }: AskArgs,
 ): Promise<number> {
   const ask = async (target: string) => {
-    const client = new NodeClient(target, { timeoutMs, certificate, secret });
+    const client = new NodeClient(target, { timeoutMs, ...credentialsOf(options) });
     try {
       return await client.describeCluster();
     } finally {

@@ -101,12 +101,30 @@ export const nodesOfZookeeperFlag = {
   read: readZookeeperTarget,
 } as const;
 
+/** For CAs that deliver the key, the certificate and the CA as separate files. */
+export const tlsFileFlags = {
+  tlsKey: {
+    ...optional('private key file, if --certificate does not contain the key', String),
+    canBeOff: true,
+  },
+  tlsCa: {
+    ...optional('file of CAs to trust [default: those in --certificate]', String),
+    canBeOff: true,
+  },
+} as const;
+
 /** Who somebody is, for nodes that want to know. */
 export const credentialFlags = {
   certificate: optional(
     'speak TLS, with this file of quorate certificates: your own, or authority.crt',
     String,
   ),
+  ...tlsFileFlags,
+  tlsCluster: optional(
+    'cluster that node certificates must name [default: the one in your certificate]',
+    String,
+  ),
+  tlsServerName: optional('host name in the certificate of a proxy that terminates TLS', String),
   secret: optional('what quorate user add printed; safer in QUORATE_SECRET', String),
 };
 

@@ -15,6 +15,7 @@ import {
   optional,
   optionalList,
   required,
+  tlsFileFlags,
   toggle,
   zookeeperHelp,
 } from './flags.ts';
@@ -46,6 +47,7 @@ const replicaFlags = {
     ),
     canBeOff: true,
   },
+  ...tlsFileFlags,
   tls: optional(
     'required, accept (also those who come without it, while a cluster changes over) or off [default: required with a certificate]',
     (text) => parseChoice(text, tlsModes, '--tls'),
@@ -197,7 +199,10 @@ async function serve(
 }
 
 /** How the node speaks TLS, and who may do what. */
-function accessOf({ certificate, tls, users }: Pick<ReplicaArgs, 'certificate' | 'tls' | 'users'>) {
+function accessOf({ certificate, tlsKey, tlsCa, tls, users }: ReplicaArgs) {
+  if (certificate === undefined && tls !== 'off' && (tlsKey ?? tlsCa) !== undefined) {
+    throw usageError('--tls-key and --tls-ca need --certificate');
+  }
   if (certificate === undefined && tls !== undefined && tls !== 'off') {
     throw usageError(`--tls ${tls} needs --certificate: quorate certificates makes the files`);
   }
@@ -208,7 +213,10 @@ function accessOf({ certificate, tls, users }: Pick<ReplicaArgs, 'certificate' |
     );
   }
   if (certificate === undefined || tls === 'off') return {};
-  return { tls: { certificate, isRequired }, ...(users !== undefined && { usersFile: users }) };
+  return {
+    tls: { certificate, tlsKey, tlsCa, isRequired },
+    ...(users !== undefined && { usersFile: users }),
+  };
 }
 
 /** Nothing may be acknowledged after the disk has failed, so the process ends at once. */

@@ -1,38 +1,71 @@
+import type { X509Certificate } from 'node:crypto';
+import { isIP } from 'node:net';
 import { ChannelCredentials, Metadata } from '@grpc/grpc-js';
 import { QuorateError } from '../base/quorate-error.ts';
-import { parseIdentity } from '../certificates/identity.ts';
+import { loadClientIdentity } from '../certificates/client-identity.ts';
+import type { IdentityFiles } from '../certificates/identity-files.ts';
 import { type Proof, secured } from '../certificates/proof.ts';
 import { SecureCredentials } from '../certificates/secure-credentials.ts';
-import { readText } from '../runtime/followed-file.ts';
 
-/** How a client connects to nodes that want to know who it is. */
-export interface Credentials {
+/** How a client authenticates itself and the nodes. `certificate` or `tlsCa` enables TLS. */
+export interface Credentials extends IdentityFiles {
+  /** The cluster that node certificates must name; by default the one in the client's certificate. */
+  readonly tlsCluster?: string | undefined;
   /**
-   * A file made by `quorate certificates`: that of a user, or `authority.crt` for a client that has a secret
-   * or needs to be nobody. With it, the client speaks TLS, and only with nodes of that cluster. It is read
-   * again for each connection.
+   * The host name of a proxy that terminates TLS. The client sends it as SNI, and accepts a certificate
+   * for this name from a trusted CA in place of a node certificate.
    */
-  readonly certificate?: string | undefined;
-  /** What `quorate user add` printed. */
+  readonly tlsServerName?: string | undefined;
+  /** The API token that `quorate user add` printed. */
   readonly secret?: string | undefined;
 }
 
-/** What gRPC needs to connect. @param onProblem told why a connection was not secure enough. */
+const credentialNames = [
+  'certificate',
+  'tlsKey',
+  'tlsCa',
+  'tlsCluster',
+  'tlsServerName',
+  'secret',
+] as const satisfies readonly (keyof Credentials)[];
+
+/** Picks the credentials that are set in a larger set of options. */
+export function credentialsOf(options: Credentials): Partial<Record<keyof Credentials, string>> {
+  const given = credentialNames.filter((name) => options[name] !== undefined);
+  return Object.fromEntries(given.map((name) => [name, options[name]]));
+}
+
+/**
+ * @param onProblem receives the reason for each failed TLS handshake.
+ * @throws QuorateError CONFIGURATION for unusable files or options.
+ */
 export function channelCredentials(
-  { certificate: path, secret }: Credentials,
+  credentials: Credentials,
   onProblem: (reason: string) => void,
 ): ChannelCredentials {
-  if (path === undefined) {
-    if (secret === undefined) return ChannelCredentials.createInsecure();
-    const message = 'a secret is only sent over TLS: name the certificate of the cluster too';
+  const { certificate, tlsCa, tlsServerName } = credentials;
+  if (certificate === undefined && tlsCa === undefined) {
+    const [option] = Object.keys(credentialsOf(credentials));
+    if (option === undefined) return ChannelCredentials.createInsecure();
+    const problem =
+      option === 'secret' ? 'a secret is only sent over TLS' : `${option} requires TLS`;
+    const message = `${problem}: name the certificate of the cluster too`;
     throw new QuorateError('CONFIGURATION', { mayHaveApplied: false }, message);
   }
-  const read = () => parseIdentity(readText(path), path);
-  // A wrong file is a mistake of the caller, and no reason to try again.
-  read();
-  return new SecureCredentials(async (socket) => {
+  // Report unusable files to the caller now, instead of as a retryable connection failure.
+  loadClientIdentity(credentials);
+  return new SecureCredentials(async (socket, host) => {
     try {
-      return { socket: await secured(socket, read(), objectionTo), secure: true };
+      const identity = loadClientIdentity(credentials);
+      const cluster = credentials.tlsCluster ?? identity.own?.name?.cluster;
+      const verify = (proof: Proof, verified: X509Certificate | undefined): string | undefined =>
+        proof.name === undefined && verified !== undefined
+          ? proxyProblem(verified, tlsServerName)
+          : nodeProblem(proof, cluster);
+      return {
+        socket: await secured(socket, identity, verify, tlsServerName ?? host),
+        secure: true,
+      };
     } catch (error: unknown) {
       onProblem(error instanceof Error ? error.message : String(error));
       throw error;
@@ -40,17 +73,31 @@ export function channelCredentials(
   });
 }
 
-/** What a call carries. */
+/** The metadata that every call carries. */
 export function callMetadata({ secret }: Credentials): Metadata {
   const metadata = new Metadata();
   if (secret !== undefined) metadata.set('authorization', `Bearer ${secret}`);
   return metadata;
 }
 
-function objectionTo(proof: Proof): string | undefined {
-  if (proof.name === undefined) return `it is no node of this cluster: ${proof.problem}`;
-  const { kind, name } = proof.name;
-  if (kind !== 'node') return `it is no node, but the user ${name}`;
-  if (!proof.isOld) return undefined;
-  return `the certificate of ${name} has run out: renew it with quorate certificates`;
+function nodeProblem(proof: Proof, expectedCluster: string | undefined): string | undefined {
+  if (proof.name === undefined) return `it is not a node of this cluster: ${proof.problem}`;
+  const { cluster, kind, name } = proof.name;
+  if (kind !== 'node') return `its certificate belongs to the user ${name}, not to a node`;
+  if (cluster !== (expectedCluster ?? cluster)) {
+    return `its certificate is for cluster ${cluster}, but this client expects ${expectedCluster} (--tls-cluster)`;
+  }
+  return proof.isOld ? `the certificate of ${name} has expired: renew it` : undefined;
+}
+
+function proxyProblem(
+  certificate: X509Certificate,
+  serverName: string | undefined,
+): string | undefined {
+  if (serverName === undefined) {
+    return 'its certificate does not name a node; for a proxy that terminates TLS, set --tls-server-name (tlsServerName)';
+  }
+  const match =
+    isIP(serverName) === 0 ? certificate.checkHost(serverName) : certificate.checkIP(serverName);
+  return match === undefined ? `its certificate is not valid for ${serverName}` : undefined;
 }

@@ -45,7 +45,7 @@ import {
   writeAnswer,
 } from './answers.ts';
 import { Channel, type PipelineEvents, type PipelineStream } from './channel.ts';
-import type { Credentials } from './credentials.ts';
+import { type Credentials, credentialsOf } from './credentials.ts';
 
 /**
  * A client of one node. It never sends anything twice; an error says whether a retry is safe.
@@ -115,8 +115,7 @@ export class NodeClient {
 
   /** What it shows to the node. */
   get credentials(): Credentials {
-    const { certificate, secret } = this.#options;
-    return { certificate, secret };
+    return credentialsOf(this.#options);
   }
 
   /** The same connection with another default timeout. */

@@ -28,12 +28,12 @@ export class PeerIdentity {
 
   /** Has a call reach that one node, or any node of the cluster, and nobody else. */
   credentialsFor(node?: string): SecureCredentials {
-    return new SecureCredentials(async (socket) => {
+    return new SecureCredentials(async (socket, serverName) => {
       // A socket forgets them when it is closed.
       const { remoteAddress: host = '', remotePort: port = 0 } = socket;
       try {
         const objection = (proof: Proof) => this.#objection(proof, node);
-        const secure = await secured(socket, this.tls.identity.current, objection);
+        const secure = await secured(socket, this.tls.identity.current, objection, serverName);
         return { socket: secure, secure: true };
       } catch (error: unknown) {
         // While a cluster changes over, some nodes do not speak it yet.

@@ -1,17 +1,16 @@
 import { Door } from '../api/door.ts';
 import { QuorateError } from '../base/quorate-error.ts';
-import { parseIdentity } from '../certificates/identity.ts';
+import type { IdentityFiles } from '../certificates/identity-files.ts';
+import { followNodeIdentity } from '../certificates/node-identity.ts';
 import type { Refusal } from '../cluster/frames.ts';
 import { StaticMembership } from '../cluster/membership.ts';
 import { liveSilenceMsMax } from '../cluster/peer-link.ts';
 import { clientConnections } from '../cluster/zookeeper/zookeeper-connection.ts';
 import { ZookeeperMembership } from '../cluster/zookeeper/zookeeper-membership.ts';
 import { ZookeeperSession } from '../cluster/zookeeper/zookeeper-session.ts';
-import { formatCertificateName } from '../model/certificate-name.ts';
 import { formatHostPort, type NodeAddress, peerPortOf } from '../model/node-address.ts';
 import type { RepairMode } from '../model/repair-mode.ts';
 import { type Clock, sleep } from '../runtime/clock.ts';
-import { FollowedFile } from '../runtime/followed-file.ts';
 import type { Logger } from '../runtime/logger.ts';
 import type { NodeContext } from '../runtime/node-context.ts';
 import { SystemClock } from '../runtime/system-clock.ts';
@@ -51,8 +50,7 @@ export interface QuorateNodeOptions extends HomeOptions {
   readonly zookeeper?: ZookeeperOptions;
 }
 
-interface TlsOptions {
-  /** A file made by `quorate certificates`. It is read again when it changes. */
+interface TlsOptions extends IdentityFiles {
   readonly certificate: string;
   /** Whether those are sent away who come without TLS. */
   readonly isRequired: boolean;
@@ -432,16 +430,11 @@ function peerIdentity(
   tls: TlsOptions | undefined,
 ): PeerIdentity | undefined {
   if (tls === undefined) return undefined;
-  const wanted = formatCertificateName({ cluster, kind: 'node', name: node });
-  const parse = (text: string, path: string) => {
-    const identity = parseIdentity(text, path);
-    const name = identity.own?.name;
-    const found = name === undefined ? 'nobody' : formatCertificateName(name);
-    if (found === wanted) return identity;
-    const message = `${path} has the certificate of ${found}, and this is ${wanted}: give it the file that quorate certificates has made for it`;
-    throw new QuorateError('CONFIGURATION', { path }, message);
-  };
-  const identity = new FollowedFile({ clock, logger }, tls.certificate, parse);
+  const identity = followNodeIdentity(
+    { clock, logger },
+    { cluster, kind: 'node', name: node },
+    tls,
+  );
   return new PeerIdentity({ identity, isRequired: tls.isRequired }, cluster);
 }
 

@@ -1,5 +1,6 @@
 import { isIP } from 'node:net';
-import { daysLeft, type Identity } from '../certificates/identity.ts';
+import { expiryWarning } from '../certificates/expiry.ts';
+import type { Identity } from '../certificates/identity.ts';
 import { formatHostPort } from '../model/node-address.ts';
 import type { Timer } from '../runtime/clock.ts';
 import type { NodeContext } from '../runtime/node-context.ts';
@@ -14,8 +15,6 @@ interface Sight {
   readonly isOpen: boolean;
 }
 
-/** How soon the end of a certificate is worth a word. */
-const warnedDays = 30;
 const repeatMs = 86_400_000;
 
 /** What an operator has to see to before it does harm, a sentence each. The log has them once a day. */
@@ -32,7 +31,7 @@ export class Warnings {
   get sentences(): readonly string[] {
     const { node, clock } = this.#context;
     const { identity, address, isOpen } = this.#sight;
-    const ends = identity && certificateWarning(identity.current, node, clock.realtimeMs());
+    const ends = identity && expiryWarning(identity.current, node, clock.realtimeMs());
     return [ends, isOpen ? opennessWarning(address) : undefined].filter(
       (sentence) => sentence !== undefined,
     );
@@ -46,18 +45,6 @@ export class Warnings {
   stop(): void {
     this.#timer?.cancel();
   }
-}
-
-/** Says when the certificate of this node runs out, once that is near. */
-function certificateWarning({ own }: Identity, node: string, nowMs: number): string | undefined {
-  if (own === undefined) return undefined;
-  const days = daysLeft(own.certificate, nowMs);
-  if (days >= warnedDays) return undefined;
-  const next = 'run quorate certificates and give the node its new file, which it takes by itself';
-  if (days < 0)
-    return `the certificate of ${node} has run out, so clients refuse the node: ${next}`;
-  const when = days === 0 ? 'within a day' : `in ${days === 1 ? 'one day' : `${days} days`}`;
-  return `the certificate of ${node} runs out ${when}: ${next}`;
 }
 
 /** Says that a node is open to everybody, if others than this machine can reach it. */

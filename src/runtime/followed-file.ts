@@ -1,86 +1,81 @@
-import { readFileSync, statSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { QuorateError } from '../base/quorate-error.ts';
 import type { Clock } from './clock.ts';
 import type { Logger } from './logger.ts';
 
+interface FileComponents {
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+const checkEveryMs = 1_000;
+/** A load can fail for reasons that pass without a file change, such as an I/O error. */
+const retryEveryMs = 10_000;
+
 /**
- * A file that counts as soon as it is changed. It is looked at when somebody wants to know what is in it,
- * once a second at most: there is nothing to start or stop, and no notice that could be missed. (Node's
- * `fs.watch` is deaf after the first file that takes the place of another.)
+ * Content that is reloaded when one of its files changes. The files are checked on access, at most once a
+ * second, because `fs.watch` stops reporting after a file is replaced by a rename. If a reload fails, the
+ * error is logged and the previous content stays in use.
  */
 export class FollowedFile<Content> {
-  readonly #components: { readonly clock: Clock; readonly logger: Logger };
-  readonly #path: string;
-  readonly #parse: (text: string, path: string) => Content;
-  readonly #onChange: (content: Content, before: Content) => void;
+  readonly #components: FileComponents;
+  readonly #paths: readonly string[];
+  readonly #load: (previous: Content | undefined) => Content;
   #content: Content;
   #state: string;
-  #lookedAtMs: number;
+  #checkedAtMs: number;
+  #failure: { readonly reason: string; readonly atMs: number } | undefined;
 
-  /**
-   * @param parse may throw QuorateError. A later version that it refuses changes nothing and is logged.
-   * @param onChange called with each later version.
-   * @throws QuorateError CONFIGURATION if the file cannot be read, and what `parse` throws.
-   */
+  /** @throws whatever the first `load` throws. */
   constructor(
-    components: { readonly clock: Clock; readonly logger: Logger },
-    path: string,
-    parse: (text: string, path: string) => Content,
-    onChange: (content: Content, before: Content) => void = () => undefined,
+    components: FileComponents,
+    paths: readonly string[],
+    load: (previous: Content | undefined) => Content,
   ) {
     this.#components = components;
-    this.#path = path;
-    this.#parse = parse;
-    this.#onChange = onChange;
-    this.#lookedAtMs = components.clock.monotonicMs();
-    this.#state = stateOf(path);
-    this.#content = parse(readText(path), path);
+    this.#paths = paths;
+    this.#load = load;
+    this.#checkedAtMs = components.clock.monotonicMs();
+    this.#state = paths.map(stateOf).join();
+    this.#content = load(undefined);
   }
 
   get current(): Content {
     const nowMs = this.#components.clock.monotonicMs();
-    if (nowMs - this.#lookedAtMs >= lookEveryMs) {
-      this.#lookedAtMs = nowMs;
-      this.#look();
+    if (nowMs - this.#checkedAtMs >= checkEveryMs) {
+      this.#checkedAtMs = nowMs;
+      this.#reloadIfChanged(nowMs);
     }
     return this.#content;
   }
 
-  #look(): void {
-    const state = stateOf(this.#path);
-    if (state === this.#state) return;
+  #reloadIfChanged(nowMs: number): void {
+    const state = this.#paths.map(stateOf).join();
+    const isChanged = state !== this.#state;
+    if (!isChanged && nowMs - (this.#failure?.atMs ?? nowMs) < retryEveryMs) return;
     this.#state = state;
     const { logger } = this.#components;
+    const path = this.#paths.join(', ');
     try {
-      const before = this.#content;
-      this.#content = this.#parse(readText(this.#path), this.#path);
-      logger.info('a changed file counts from now on', { path: this.#path });
-      this.#onChange(this.#content, before);
+      this.#content = this.#load(this.#content);
+      this.#failure = undefined;
+      logger.info('reloaded a changed file', { path });
     } catch (error: unknown) {
-      logger.error('a changed file is not used, what it held before still counts', {
-        path: this.#path,
-        reason: QuorateError.from(error).message,
-      });
+      const reason = QuorateError.from(error).message;
+      if (isChanged || reason !== this.#failure?.reason) {
+        logger.error('cannot reload a file; its previous content stays in use', { path, reason });
+      }
+      this.#failure = { reason, atMs: nowMs };
     }
   }
 }
 
-const lookEveryMs = 1_000;
-
-/** Changes with the file. */
 function stateOf(path: string): string {
-  const stat = statSync(path, { throwIfNoEntry: false });
-  return stat === undefined
-    ? 'missing'
-    : `${stat.ino} ${stat.size} ${stat.mtimeMs} ${stat.ctimeMs}`;
-}
-
-/** The text of a file that somebody has named. @throws QuorateError CONFIGURATION */
-export function readText(path: string): string {
   try {
-    return readFileSync(path, 'utf8');
-  } catch (error: unknown) {
-    const { reason } = QuorateError.from(error).details;
-    throw new QuorateError('CONFIGURATION', { path }, `cannot read ${path}: ${reason}`);
+    const { ino, size, mtimeMs, ctimeMs } = statSync(path);
+    return `${ino} ${size} ${mtimeMs} ${ctimeMs}`;
+  } catch {
+    // The load that follows reports the cause.
+    return 'unreadable';
   }
 }

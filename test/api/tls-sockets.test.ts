@@ -9,10 +9,10 @@ import { createServer } from '../../src/api/create-server.ts';
 import { Front } from '../../src/api/front.ts';
 import { CertificateFolder } from '../../src/certificates/certificate-folder.ts';
 import { parseIdentity } from '../../src/certificates/identity.ts';
-import { readText } from '../../src/runtime/followed-file.ts';
 import { silentLogger } from '../../src/runtime/logger.ts';
 import { SystemClock } from '../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../src/runtime/system-random.ts';
+import { readTextFile } from '../../src/runtime/text-file.ts';
 import { temporaryFolder } from '../support/processes.ts';
 
 describe('a port that speaks only TLS', () => {
@@ -33,7 +33,7 @@ describe('a port that speaks only TLS', () => {
       server: createServer({}),
       logger: silentLogger,
       onRequest: () => assert.fail('a request without TLS came through'),
-      tls: { identity: { current: parseIdentity(readText(path), path) }, isRequired: true },
+      tls: { identity: { current: parseIdentity(readTextFile(path), path) }, isRequired: true },
     });
     port = await front.listen('127.0.0.1', 0, '');
   });

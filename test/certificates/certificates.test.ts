@@ -105,8 +105,8 @@ describe('a folder of certificates', () => {
     const other = readFileSync(path('nodes/replica1.pem'), 'utf8');
     const [key = ''] = pem.split('-----BEGIN CERTIFICATE');
     const wrong = [
-      ['', /no certificate in it/],
-      [key + other.slice(other.indexOf('-----BEGIN CERT')), /fits the key/],
+      ['', /no certificate in PEM/],
+      [key + other.slice(other.indexOf('-----BEGIN CERT')), /matches the private key/],
       [pem + other, /several keys/],
       [pem.replace('MII', 'AAA'), /damaged/],
     ] as const;

@@ -8,7 +8,7 @@ import { SecureCredentials } from '../../src/certificates/secure-credentials.ts'
 import type { ResponseFrame } from '../../src/cluster/frames.ts';
 import { peerPortOf } from '../../src/model/node-address.ts';
 import { GrpcDialer } from '../../src/node/peer-stream.ts';
-import { readText } from '../../src/runtime/followed-file.ts';
+import { readTextFile } from '../../src/runtime/text-file.ts';
 import { dataOf, helloOf } from '../cluster/fake-streams.ts';
 import { clusterName, SecureCluster } from '../support/secure-cluster.ts';
 
@@ -22,7 +22,7 @@ describe('the port for nodes', () => {
   after(() => cluster.stop());
 
   const comingWith = (path: string) => {
-    const identity = parseIdentity(readText(path), path);
+    const identity = parseIdentity(readTextFile(path), path);
     return new SecureCredentials(async (socket) => ({
       socket: await secured(socket, identity, () => undefined),
       secure: true,
@@ -88,8 +88,8 @@ describe('a cluster whose certificates ran out while it was off', () => {
     const cluster = await SecureCluster.start(undefined, ['ada'], 400 * dayMs);
     try {
       const certificate = cluster.certificate('users/ada');
-      assert.match(cluster.log.join('\n'), /replica0 has run out, .* run quorate certificates/);
-      const refused = { code: 'CONNECTION_FAILED', message: /replica0 has run out: renew it/ };
+      assert.match(cluster.log.join('\n'), /replica0 has expired, .* run quorate certificates/);
+      const refused = { code: 'CONNECTION_FAILED', message: /replica0 has expired: renew it/ };
       await assert.rejects(cluster.client({ certificate }).connect(), refused);
       cluster.makeCertificates('certificates', clusterName);
       await new Promise((resolve) => setTimeout(resolve, 1_100));

@@ -62,7 +62,7 @@ it('no call fails from plain to TLS, and from old certificates to new ones', asy
     folder.complete(nodes, []);
     // Clients that come now are shown the new ones, and those that are there go on.
     const taken = () =>
-      cluster.names.every((name) => cluster.node(name).stderr.includes('a changed file counts'));
+      cluster.names.every((name) => cluster.node(name).stderr.includes('reloaded a changed file'));
     await until('the new certificates count', async () => {
       await (await startLoad(ada))();
       return taken();

@@ -13,8 +13,8 @@ import { hashOf } from '../../src/certificates/secret.ts';
 import type { Credentials } from '../../src/client/credentials.ts';
 import { callDynamically, dynamicMethods } from '../../src/client/dynamic-call.ts';
 import { QuorateClient } from '../../src/client/typed/quorate-client.ts';
-import { readText } from '../../src/runtime/followed-file.ts';
 import { silentLogger } from '../../src/runtime/logger.ts';
+import { readTextFile } from '../../src/runtime/text-file.ts';
 import { methods, type Verb } from '../../src/wire/methods.ts';
 import { OneCopyEngine } from '../support/http-door.ts';
 import { clusterName, SecureCluster } from '../support/secure-cluster.ts';
@@ -165,14 +165,14 @@ function statusBy(
   path: string,
   { certificate = '', secret }: Credentials,
 ) {
-  const pem = readText(certificate);
+  const pem = readTextFile(certificate);
   const own = pem.includes('PRIVATE KEY') && { key: pem, cert: pem };
   return new Promise<number>((resolve, reject) => {
     const headers = {
       ...(secret !== undefined && { authorization: `Bearer ${secret}` }),
       'content-type': 'application/json',
     };
-    const options = { ca: readText(cluster.authority), ...own, method, headers, agent: false };
+    const options = { ca: readTextFile(cluster.authority), ...own, method, headers, agent: false };
     const asked = request(`https://${target}${path}`, options, (response) => {
       resolve(response.statusCode ?? 0);
       response.destroy();

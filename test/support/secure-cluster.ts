@@ -6,10 +6,10 @@ import { issueCertificate } from '../../src/certificates/issue.ts';
 import { NodeClient, type NodeClientOptions } from '../../src/client/node-client.ts';
 import type { NodeAddress } from '../../src/model/node-address.ts';
 import { QuorateNode, type QuorateNodeOptions } from '../../src/node/quorate-node.ts';
-import { readText } from '../../src/runtime/followed-file.ts';
 import type { LogData, Logger } from '../../src/runtime/logger.ts';
 import { SystemClock } from '../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../src/runtime/system-random.ts';
+import { readTextFile } from '../../src/runtime/text-file.ts';
 import { freePorts, temporaryFolder, until } from './processes.ts';
 
 export const clusterName = 'shop';
@@ -65,7 +65,7 @@ export class SecureCluster {
   /** Makes the certificate of a user as it would be if time had passed. */
   makeOldCertificate(name: string, ageMs: number): void {
     const path = this.certificate(`users/${name}`);
-    const at = (file: string) => readText(join(this.folder.path, 'certificates', file));
+    const at = (file: string) => readTextFile(join(this.folder.path, 'certificates', file));
     const authority = { certificate: at('authority.crt'), key: at('authority.key') };
     const untilMs = new SystemClock().realtimeMs() - ageMs;
     const fullName = { cluster: clusterName, kind: 'user', name } as const;

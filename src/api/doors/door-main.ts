@@ -3,7 +3,7 @@
  * and service managers stop a node: the engine decides when all is answered.
  */
 import { Socket } from 'node:net';
-import { type Identity, parseIdentity } from '../../certificates/identity.ts';
+import { decodeIdentity, type Identity } from '../../certificates/identity.ts';
 import { type Logger, silentLogger } from '../../runtime/logger.ts';
 import { openFilesMax } from '../../runtime/open-files.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
@@ -43,7 +43,7 @@ let front: Front | undefined;
 
 process.on('message', (message: ToDoor, socket?: Socket) => {
   if (message.kind === 'begin') front = begin(message);
-  else if (message.kind === 'identity') identity.current = parseIdentity(message.pem, '');
+  else if (message.kind === 'identity') identity.current = decodeIdentity(message.pem);
   else if (message.kind === 'connection') take(message.number, socket);
   else void front?.stop(message.graceMs).then(end);
 });
@@ -53,7 +53,7 @@ engine.on('error', end).on('close', end);
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => undefined);
 
 function begin({ paths, passage, tls }: DoorBeginning): Front {
-  if (tls !== undefined) identity.current = parseIdentity(tls.pem, '');
+  if (tls !== undefined) identity.current = decodeIdentity(tls.pem);
   const passages = new Passages(passage, (peer) => {
     return { connection: numbers.get(peer) ?? -1, proof: front?.proofOf(peer) };
   });

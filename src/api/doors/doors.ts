@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import { type Identity, tlsOptions } from '../../certificates/identity.ts';
+import { encodeIdentity, type Identity } from '../../certificates/identity.ts';
 import type { Proof } from '../../certificates/proof.ts';
 import { sleep } from '../../runtime/clock.ts';
 import type { Random } from '../../runtime/random.ts';
@@ -151,8 +151,7 @@ export class Doors {
   #newestPem(): string {
     const identity = this.#components.tls?.identity.current;
     if (identity !== undefined && identity !== this.#identity) {
-      const { ca, cert = '', key = '' } = tlsOptions(identity);
-      this.#pem = [cert, key, ...ca].join('\n');
+      this.#pem = encodeIdentity(identity);
       this.#identity = identity;
     }
     return this.#pem;

@@ -9,6 +9,7 @@ export interface DoorNumbers {
   readonly refused: number;
   /** When the certificate of the node runs out; `undefined` if it has none. */
   readonly certificateEndMs: number | undefined;
+  readonly certificateRenewalMs: number | undefined;
 }
 
 /** The clients that are connected, and those that do not read. */
@@ -22,7 +23,12 @@ export function writeDoor(text: PrometheusText, numbers: DoorNumbers): void {
     'Calls that were refused, because answers that clients do not read took up the room.',
     [[numbers.refused]],
   );
-  const { certificateEndMs } = numbers;
+  const { certificateEndMs, certificateRenewalMs } = numbers;
+  text.gauge(
+    'quorate_certificate_renewal_timestamp_seconds',
+    'When renewal of the certificate or its CA becomes overdue.',
+    [[certificateRenewalMs && certificateRenewalMs / 1_000]],
+  );
   text.gauge('quorate_certificate_end_timestamp_seconds', 'When the certificate runs out.', [
     [certificateEndMs && certificateEndMs / 1_000],
   ]);

@@ -1,4 +1,5 @@
 import { QuorateError } from '../../base/quorate-error.ts';
+import { credentialsOf } from '../../client/credentials.ts';
 import { QuorateClient } from '../../client/typed/index.ts';
 import { zookeeperScheme } from '../../model/target.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
@@ -61,11 +62,10 @@ export const benchCommand = defineCommand({
 
 async function runBench(args: ValuesOf<typeof benchFlags>, session: Session): Promise<ExitCode> {
   const { keys, valueBytes, seconds, consistency, inFlight = inFlightDefault } = args;
-  const { certificate, secret } = args;
   const target = targetOf(args);
   const client = await QuorateClient.connect(
     target.startsWith(zookeeperScheme) ? target : `quorate://${target}`,
-    { consistency, timeoutMs: args.timeout, certificate, secret },
+    { consistency, timeoutMs: args.timeout, ...credentialsOf(args) },
   );
   const machine = { clock: new SystemClock(), random: new SystemRandom() };
   const calls = keyCallsOf(client, valueBytes);

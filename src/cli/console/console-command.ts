@@ -1,7 +1,7 @@
 import { createInterface } from 'node:readline';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { openCoordinator } from '../../client/coordinator.ts';
-import type { Credentials } from '../../client/credentials.ts';
+import { type Credentials, credentialsOf } from '../../client/credentials.ts';
 import { parseTarget } from '../../model/target.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { defineCommand } from '../command.ts';
@@ -55,14 +55,14 @@ interface ConsoleOptions extends Credentials {
 
 async function runConsole(
   target: string,
-  { keepGoing, legacyKeys, certificate, secret }: ConsoleOptions,
+  { keepGoing, legacyKeys, ...options }: ConsoleOptions,
   commandLine: Session,
 ): Promise<ExitCode> {
   const output = [process.stderr, process.stdout].find((stream) => stream.isTTY);
   const session = new ConsoleSession(
     {
-      open: (to, onMoved) => openCoordinator(parseTarget(to), { certificate, secret }, onMoved),
-      credentials: { certificate, secret },
+      open: (to, onMoved) => openCoordinator(parseTarget(to), credentialsOf(options), onMoved),
+      credentials: credentialsOf(options),
       commandLine,
       settings: legacyKeys === undefined ? {} : { 'legacy-keys': String(legacyKeys) },
     },

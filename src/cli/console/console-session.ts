@@ -1,6 +1,6 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import { type Coordinator, nameOf, type OnMoved } from '../../client/coordinator.ts';
-import type { Credentials } from '../../client/credentials.ts';
+import { type Credentials, credentialsOf } from '../../client/credentials.ts';
 import type { Seed } from '../../client/typed/seeds.ts';
 import type { ConsistencyLevel } from '../../model/choices.ts';
 import { formatHostPort } from '../../model/replicas-file.ts';
@@ -89,8 +89,7 @@ export class ConsoleSession implements Session {
 
   /** The settings for lines that do not say otherwise. */
   get settings(): Settings {
-    const { certificate = '', secret = '' } = this.#components.credentials;
-    const credentials = { ...(certificate && { certificate }), ...(secret && { secret }) };
+    const credentials = credentialsOf(this.#components.credentials);
     return {
       ...this.#components.settings,
       consistency: this.level,

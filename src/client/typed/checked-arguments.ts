@@ -139,6 +139,10 @@ export const connectOptions: OptionRules = withSharedOptions<ConnectOptions>({
   pipelining: truth,
   hedging: truth,
   certificate: text,
+  tlsKey: text,
+  tlsCa: text,
+  tlsCluster: text,
+  tlsServerName: text,
   secret: text,
   numberKeys: { holds: (value) => value === 'text' || value === 'byte', form: "'text' or 'byte'" },
 });

@@ -28,6 +28,10 @@ const parameters: Readonly<Record<string, (text: string) => ConnectOptions>> = {
   hedging: (text) => ({ hedging: parseSwitch('hedging', text) }),
   certificate: (text) => ({ certificate: text }),
   'number-keys': (text) => ({ numberKeys: text as ConnectOptions['numberKeys'] }),
+  'tls-key': (text) => ({ tlsKey: text }),
+  'tls-ca': (text) => ({ tlsCa: text }),
+  'tls-cluster': (text) => ({ tlsCluster: text }),
+  'tls-server-name': (text) => ({ tlsServerName: text }),
   secret: (text) => ({ secret: text }),
 };
 

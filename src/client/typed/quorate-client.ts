@@ -4,6 +4,7 @@ import { defaultConsistencyLevel } from '../../model/consistency-level.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { SystemRandom } from '../../runtime/system-random.ts';
 import type { KeyEntry, Sum, WriteOutcome, Written } from '../answers.ts';
+import { credentialsOf } from '../credentials.ts';
 import { NodeClient } from '../node-client.ts';
 import { type Claimed, type ClaimOptions, claim } from '../recipes/claim.ts';
 import type { RecipeContext } from '../recipes/context.ts';
@@ -106,8 +107,7 @@ export class QuorateClient implements AsyncDisposable {
     };
     const machine = { clock: new SystemClock(), random: new SystemRandom() };
     const seeds = await openSeeds(machine, parsed.seeds);
-    const { certificate, secret } = all;
-    const asked = { timeoutMs: describeMsMax, certificate, secret };
+    const asked = { timeoutMs: describeMsMax, ...credentialsOf(all) };
     const open = (address: string) => new NodeClient(address, asked);
     const calls = new Calls(
       { ...machine, seeds, open },

@@ -1,0 +1,34 @@
+import { QuorateError } from '../base/quorate-error.ts';
+import { SystemClock } from '../runtime/system-clock.ts';
+import { checkReplacement } from './defects.ts';
+import type { Identity } from './identity.ts';
+import { type IdentityFiles, readIdentity } from './identity-files.ts';
+
+/** The last usable content by paths. It outlives channels, because each reconnect creates a new one. */
+const loaded = new Map<string, { readonly identity: Identity; warning?: string }>();
+const clock = new SystemClock();
+
+/**
+ * Reads a client's TLS files. If they have become unusable, for example halfway through a renewal, it
+ * emits a process warning and returns their previous content.
+ *
+ * @throws QuorateError CONFIGURATION if this process has never loaded the files.
+ */
+export function loadClientIdentity(files: IdentityFiles): Identity {
+  const paths = JSON.stringify([files.certificate, files.tlsKey, files.tlsCa]);
+  const previous = loaded.get(paths);
+  try {
+    const identity = readIdentity(files);
+    if (previous !== undefined && files.certificate !== undefined) {
+      checkReplacement(previous.identity, identity, files.certificate, clock.realtimeMs());
+    }
+    loaded.set(paths, { identity });
+    return identity;
+  } catch (error: unknown) {
+    if (previous === undefined) throw error;
+    const warning = `${QuorateError.from(error).message}; the previous certificate stays in use`;
+    if (warning !== previous.warning) process.emitWarning(warning, { code: 'QUORATE_TLS_RELOAD' });
+    previous.warning = warning;
+    return previous.identity;
+  }
+}

@@ -1,0 +1,38 @@
+import { QuorateError } from '../base/quorate-error.ts';
+import { readTextFile } from '../runtime/text-file.ts';
+import { buildIdentity, type Identity } from './identity.ts';
+import { type PemContents, parsePem, unusableFile } from './pem.ts';
+
+/** Paths of the PEM files that enable TLS. Changed files apply to new connections. */
+export interface IdentityFiles {
+  /**
+   * A certificate with its intermediates. The file may also hold the key and the CA, as those from
+   * `quorate certificates` do, or only the CA for a client without a certificate.
+   */
+  readonly certificate?: string | undefined;
+  /** The private key, if `certificate` does not contain it. */
+  readonly tlsKey?: string | undefined;
+  /** The root or intermediate CAs to trust, instead of those in `certificate`. */
+  readonly tlsCa?: string | undefined;
+}
+
+/** @throws QuorateError CONFIGURATION naming the file and the cause. */
+export function readIdentity({ certificate, tlsKey, tlsCa }: IdentityFiles): Identity {
+  const trusted =
+    tlsCa === undefined ? undefined : buildIdentity({ ...readPem(tlsCa), keys: [] }, tlsCa);
+  if (certificate === undefined) {
+    if (trusted !== undefined && tlsKey === undefined) return trusted;
+    throw new QuorateError('CONFIGURATION', {}, '--tls-key (tlsKey) requires a certificate');
+  }
+  const bundle = readPem(certificate);
+  const { keys } = tlsKey === undefined ? bundle : readPem(tlsKey);
+  if (keys.length === 0 && (tlsKey ?? tlsCa) !== undefined) {
+    throw unusableFile(tlsKey ?? certificate, 'found no private key; pass its file with --tls-key');
+  }
+  const source = tlsKey === undefined ? certificate : `${certificate} with ${tlsKey}`;
+  return buildIdentity({ ...bundle, keys }, source, trusted?.authorities);
+}
+
+function readPem(path: string): PemContents {
+  return parsePem(readTextFile(path), path);
+}
