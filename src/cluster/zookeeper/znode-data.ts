@@ -9,8 +9,14 @@ export interface MemberRecord {
 
 const version = 1;
 
-export function encodeMember({ host, port, incarnation }: MemberRecord): Uint8Array {
-  return encodeText(JSON.stringify({ version, host, port, incarnation: incarnation.toString(16) }));
+export function encodeMember(member: MemberRecord): Uint8Array {
+  const stored = {
+    version,
+    host: member.host,
+    port: member.port,
+    incarnation: member.incarnation.toString(16),
+  };
+  return encodeText(JSON.stringify(stored));
 }
 
 /** Reads a registration; `undefined` if no Quorate node can have written it. */
@@ -36,9 +42,12 @@ export interface ClusterStatus {
 
 /** The path of the status znode below the cluster's root. */
 export const statusPath = '/status';
+/** Holds the cluster's first ring, as `Ring.digest` formats it. */
+export const ringPath = '/ring';
 
-export function encodeStatus({ state, term, leader }: ClusterStatus): Uint8Array {
-  return encodeText(JSON.stringify({ state, term, leader }));
+export function encodeStatus(status: ClusterStatus): Uint8Array {
+  const stored = { state: status.state, term: status.term, leader: status.leader };
+  return encodeText(JSON.stringify(stored));
 }
 
 /** Reads a status; `undefined` if no Quorate node can have written it. */

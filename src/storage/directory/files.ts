@@ -102,13 +102,38 @@ export interface Inherited {
 export function readBeginning(directory: string): Beginning | undefined {
   const path = join(directory, creatingFileName);
   if (!existsSync(path)) return undefined;
-  return JSON.parse(readFileSync(path, 'utf8')) as Beginning;
+  const stored = JSON.parse(readFileSync(path, 'utf8'));
+  const { inherited } = stored;
+  return {
+    cluster: stored.cluster,
+    node: stored.node,
+    isRebuilding: stored.isRebuilding,
+    discarded: stored.discarded,
+    inherited: inherited && {
+      state: inherited.state,
+      ring: inherited.ring,
+      origin: inherited.origin,
+    },
+  };
 }
 
 /** Notes durably that data is being begun. */
 export function writeBeginning(directory: string, beginning: Beginning): void {
   const draft = join(directory, `${creatingFileName}.new`);
-  writeFileSync(draft, JSON.stringify(beginning), { flush: true });
+  const { inherited } = beginning;
+  // The JSON member names are part of the data format.
+  const stored = {
+    cluster: beginning.cluster,
+    node: beginning.node,
+    isRebuilding: beginning.isRebuilding,
+    discarded: beginning.discarded,
+    inherited: inherited && {
+      state: inherited.state,
+      ring: inherited.ring,
+      origin: inherited.origin,
+    },
+  };
+  writeFileSync(draft, JSON.stringify(stored), { flush: true });
   renameSync(draft, join(directory, creatingFileName));
   flushFolder(directory);
 }

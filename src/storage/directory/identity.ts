@@ -40,8 +40,17 @@ export const metaKeys = {
   peerPrefix: encodeText('peer/'),
 } as const;
 
+/** The JSON member names are part of the data format. */
 export function encodeIdentity(identity: Identity): Uint8Array {
-  return encodeText(JSON.stringify(identity));
+  const stored = {
+    cluster: identity.cluster,
+    node: identity.node,
+    format: identity.format,
+    dataId: identity.dataId,
+    createdMs: identity.createdMs,
+    snapshotMs: identity.snapshotMs,
+  };
+  return encodeText(JSON.stringify(stored));
 }
 
 /** The identity in some bytes, or `undefined` if they hold none. */
