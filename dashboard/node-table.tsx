@@ -18,6 +18,7 @@ export function NodeTable({ state }: { readonly state: DashboardState }) {
           <tr>
             <th>Name</th>
             <th>Address</th>
+            <th class="number">Version</th>
             <th class="number">Keys</th>
             <th class="number">Round trip</th>
             <th class="number">Clock</th>
@@ -62,6 +63,7 @@ function Row({ node, index, isSelf, seesAll }: RowProps) {
         {isSelf && <span class="tag">this node</span>} <Standing node={node} />
       </th>
       <td class="address">{address}</td>
+      <Figure label="version" value={node.version ?? false} />
       <Figure label="keys" value={entries !== undefined && formatCount(entries)} />
       {isUp || isSelf ? (
         <>

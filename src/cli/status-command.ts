@@ -12,6 +12,7 @@ import { countOf } from './progress-line.ts';
 import { healthExitCode, waitUntilHealthy } from './status-check.ts';
 import { printRows } from './table.ts';
 import { paintFor } from './terminal.ts';
+import { versionsSummary } from './versions-summary.ts';
 
 /**
  * `quorate status`: the cluster as one node sees it. `-o json` is what the client's
@@ -97,6 +98,7 @@ function summaryOf(cluster: ClusterAnswer): readonly string[] {
     `seen by node ${serverId} of ${nodeCount} (${node}) of ${clusterName}, which is ${status}; its clock ${clockSentences[cluster.clock]}`,
     `ring epoch ${ringEpoch}, ${partitioner}, replication factor ${replicationFactor}, mode ${cluster.mode}`,
     `membership ${membershipOf(cluster)}, storage ${cluster.storage}, ${countOf(cluster.entries, 'entry', 'entries')} on this node`,
+    versionsSummary(cluster.nodes),
     copiesSentence(cluster),
     ...troubleOf(cluster),
     ...cluster.warnings.map((sentence) => `warning: ${sentence}`),

@@ -390,7 +390,11 @@ export interface NodeHealth {
   /** How many milliseconds new versions are ahead of the wall clock, after clocks were set back. */
   versionLeadMs: number;
   /** Unset for an in-memory node. */
-  disk: NodeHealth_DiskUse | undefined;
+  disk:
+    | NodeHealth_DiskUse
+    | undefined;
+  /** The Quorate version that the node last announced; unset if the reporting node has not seen it. */
+  version?: string | undefined;
 }
 
 /** A kind of request that is failing. */
@@ -2156,7 +2160,7 @@ export const NodeDescription: MessageFns<NodeDescription> = {
 };
 
 function createBaseNodeHealth(): NodeHealth {
-  return { failing: [], uptimeMs: 0, versionLeadMs: 0, disk: undefined };
+  return { failing: [], uptimeMs: 0, versionLeadMs: 0, disk: undefined, version: undefined };
 }
 
 export const NodeHealth: MessageFns<NodeHealth> = {
@@ -2172,6 +2176,9 @@ export const NodeHealth: MessageFns<NodeHealth> = {
     }
     if (message.disk !== undefined) {
       NodeHealth_DiskUse.encode(message.disk, writer.uint32(34).fork()).join();
+    }
+    if (message.version !== undefined) {
+      writer.uint32(242).string(message.version);
     }
     return writer;
   },
@@ -2221,6 +2228,14 @@ export const NodeHealth: MessageFns<NodeHealth> = {
             message.disk = NodeHealth_DiskUse.decode(reader, reader.uint32());
             continue;
           }
+          case 30: {
+            if (tag !== 242) {
+              break;
+            }
+
+            message.version = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2244,6 +2259,7 @@ export const NodeHealth: MessageFns<NodeHealth> = {
     message.disk = (object.disk !== undefined && object.disk !== null)
       ? NodeHealth_DiskUse.fromPartial(object.disk)
       : undefined;
+    message.version = object.version ?? undefined;
     return message;
   },
 };

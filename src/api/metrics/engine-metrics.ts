@@ -105,6 +105,11 @@ function writePeers(text: PrometheusText, peers: readonly NodeDescription[]): vo
     peers.map((peer): Sample => [read(peer), { peer: peer.name }]);
   const seconds = (ms: number | undefined) => ms && ms / 1_000;
   text.gauge(
+    'quorate_peer_info',
+    'The version that another node last announced.',
+    peers.map(({ name, version = 'unknown' }): Sample => [1, { peer: name, version }]),
+  );
+  text.gauge(
     'quorate_peer_up',
     'Whether another node can be reached from here.',
     perPeer(({ liveness }) => liveness === NodeDescription_Liveness.UP),

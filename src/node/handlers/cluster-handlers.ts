@@ -175,6 +175,7 @@ function describeNode(
     host,
     port,
     incarnation: incarnation?.toString(16).padStart(16, '0') ?? '',
+    version: links.capabilities.versionOf(name),
     liveness: livenessOf(links, name),
     tokensOwned: ring.current.tokensOwned(name),
     hintsWaiting: BigInt(ledger.hintCount(name)),
