@@ -14,6 +14,7 @@ import { compactCommand } from './compact-command.ts';
 import { completionCommand } from './completion-command.ts';
 import { consoleCommand } from './console/console-command.ts';
 import { describeError, type ExitCode, exitCodeOf, exitCodes, exitCodesHelp } from './exit-code.ts';
+import { migrateCommand } from './migrate-command.ts';
 import { replicaCommand } from './replica-command.ts';
 import { commandLineSession } from './session.ts';
 import { say } from './terminal.ts';
@@ -49,6 +50,7 @@ async function runCommand(words: readonly string[]): Promise<ExitCode> {
         compactCommand,
         certificatesCommand,
         userCommand,
+        migrateCommand,
         ...clientCommands,
         consoleCommand,
         benchCommand,

@@ -24,26 +24,40 @@ export interface MappedKey {
 
 /** The current keys for one format 1 key. */
 export function mapLegacyKey(key: Uint8Array, options: LegacyKeyOptions): MappedKey {
-  const { isLive, numberPrefixes = [], keepsBytes = true } = options;
-  for (const prefix of [noPrefix, ...numberPrefixes]) {
+  for (const prefix of [noPrefix, ...(options.numberPrefixes ?? [])]) {
     if (!asBuffer(key).subarray(0, prefix.length).equals(prefix)) continue;
-    const suffix = key.subarray(prefix.length);
-    const [byte] = suffix;
-    if (suffix.length === 1 && byte !== undefined) {
-      const decimal = Buffer.concat([prefix, encodeText(String(byte))]);
-      const yieldsToText = byte >= 10 && !isLive(key) && isLive(decimal);
-      // The bytes of the digits are now the keys of the numbers 0 to 9.
-      const aliases = keepsBytes && !isDigit(byte) ? [key] : [];
-      return { keys: yieldsToText ? aliases : [decimal, ...aliases], isDisplaced: false };
-    }
-    const text = decodeText(suffix) ?? '';
-    // A displaced value may take this name.
-    if (/^(text:)+\d{2,3}$/.test(text) && !isLive(key)) return dropped;
-    if (!/^[1-9]\d{1,2}$/.test(text) || Number(text) > 255) continue;
-    if (!isLive(Buffer.concat([prefix, Uint8Array.of(Number(text))]))) continue;
-    return isLive(key) ? { keys: [freeKey(prefix, text, isLive)], isDisplaced: true } : dropped;
+    if (key.length === prefix.length + 1) return mapNumber(key, prefix, options);
+    const mapped = mapText(key, prefix, options);
+    if (mapped !== undefined) return mapped;
   }
   return { keys: [key], isDisplaced: false };
+}
+
+function mapNumber(
+  key: Uint8Array,
+  prefix: Uint8Array,
+  { isLive, keepsBytes = true }: LegacyKeyOptions,
+): MappedKey {
+  const byte = key[prefix.length] ?? 0;
+  const decimal = Buffer.concat([prefix, encodeText(String(byte))]);
+  const yieldsToText = byte >= 10 && !isLive(key) && isLive(decimal);
+  // The bytes of the digits are now the keys of the numbers 0 to 9.
+  const aliases = keepsBytes && !isDigit(byte) ? [key] : [];
+  return { keys: yieldsToText ? aliases : [decimal, ...aliases], isDisplaced: false };
+}
+
+/** `undefined` if no number key competes for the name. */
+function mapText(
+  key: Uint8Array,
+  prefix: Uint8Array,
+  { isLive }: LegacyKeyOptions,
+): MappedKey | undefined {
+  const text = decodeText(key.subarray(prefix.length)) ?? '';
+  // A displaced value may take this name.
+  if (/^(text:)+\d{2,3}$/.test(text) && !isLive(key)) return dropped;
+  if (!/^[1-9]\d{1,2}$/.test(text) || Number(text) > 255) return undefined;
+  if (!isLive(Buffer.concat([prefix, Uint8Array.of(Number(text))]))) return undefined;
+  return isLive(key) ? { keys: [freeKey(prefix, text, isLive)], isDisplaced: true } : dropped;
 }
 
 /** Whether a byte is one of the characters 0 to 9. */

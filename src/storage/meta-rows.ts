@@ -103,7 +103,8 @@ function verifiedValue({ key, value: stored }: Entry): Uint8Array | undefined {
 /** Checks the syntax of a row that has no checksum. */
 function isWellFormed(name: string, value: Uint8Array): boolean {
   const text = asBuffer(value).toString();
-  if (name.startsWith(peerPrefix)) return /^[0-9a-f]+ /.test(text);
+  // In data format 1, a peer row holds only a data id.
+  if (name.startsWith(peerPrefix)) return /^[0-9a-f]+ |^[0-9a-f]{32}$/.test(text);
   if (!jsonRows.includes(name)) return true;
   try {
     JSON.parse(text);

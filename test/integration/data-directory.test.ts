@@ -189,7 +189,7 @@ describe('a data directory', () => {
     const value = Buffer.from(JSON.stringify(identity));
     await former.tables.write([{ table: 'meta', key: metaKeys.identity, value }]);
     await former.close();
-    const sentence = /an earlier Quorate.*`quorate export FILE`.*--data-dir.*`quorate import FILE`/;
+    const sentence = /an earlier Quorate.*Run: quorate migrate \S+/;
     for (const rebuild of [false, true]) await refuses(directory, sentence, { rebuild });
     await refuses(directory, sentence, { restore: true });
   });

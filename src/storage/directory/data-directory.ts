@@ -49,6 +49,7 @@ import {
   metaKeys,
 } from './identity.ts';
 import { createJournal, openJournal } from './journaled-data.ts';
+import { migrationCommand } from './migration-advice.ts';
 import { probe } from './probe.ts';
 import { readAhead } from './read-ahead.ts';
 import * as refusal from './refusal.ts';
@@ -134,6 +135,8 @@ export class DataDirectory {
   ): Promise<DataDirectory> {
     try {
       makeFolder(path);
+      if (existsSync(join(path, refusal.stagingFolderName)))
+        throw refusal.unfinishedMigration(path);
       const other = hasOwnFiles(path) ? undefined : firstOtherFile(path);
       if (other !== undefined) throw refusal.otherFiles(path, other);
       const lock = await DirectoryLock.take(path, components);
@@ -161,6 +164,11 @@ export class DataDirectory {
     return this.#isRebuilding;
   }
 
+  /** Whether the directory holds no records and no hints. */
+  get isEmpty(): boolean {
+    return this.tables.count('data') + this.tables.count('hints') === 0;
+  }
+
   /** The first ring of the cluster that the data belongs to; `undefined` for data that belongs to none yet. */
   get firstRing(): Ring | undefined {
     const origin = this.tables.get('meta', metaKeys.ring);
@@ -178,7 +186,7 @@ export class DataDirectory {
     const value = this.tables.get('meta', metaKeys.ring);
     const found = value && (decodeText(value) ?? '');
     if (found === ringOrigin) return;
-    if (found === undefined || this.tables.count('data') + this.tables.count('hints') === 0) {
+    if (found === undefined || this.isEmpty) {
       return this.tables.write(metaChanges(metaKeys.ring, encodeText(ringOrigin)));
     }
     await this.close();
@@ -301,7 +309,9 @@ async function openExisting(
   }
   checkOwner(path, identity, options);
   if (identity.format > dataFormat) throw refusal.later(path);
-  if (identity.format < dataFormatBefore) throw refusal.former(path);
+  if (identity.format < dataFormatBefore) {
+    throw refusal.needsMigration(path, await migrationCommand(clock, path, identity));
+  }
   if (identity.snapshotMs !== undefined) {
     if (options.restore !== true) throw refusal.snapshot(path, formatTime(identity.snapshotMs));
     return openFiles(components, path, await restoreSnapshot(components, path, identity));

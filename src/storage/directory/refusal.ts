@@ -74,9 +74,17 @@ export function otherOwner(
   return refusal('foreign', directory, sentence);
 }
 
-/** Data of a program to which some keys meant others. */
-export function former(directory: string): QuorateError {
-  const sentence = `holds data of an earlier Quorate, to which the number 7 and the text "7" were two keys. Nothing is lost: start all nodes with the program that wrote it and save all keys with its \`quorate export FILE\`; then start this program with new directories (--data-dir) and bring them back with \`quorate import FILE\`.`;
+/** @param command migrates the cluster that the directory belongs to. */
+export function needsMigration(directory: string, command: string): QuorateError {
+  const sentence = `holds data of an earlier Quorate (data format 1). Stop all nodes and migrate their directories together; the originals are kept. Run: ${command}`;
+  return refusal('former', directory, sentence);
+}
+
+/** The folder that exists in a data directory until its migration has finished. */
+export const stagingFolderName = 'migrating';
+
+export function unfinishedMigration(directory: string): QuorateError {
+  const sentence = 'has an interrupted migration: run the same `quorate migrate` command again.';
   return refusal('former', directory, sentence);
 }
 
