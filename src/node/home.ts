@@ -12,6 +12,7 @@ import { type JoinedCluster, joinCluster } from './joining.ts';
 import { MemoryDirectory } from './memory-directory.ts';
 import { type NodeRingOptions, nodeRing } from './node-ring.ts';
 import type { PeerIdentity } from './peer-identity.ts';
+import { type ZookeeperRoot, zookeeperPartitioner } from './zookeeper-partitioner.ts';
 
 /**
  * What a node begins with: its disk, and the ring that it belongs to. The first ring of the cluster comes from
@@ -31,6 +32,7 @@ export interface HomeOptions extends NodeRingOptions {
   readonly replicas: readonly NodeAddress[];
   /** A node of the cluster that this one joins or has joined, as `host:port`. */
   readonly join?: string | undefined;
+  readonly zookeeper?: ZookeeperRoot;
   readonly hintLimits?: Partial<HintLimits>;
   /** Where the node keeps its data; without it, in memory. */
   readonly dataDirectory?: string;
@@ -56,7 +58,9 @@ export async function openHome(components: HomeComponents, options: NamedOptions
   refuseHomeless(options);
   const limits = { ...defaultHintLimits, ...options.hintLimits };
   if (directory !== undefined || dataDirectory === undefined) {
-    const firstRing = nodeRing(options);
+    const partitioner =
+      options.partitioner ?? (await zookeeperPartitioner(components, options.zookeeper));
+    const firstRing = nodeRing({ ...options, partitioner });
     const found = directory ?? new MemoryDirectory().open(clock);
     return openDisk(components, found, { limits, firstRing, onFailure });
   }
@@ -69,7 +73,9 @@ export async function openHome(components: HomeComponents, options: NamedOptions
   let firstRing: Ring;
   try {
     joined = early ?? (await join(components, options, opened));
-    firstRing = (joined && ringOfOrigin(joined.ring.origin)) ?? firstRingOf(options, opened);
+    firstRing =
+      (joined && ringOfOrigin(joined.ring.origin)) ??
+      (await firstRingOf(components, options, opened));
   } catch (error: unknown) {
     await opened.close();
     throw error;
@@ -118,11 +124,21 @@ async function join(
   }
 }
 
-function firstRingOf(options: HomeOptions, opened: DataDirectory): Ring {
+async function firstRingOf(
+  components: HomeComponents,
+  options: HomeOptions,
+  opened: DataDirectory,
+): Promise<Ring> {
   const { node, replicas } = options;
   const kept = opened.firstRing;
   if (replicas.length > 0) {
-    return nodeRing({ ...options, partitioner: options.partitioner ?? kept?.partitioner.name });
+    // An unused directory may remember the default from a start that ZooKeeper then rejected.
+    const isUnused = opened.isEmpty && opened.ringFile.read().ring === undefined;
+    const partitioner =
+      options.partitioner ??
+      (isUnused ? await zookeeperPartitioner(components, options.zookeeper) : undefined) ??
+      kept?.partitioner.name;
+    return nodeRing({ ...options, partitioner });
   }
   if (kept !== undefined) return kept;
   throw homeless(node);

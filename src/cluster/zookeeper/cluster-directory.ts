@@ -1,9 +1,18 @@
+import { decodeText } from '../../base/bytes.ts';
 import type { NodeAddress } from '../../model/node-address.ts';
+import type { Ring } from '../../model/ring.ts';
+import { ringOfOrigin } from '../../model/ring-origin.ts';
 import { silentLogger } from '../../runtime/logger.ts';
 import type { ServerAddress } from './connection.ts';
 import { memberPath, membersPath } from './registration-keeper.ts';
 import type { KeeperComponents } from './session-keeper.ts';
-import { type ClusterStatus, decodeMember, decodeStatus, statusPath } from './znode-data.ts';
+import {
+  type ClusterStatus,
+  decodeMember,
+  decodeStatus,
+  ringPath,
+  statusPath,
+} from './znode-data.ts';
 import { ZookeeperError } from './zookeeper-error.ts';
 import { ZookeeperSession } from './zookeeper-session.ts';
 
@@ -29,6 +38,8 @@ export interface ClusterDirectoryOptions {
   readonly root: string;
 }
 
+type Query<Result> = (session: ZookeeperSession) => Promise<Result>;
+
 /** Short, since all servers are tried within half of it. */
 const sessionTimeoutMs = 3_000;
 
@@ -47,19 +58,35 @@ export class ClusterDirectory {
    * @returns `undefined` if no server answers within `timeoutMs`.
    * @throws ZookeeperError if the server refuses to answer.
    */
-  async read(timeoutMs: number): Promise<ClusterListing | undefined> {
+  read(timeoutMs: number): Promise<ClusterListing | undefined> {
+    return this.#query(timeoutMs, list);
+  }
+
+  /** The cluster's first ring; `undefined` if the root has none or no server responds in time. */
+  readFirstRing(timeoutMs: number): Promise<Ring | undefined> {
+    return this.#query(timeoutMs, async (session) => {
+      const znode = await session.get(ringPath);
+      return znode && ringOfOrigin(decodeText(znode.data) ?? '');
+    });
+  }
+
+  async #query<Result>(timeoutMs: number, query: Query<Result>): Promise<Result | undefined> {
     const session = new ZookeeperSession(
       { ...this.#components, logger: silentLogger },
       { ...this.#options, sessionTimeoutMs },
     );
     try {
-      return await this.#readWith(session, timeoutMs);
+      return await this.#readWith(session, timeoutMs, query);
     } finally {
       await session.stop();
     }
   }
 
-  #readWith(session: ZookeeperSession, timeoutMs: number): Promise<ClusterListing | undefined> {
+  #readWith<Result>(
+    session: ZookeeperSession,
+    timeoutMs: number,
+    query: Query<Result>,
+  ): Promise<Result | undefined> {
     return new Promise((resolve, reject) => {
       const timer = this.#components.clock.schedule(timeoutMs, () => resolve(undefined));
       const onFailure = (error: unknown) => {
@@ -70,9 +97,9 @@ export class ClusterDirectory {
       };
       session.onState(({ state }) => {
         if (state !== 'connected') return;
-        list(session).then((listing) => {
+        query(session).then((result) => {
           timer.cancel();
-          resolve(listing);
+          resolve(result);
         }, onFailure);
       });
       session.start();

@@ -7,7 +7,7 @@ import { Incarnations, type Membership, type MembershipView } from '../membershi
 import { LeaderElection } from './leader-election.ts';
 import { memberPath, membersPath, RegistrationKeeper } from './registration-keeper.ts';
 import type { SessionState } from './session-keeper.ts';
-import { decodeMember, type MemberRecord } from './znode-data.ts';
+import { decodeMember, type MemberRecord, ringPath } from './znode-data.ts';
 import { ZookeeperError } from './zookeeper-error.ts';
 import type { ZookeeperSession } from './zookeeper-session.ts';
 
@@ -29,7 +29,6 @@ export interface ZookeeperMembershipContext extends NodeContext {
 
 const rereadMs = 10_000;
 const retryMs = 500;
-const ringPath = '/ring';
 const clusterPath = '/cluster';
 
 export class ZookeeperMembership implements Membership {
