@@ -346,7 +346,9 @@ function readTracked(): readonly SourceFile[] {
   if (!existsSync(join(root, '.git'))) return [];
   return execFileSync('git', ['ls-files', '-z'], { cwd: root, encoding: 'utf8' })
     .split('\0')
-    .filter((path) => path !== '' && !/\.(binpb|png)$/.test(path) && existsSync(join(root, path)))
+    .filter(
+      (path) => path !== '' && !/\.(binpb|png|gz)$/.test(path) && existsSync(join(root, path)),
+    )
     .map((path) => ({ path, text: readFileSync(join(root, path), 'utf8') }));
 }
 

@@ -32,6 +32,8 @@ export interface Exit {
 }
 
 export interface CliOptions {
+  /** The entry point of another release; this build's by default. */
+  readonly program?: string | undefined;
   readonly cwd?: string;
   /**
    * On top of this process's environment, from which all `QUORATE_*` are removed. Nodes keep their
@@ -57,7 +59,7 @@ export class CliProcess {
   constructor(args: readonly string[], options: CliOptions = {}) {
     const isPlaced = args.some((word) => /^--(data-dir|in-memory)/.test(word));
     const place = runsNodes(args) && !isPlaced ? { QUORATE_IN_MEMORY: 'true' } : {};
-    this.#child = spawn(process.execPath, [mainPath, ...args], {
+    this.#child = spawn(process.execPath, [options.program ?? mainPath, ...args], {
       cwd: options.cwd,
       env: { ...environment(), ...place, ...options.env },
       stdio: ['pipe', 'pipe', 'pipe', 'ipc'],
@@ -288,6 +290,8 @@ export interface StartClusterOptions {
   /** More flags of `quorate replica`, for every node. */
   readonly args?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
+  /** Selects the program each time a node starts; see {@link CliOptions.program}. */
+  readonly programOf?: (node: string) => string | undefined;
   /** The port by which a node reaches another, where that is not the other's port for peers. */
   readonly peerPort?: (from: string, to: string) => number | undefined;
 }
@@ -453,6 +457,7 @@ export class ProcessCluster {
     const given = [String(this.#port(name)), this.#fileOf(name), mode, place, ...args, ...flags];
     const words = ['replica', name, ...given];
     const node = new CliProcess(words, {
+      program: this.#options.programOf?.(name),
       env: { QUORATE_TEST_CLOCK_OFFSET_FILE: this.#clockFile(name), ...env },
     });
     this.#nodes.set(name, node);
