@@ -13,6 +13,8 @@ export interface KeyRequest {
   readonly kind: ValueKind;
   /** For how long the value is there; empty for ever. */
   readonly ttl: string;
+  /** Makes a write a compare-and-set. */
+  readonly condition?: { readonly ifVersion: string } | { readonly ifAbsent: true };
 }
 
 export type Verb = 'read' | 'write' | 'delete';
@@ -30,6 +32,9 @@ export interface KeyAnswer {
   readonly writeTime?: string;
   readonly expireTime?: string;
   readonly explanation?: Explanation;
+  readonly applied?: boolean;
+  /** How far the node's clock is ahead of the browser's. Added by the page. */
+  readonly clockOffsetMs?: number;
 }
 
 interface Explanation {
@@ -53,6 +58,7 @@ export interface ReplicaReport {
 export interface KeyError {
   readonly message: string;
   readonly mayHaveApplied: boolean;
+  readonly isConflict?: true;
 }
 
 export interface Outcome {
@@ -64,9 +70,19 @@ export interface Outcome {
 
 const methods = { read: 'Get', write: 'Put', delete: 'Delete' } as const;
 
+const conflict: KeyError = {
+  message: 'The key changed after you read it. Your draft is kept: read the key, then write again.',
+  mayHaveApplied: false,
+  isConflict: true,
+};
+
 /** Makes the call; never fails. */
 export async function callKey(request: KeyRequest): Promise<Outcome> {
-  const { verb, kind, value } = request;
+  const { verb, kind, value, ttl } = request;
+  if (verb === 'write' && Number.parseFloat(ttl) <= 0) {
+    const message = 'The value expired while you were editing it: choose a new expiry.';
+    return { request, result: { message, mayHaveApplied: false } };
+  }
   try {
     if (verb === 'write' && kind === 'json') JSON.parse(value);
   } catch (error: unknown) {
@@ -81,19 +97,21 @@ export async function callKey(request: KeyRequest): Promise<Outcome> {
 }
 
 async function resultOf(request: KeyRequest): Promise<KeyAnswer | KeyError> {
-  const { verb, key, level, value, kind, ttl } = request;
+  const { verb, key, level, value, kind, ttl, condition } = request;
   const isJson = verb === 'write' && kind === 'json';
   if (isJson && !isExact(value)) return putAsItIs(request);
   const form = isJson ? { json: JSON.parse(value) as unknown } : { value };
-  const written = verb === 'write' ? { ...form, ...(ttl !== '' && { ttl }) } : {};
+  const written = verb === 'write' ? { ...form, ...condition, ...(ttl !== '' && { ttl }) } : {};
   const response = await fetch(`/quorate.v1.KeyValueService/${methods[verb]}`, {
     method: 'POST',
     headers: jsonType,
     body: JSON.stringify({ ...formOf(key), consistency: level, explain: true, ...written }),
   });
   const result = (await response.json()) as KeyAnswer | KeyError;
-  if (isError(result) || result.json === undefined) return result;
-  const { json, ...rest } = result;
+  if (isError(result)) return result;
+  if (verb === 'write' && condition && !result.applied) return conflict;
+  const { json, ...rest } = { ...result, clockOffsetMs: clockOffsetOf(response) };
+  if (json === undefined) return rest;
   const stored = await fetch(`${pathOf(key)}?consistency=${level}`);
   return { ...rest, jsonText: layOut(stored.ok ? await stored.text() : JSON.stringify(json)) };
 }
@@ -102,11 +120,29 @@ async function resultOf(request: KeyRequest): Promise<KeyAnswer | KeyError> {
  * The contract has numbers in JSON as doubles, which would round long ones. Under its path a value is
  * stored as it is, but nobody explains what the replicas said.
  */
-async function putAsItIs({ key, level, value, ttl }: KeyRequest): Promise<KeyAnswer | KeyError> {
+async function putAsItIs({
+  key,
+  level,
+  value,
+  ttl,
+  condition,
+}: KeyRequest): Promise<KeyAnswer | KeyError> {
   const query = new URLSearchParams({ consistency: level, ...(ttl !== '' && { ttl }) });
-  const put = { method: 'PUT', headers: jsonType, body: value };
+  const precondition =
+    condition &&
+    ('ifVersion' in condition
+      ? { 'if-match': `"${condition.ifVersion}"` }
+      : { 'if-none-match': '*' });
+  const put = { method: 'PUT', headers: { ...jsonType, ...precondition }, body: value };
   const response = await fetch(`${pathOf(key)}?${query}`, put);
-  return response.ok ? {} : ((await response.json()) as KeyError);
+  if (response.ok) return { version: response.headers.get('etag')?.split('"')[1] ?? '' };
+  return response.status === 412 ? conflict : ((await response.json()) as KeyError);
+}
+
+/** The Date header has whole seconds, so a small offset is only noise. */
+function clockOffsetOf({ headers }: Response): number {
+  const offsetMs = Date.parse(headers.get('date') ?? '') - Date.now();
+  return Math.abs(offsetMs) > 2_000 ? offsetMs : 0;
 }
 
 const jsonType = { 'content-type': 'application/json' };

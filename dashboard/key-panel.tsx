@@ -1,7 +1,8 @@
-import type { RefObject, TargetedSubmitEvent } from 'preact';
-import { useEffect, useRef, useState } from 'preact/hooks';
+import type { JSX, RefObject, TargetedSubmitEvent } from 'preact';
+import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { DashboardState } from '../src/api/dashboard/dashboard-state.ts';
 import { type ConsistencyLevel, consistencyLevels } from '../src/model/consistency-level.ts';
+import { asEdit, type EditBase, nextBase } from './edit-base.ts';
 import { formatMs, formatSpan } from './format.ts';
 import {
   draftOf,
@@ -18,6 +19,7 @@ import { KeyValue } from './key-value.tsx';
 import { nodeColour } from './node-colour.ts';
 import type { FoundKey } from './page.tsx';
 import { stateOf, useOutcome } from './use-outcome.ts';
+import { ValueFields } from './value-fields.tsx';
 
 interface KeyPanelProps {
   readonly state: DashboardState;
@@ -25,12 +27,6 @@ interface KeyPanelProps {
 }
 
 const verbs = { read: 'Read', write: 'Write', delete: 'Delete' } as const;
-const lives = [
-  ['', 'never expires'],
-  ['60s', 'expires in 1 minute'],
-  ['3600s', 'expires in 1 hour'],
-  ['86400s', 'expires in 1 day'],
-] as const;
 
 /** Reads, writes or deletes one key at a chosen level, and shows what each replica said. */
 export function KeyPanel({ state, onFound }: KeyPanelProps) {
@@ -40,6 +36,8 @@ export function KeyPanel({ state, onFound }: KeyPanelProps) {
   const [prefix, setPrefix] = useState('');
   const keyInput = useRef<HTMLInputElement>(null);
   useSlash(keyInput);
+  const base = useEditBase(outcome, verb === 'write');
+  const typedKey = keyInput.current?.value;
   const shown = outcome?.request;
   const choose = (key: string) => {
     if (keyInput.current !== null) keyInput.current.value = key;
@@ -51,32 +49,20 @@ export function KeyPanel({ state, onFound }: KeyPanelProps) {
     if (isCalling) return;
     const form = new FormData(event.currentTarget);
     const text = (name: string) => String(form.get(name) ?? '');
-    void call({
+    const request = {
       verb,
       key: text('key'),
       level,
       value: text('value'),
       kind: text('kind') as ValueKind,
       ttl: text('ttl'),
-    });
+    };
+    void call(asEdit(request, base));
   };
   return (
     <section class="card keys" aria-label="Keys">
       <form onSubmit={submit} class={verb}>
-        <fieldset class="verbs">
-          <legend>What to do with a key</legend>
-          {Object.entries(verbs).map(([name, label]) => (
-            <label key={name}>
-              <input
-                type="radio"
-                name="verb"
-                checked={verb === name}
-                onChange={() => setVerb(name as Verb)}
-              />
-              {label}
-            </label>
-          ))}
-        </fieldset>
+        <VerbChoice verb={verb} setVerb={setVerb} />
         <input
           ref={keyInput}
           name="key"
@@ -106,7 +92,13 @@ export function KeyPanel({ state, onFound }: KeyPanelProps) {
         <button type="submit" aria-disabled={isCalling}>
           {verbs[verb]}
         </button>
-        {verb === 'write' && <ValueFields initial={draftOf(outcome, keyInput.current?.value)} />}
+        {verb === 'write' && (
+          <ValueFields
+            initial={draftOf(outcome, typedKey)}
+            base={base?.key === typedKey ? base : undefined}
+            level={level}
+          />
+        )}
       </form>
       <div class="found">
         <KeyList
@@ -132,6 +124,41 @@ export function KeyPanel({ state, onFound }: KeyPanelProps) {
   );
 }
 
+interface VerbChoiceProps {
+  readonly verb: Verb;
+  readonly setVerb: (verb: Verb) => void;
+}
+
+function VerbChoice({ verb, setVerb }: VerbChoiceProps): JSX.Element {
+  return (
+    <fieldset class="verbs">
+      <legend>What to do with a key</legend>
+      {Object.entries(verbs).map(([name, label]) => (
+        <label key={name}>
+          <input
+            type="radio"
+            name="verb"
+            checked={verb === name}
+            onChange={() => setVerb(name as Verb)}
+          />
+          {label}
+        </label>
+      ))}
+    </fieldset>
+  );
+}
+
+function useEditBase(outcome: Outcome | undefined, isEditing: boolean): EditBase | undefined {
+  const base = useRef<EditBase>(undefined);
+  // Leaving the editor catches up with the live update that it ignored.
+  const ignoresUpdate = isEditing && outcome?.isNews === true;
+  base.current = useMemo(
+    () => outcome && nextBase(base.current, outcome, isEditing),
+    [outcome, ignoresUpdate],
+  );
+  return base.current;
+}
+
 /** `/` leads to the key from anywhere on the page. */
 function useSlash(keyInput: RefObject<HTMLInputElement | null>): void {
   useEffect(() => {
@@ -146,37 +173,6 @@ function useSlash(keyInput: RefObject<HTMLInputElement | null>): void {
     document.addEventListener('keydown', focus);
     return () => document.removeEventListener('keydown', focus);
   }, []);
-}
-
-/** What to write: to begin with, what was read. From then on it is the user's. */
-function ValueFields({ initial }: { readonly initial: ReturnType<typeof draftOf> }) {
-  const [draft] = useState(initial);
-  return (
-    <>
-      <textarea
-        name="value"
-        aria-label="Value"
-        placeholder="value"
-        rows={3}
-        defaultValue={draft.value}
-      />
-      <select name="kind" aria-label="Kind">
-        <option value="text" selected={draft.kind === 'text'}>
-          as text
-        </option>
-        <option value="json" selected={draft.kind === 'json'}>
-          as JSON
-        </option>
-      </select>
-      <select name="ttl" aria-label="Life">
-        {lives.map(([ttl, label]) => (
-          <option key={ttl} value={ttl}>
-            {label}
-          </option>
-        ))}
-      </select>
-    </>
-  );
 }
 
 interface AnswerProps {
@@ -198,7 +194,7 @@ function Answer({ state, outcome, onReadAgain }: AnswerProps) {
           {!isError(result) && result.found && result.expireTime !== undefined && (
             <span>, expires in {formatSpan(Date.parse(result.expireTime) - Date.now())}</span>
           )}
-          {isError(result) && result.mayHaveApplied && (
+          {isError(result) && (result.mayHaveApplied || result.isConflict) && (
             <button type="button" class="plain" onClick={onReadAgain}>
               Read it
             </button>

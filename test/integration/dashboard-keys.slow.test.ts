@@ -1,7 +1,9 @@
 /** The part of the dashboard that shows keys, in a real browser over an engine in memory. */
+
 import assert from 'node:assert/strict';
 import { after, before, beforeEach, describe, it } from 'node:test';
 import type { Browser, Page, Route } from 'playwright-core';
+import { TestCluster } from '../../src/testing/index.ts';
 import { launchBrowser, skipWithoutBrowser } from '../support/browser.ts';
 import { invent } from '../support/dashboard-states.ts';
 import { HttpDoor } from '../support/http-door.ts';
@@ -55,6 +57,36 @@ describe('keys on the dashboard', { skip: skipWithoutBrowser }, () => {
       assert.equal(headers.get('content-type'), 'application/json');
     }
   });
+
+  for (const draft of ['[3]', '[12345678901234567890]']) {
+    it(`keeps the expiry and a concurrent write when saving ${draft}`, async (context) => {
+      const cluster = await TestCluster.start({ nodes: 1 });
+      context.after(() => cluster.stop());
+      const client = await cluster.connect();
+      await client.put('session', [1], { ttlMs: 600_000 });
+      await page.unroute('**/v1/watch?*');
+      // The expiry must survive a wrong clock in the browser.
+      await page.clock.setSystemTime(Date.now() - 3_600_000);
+      await page.goto(`http://${cluster.address('replica0')}`);
+      await choose('session');
+      await shown('expires in');
+      await turnTo('Write');
+      await page.getByLabel('Value').fill(draft);
+      await client.put('session', ['theirs'], { ttlMs: 600_000 });
+      await shown('theirs');
+      await choose('Write');
+      await shown('changed after you read it');
+      const theirs = await client.getEntry('session');
+      assert.deepEqual(theirs.value, ['theirs']);
+      await choose('Read it');
+      await shown('theirs');
+      await choose('Write');
+      await page.getByText('Written', { exact: true }).waitFor();
+      const saved = await client.getEntry('session');
+      assert.deepEqual(saved.value, JSON.parse(draft));
+      assert.ok(Math.abs(Number(saved.expireTimeMs) - Number(theirs.expireTimeMs)) < 10_000);
+    });
+  }
 
   it('lists a key as soon as it is written, with all its spaces', async () => {
     await page.goto(door.address);
