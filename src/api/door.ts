@@ -147,8 +147,10 @@ function followUsers(
   { path, clusterName }: UsersOptions,
   audit: Audit,
 ): FollowedFile<Users> {
+  const warn = (reason: string) =>
+    components.logger.warn('suspicious line in the users file', { reason });
   return new FollowedFile<Users>(components, [path], (previous) => {
-    const users = new Users(parseUsers(readTextFile(path), path), clusterName);
+    const users = new Users(parseUsers(readTextFile(path), path, warn), clusterName);
     if (previous !== undefined) audit.usersChanged(users.changesSince(previous));
     return users;
   });

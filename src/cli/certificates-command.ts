@@ -1,5 +1,5 @@
 import { CertificateFolder } from '../certificates/certificate-folder.ts';
-import { isNodeName } from '../model/replicas-file.ts';
+import { invalidUserName, isUserName } from '../model/users-file.ts';
 import { SystemClock } from '../runtime/system-clock.ts';
 import { SystemRandom } from '../runtime/system-random.ts';
 import { defineCommand } from './command.ts';
@@ -44,7 +44,7 @@ export const certificatesCommand = defineCommand({
 
 function readUsers(text: string): readonly string[] {
   return text.split(',').map((name) => {
-    if (isNodeName(name)) return name;
-    throw usageError(`"${name}" cannot be a name; use 1 to 63 of the characters A-Z a-z 0-9 . _ -`);
+    if (isUserName(name)) return name;
+    throw usageError(invalidUserName(name));
   });
 }

@@ -14,7 +14,7 @@ export function formatCertificateName({ cluster, kind, name }: CertificateName):
 }
 
 const ours = 'URI:quorate://';
-const pattern = /^URI:quorate:\/\/([A-Za-z0-9._-]{1,63})\/(node|user)\/([A-Za-z0-9._-]{1,63})$/;
+const pattern = /^URI:quorate:\/\/([A-Za-z0-9._-]{1,63})\/(node|user)\/([A-Za-z0-9._+@-]{1,128})$/;
 
 /**
  * Finds the name in a certificate.

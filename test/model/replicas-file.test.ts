@@ -46,6 +46,21 @@ describe('the replicas file', () => {
     assert.deepEqual(hosts, ['::1', 'fe80::1']);
   });
 
+  for (const text of [
+    'replica0 h:1',
+    'h:1',
+    'replica0, h, 1',
+    'name host port\nreplica0 h 1',
+    'Node name,Address\nreplica0,h:1',
+    'sep=;\nHost;Port;Name;\n"h";"1";"replica0";\n;;;',
+  ]) {
+    it(`reads ${JSON.stringify(text)} like the plain form`, () => {
+      assert.deepEqual(parseReplicas(text, 'nodes.txt'), [
+        { name: 'replica0', host: 'h', port: 1 },
+      ]);
+    });
+  }
+
   const wrong: readonly (readonly [string, string, RegExp])[] = [
     ['an empty file', '# nothing\n', /^nodes\.txt:1: there are no nodes/],
     ['a line of two words', 'a host 1\nb host\n', /^nodes\.txt:2: "b host" is not/],
@@ -62,6 +77,8 @@ describe('the replicas file', () => {
       /^nodes\.txt:2: the address host:10001 is on line 1 already/,
     ],
     ['one port for all', 'a host 1 1', /^nodes\.txt:1: the address host:1 is on line 1 already/],
+    ['an empty cell', 'a,host,,2', /^nodes\.txt:1: /],
+    ['a long line, quoting only its start', 'x'.repeat(100_000), /^nodes\.txt:1: "x{80}…"/],
     ['a port of 0', 'a host 0', /^nodes\.txt:1: "0" is not a port/],
     ['a port above 65535', 'a host 65536', /is not a port/],
     ['a port that is no number', 'a host 1x', /is not a port/],
