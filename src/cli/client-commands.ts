@@ -1,6 +1,7 @@
 import type { Command } from './command.ts';
 import { deleteCommand } from './delete-command.ts';
 import { entriesCommand } from './entries-command.ts';
+import { expireCommand } from './expire-command.ts';
 import { exportCommand } from './export-command.ts';
 import { getCommand } from './get-command.ts';
 import { hintsCommand } from './hints-command.ts';
@@ -14,6 +15,7 @@ import { ringCommand } from './ring-command.ts';
 import { rpcCommand } from './rpc-command.ts';
 import { snapshotCommand } from './snapshot-command.ts';
 import { statusCommand } from './status-command.ts';
+import { ttlCommand } from './ttl-command.ts';
 import { watchCommand } from './watch-command.ts';
 
 /** The commands that ask a node, in the order of the help text. The console has them too. */
@@ -22,6 +24,8 @@ export const clientCommands: readonly Command[] = [
   putCommand,
   deleteCommand,
   incrementCommand,
+  ttlCommand,
+  expireCommand,
   listCommand,
   watchCommand,
   locateCommand,

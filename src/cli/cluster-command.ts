@@ -1,4 +1,3 @@
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseMode } from '../model/choices.ts';
 import type { NodeAddress } from '../model/node-address.ts';
@@ -7,28 +6,25 @@ import { nodesOnDisk } from '../node/nodes-on-disk.ts';
 import { formatLogLine, isRoutine } from '../runtime/log-line.ts';
 import { SystemClock } from '../runtime/system-clock.ts';
 import { banner } from './cluster/banner.ts';
+import { type ClusterLayout, chooseLayout, layoutFlags } from './cluster/cluster-layout.ts';
 import { chooseZookeeper } from './cluster/cluster-zookeeper.ts';
 import { checkPorts } from './cluster/free-ports.ts';
+import { invocation } from './cluster/invocation.ts';
 import { Keyboard } from './cluster/keyboard.ts';
 import { LocalCluster } from './cluster/local-cluster.ts';
 import { type LocalSecurity, prepareSecurity } from './cluster/local-security.ts';
 import { defineCommand, type Given, type ValuesOf } from './command.ts';
-import { dataFlags, dataFlagsOf, describePlace, rootDefault } from './data-flags.ts';
+import { checkRestore, dataFlags, dataFlagsOf, describePlace, rootDefault } from './data-flags.ts';
 import { type ExitCode, exitCodes } from './exit-code.ts';
 import { modeHelp, nodeFlags, preset, toggle, zookeeperHelp } from './flags.ts';
 import { countOf } from './progress-line.ts';
 import { readReplicas } from './readers.ts';
-import { replicasPath } from './target.ts';
 import { type Colour, paintFor, print, say } from './terminal.ts';
 
 const clusterFlags = {
+  ...layoutFlags,
   ...nodeFlags,
   ...dataFlags('where the nodes keep their data, each in a folder of its own name'),
-  replicas: preset(
-    'replicas.txt',
-    'file with the nodes, one "name host port" per line',
-    replicasPath,
-  ),
   mode: preset('BOTH', modeHelp, parseMode),
   restart: toggle('restart nodes that end by themselves'),
   restore: toggle('start from snapshots, one per node folder in the data directory'),
@@ -44,10 +40,11 @@ const clusterFlags = {
 /** `quorate cluster`: all nodes of a replicas file on this machine, one process each. */
 export const clusterCommand = defineCommand({
   names: ['cluster'],
-  describe: 'Run all nodes of a replicas file on this machine',
+  describe: 'Run a cluster on this machine',
   flags: clusterFlags,
   examples: [
     ['$0 cluster', 'the four nodes of replicas.txt'],
+    ['$0 cluster --nodes 1 --port 7000', 'a single node, without a replicas file'],
     ['$0 cluster --mode NONE --restart', 'another mode, and nodes that crash come back'],
     ['$0 cluster --secure', 'nobody gets in without a certificate or a secret'],
   ],
@@ -60,11 +57,17 @@ export const clusterCommand = defineCommand({
 type ClusterArgs = ValuesOf<typeof clusterFlags>;
 
 async function runCluster(args: ClusterArgs): Promise<ExitCode> {
-  const listed = readReplicas(args.replicas);
+  const layout = chooseLayout(args);
+  const listed = readReplicas(layout.path);
   const replicas = args.inMemory ? listed : nodesOnDisk(args.dataDir ?? rootDefault, listed);
   const storage = describePlace(args);
+  if (args.restore)
+    checkRestore(
+      args,
+      replicas.map(({ name }) => name),
+    );
   const toldToStop = stopRequest();
-  await checkPorts(replicas, args.replicas);
+  await checkPorts(replicas, layout);
   const width = Math.max(...replicas.map(({ name }) => name.length));
   const tell = (sentence: string) => say(paintFor(process.stderr, `cluster: ${sentence}`, 'bold'));
   const clock = new SystemClock();
@@ -81,7 +84,7 @@ async function runCluster(args: ClusterArgs): Promise<ExitCode> {
       restarts: args.restart,
       credentials: security?.credentials,
       argsOf: (replica) => [
-        ...nodeArgs(args, replica, zookeeper.address),
+        ...nodeArgs(args, layout, replica, zookeeper.address),
         ...securityArgs(security, replica),
       ],
       onLine: (node, line) => {
@@ -97,8 +100,7 @@ async function runCluster(args: ClusterArgs): Promise<ExitCode> {
     if (outcome !== 'stop') {
       isTellingAll = true;
       for (const line of banner(replicas, args.mode, {
-        // A service that has Quorate as a package has no such file.
-        command: existsSync('bin/quorate.js') ? 'node bin/quorate.js' : 'npx quorate',
+        command: invocation(),
         membership: zookeeper.sentence,
         storage,
         security,
@@ -119,6 +121,7 @@ async function runCluster(args: ClusterArgs): Promise<ExitCode> {
 /** The command line of a node of this cluster. */
 function nodeArgs(
   args: ClusterArgs,
+  layout: ClusterLayout,
   { name, port }: NodeAddress,
   zookeeper: string | undefined,
 ): readonly string[] {
@@ -127,7 +130,7 @@ function nodeArgs(
     'replica',
     name,
     String(port),
-    args.replicas,
+    layout.path,
     args.mode,
     `--replication-factor=${args.replicationFactor}`,
     `--cluster-name=${args.clusterName}`,

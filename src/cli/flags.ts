@@ -1,4 +1,5 @@
 import { timeoutMsMax } from '../base/limits.ts';
+import { quote } from '../base/quote.ts';
 import {
   consistencyLevels,
   parseBoolean,
@@ -7,9 +8,10 @@ import {
   parsePartitioner,
 } from '../model/choices.ts';
 import { parseDuration } from '../model/duration.ts';
-import { parseKey } from '../model/key-spelling.ts';
+import { type KeySpelling, parseKey } from '../model/key-spelling.ts';
 import { parseHost } from '../model/node-address.ts';
 import { isNodeName } from '../model/replicas-file.ts';
+import type { Warn } from '../model/source-line.ts';
 import { logLevels } from '../runtime/log-line.ts';
 import type { Flag, Flags, GivenMany } from './command.ts';
 import { usageError } from './exit-code.ts';
@@ -187,6 +189,12 @@ export const keysArgument = {
 export const prefixArgument = optional('what the keys begin with [default: all keys]', (text) =>
   text === '' ? '' : parseKey(text),
 );
+
+/** Warns about a prefix that was written as a glob pattern. */
+export function warnOfWildcard(prefix: KeySpelling | undefined, warn: Warn): void {
+  if (typeof prefix !== 'string' || !prefix.endsWith('*')) return;
+  warn(`the * in ${quote(prefix)} is not a wildcard: omit it to match all keys with that prefix`);
+}
 
 const limitMax = 999_999_999;
 

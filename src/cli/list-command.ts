@@ -5,8 +5,17 @@ import { listRequest } from '../client/typed/range-requests.ts';
 import { formatKey } from '../model/key-spelling.ts';
 import { defineCommand } from './command.ts';
 import { exitCodes } from './exit-code.ts';
-import { askFlags, consistencyFlag, limitFlag, prefixArgument, toggle } from './flags.ts';
+import {
+  askFlags,
+  consistencyFlag,
+  limitFlag,
+  prefixArgument,
+  toggle,
+  warnOfWildcard,
+} from './flags.ts';
+import { scanKeys } from './key-scan.ts';
 import { entryLineOf } from './key-value-output.ts';
+import { warnTo } from './session.ts';
 
 /**
  * `quorate list`: the keys of the whole cluster under a prefix, in order, printed as they arrive. `-o json`
@@ -21,6 +30,7 @@ export const listCommand = defineCommand({
     consistency: consistencyFlag,
     limit: limitFlag,
     reverse: toggle('from the last key to the first'),
+    count: { ...toggle('print only the number of keys'), isCommandLineOnly: true },
     keysOnly: toggle('leave out the values'),
   },
   examples: [
@@ -30,6 +40,12 @@ export const listCommand = defineCommand({
   ],
   run: async (args, session) => {
     const { prefix, limit, reverse, keysOnly, consistency, output } = args;
+    warnOfWildcard(prefix, warnTo(session));
+    if (args.count) {
+      const count = await scanKeys(session, args, { label: 'list', prefix, limit });
+      session.print(JSON.stringify(output === 'json' ? { count } : count));
+      return exitCodes.ok;
+    }
     const request = listRequest('', { prefix, limit, reverse, keysOnly }, consistency);
     const call = new ListCall(request, (entry) => {
       const answer = listedAnswer(entry);

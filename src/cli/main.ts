@@ -14,6 +14,7 @@ import { compactCommand } from './compact-command.ts';
 import { completionCommand } from './completion-command.ts';
 import { consoleCommand } from './console/console-command.ts';
 import { describeError, type ExitCode, exitCodeOf, exitCodes, exitCodesHelp } from './exit-code.ts';
+import { lockCommand } from './lock-command.ts';
 import { migrateCommand } from './migrate-command.ts';
 import { replicaCommand } from './replica-command.ts';
 import { commandLineSession } from './session.ts';
@@ -47,11 +48,12 @@ async function runCommand(words: readonly string[]): Promise<ExitCode> {
       commands: [
         clusterCommand,
         replicaCommand,
-        compactCommand,
         certificatesCommand,
         userCommand,
-        migrateCommand,
         ...clientCommands,
+        lockCommand,
+        compactCommand,
+        migrateCommand,
         consoleCommand,
         benchCommand,
         completionCommand,

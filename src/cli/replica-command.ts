@@ -8,6 +8,7 @@ import { openFilesMax } from '../runtime/open-files.ts';
 import { SystemClock } from '../runtime/system-clock.ts';
 import { defineCommand, type ValuesOf } from './command.ts';
 import { dataFlags, directoryOf } from './data-flags.ts';
+import { defaultReplicas } from './default-replicas.ts';
 import { type ExitCode, exitCodes, usageError } from './exit-code.ts';
 import {
   modeHelp,
@@ -26,7 +27,7 @@ const replicaArguments = {
   name: required('the name of the node', String),
   port: optional('the port to listen on', readPort),
   replicasFile: optional(
-    'file with all nodes, one "name host port" per line; the same for every node',
+    'file with all nodes, one "name host port" per line; the same for every node [default: replicas.txt]',
     readReplicas,
   ),
   mode: optional(`${modeHelp} [default: BOTH]`, parseMode),
@@ -117,7 +118,8 @@ async function runReplica(args: ReplicaArgs): Promise<ExitCode> {
   const { PinoLogger } = await import('../runtime/pino-logger.ts');
   const logger = new PinoLogger(process.stderr, { node: name, level: args.logLevel });
   endOnUncaught(logger);
-  await serve(args, directory, logger);
+  const replicasFile = args.replicasFile ?? defaultReplicas(args, directory);
+  await serve({ ...args, replicasFile }, directory, logger);
   logger.info('stopped');
   process.exit(exitCodes.ok);
 }

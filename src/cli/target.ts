@@ -38,7 +38,8 @@ const tlsScheme = 'https://';
 /** The client port of the first node of a default cluster. */
 export const portDefault = 9090;
 
-const replicasFile = 'replicas.txt';
+/** The replicas file that commands look for in the current directory. */
+export const replicasFile = 'replicas.txt';
 const shippedFile = fileURLToPath(new URL('../../../replicas.txt', import.meta.url));
 
 /** A replicas file to start; in a folder without any, the one that comes with Quorate. */

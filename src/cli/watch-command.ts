@@ -8,9 +8,16 @@ import { formatKey } from '../model/key-spelling.ts';
 import { SystemClock } from '../runtime/system-clock.ts';
 import { defineCommand } from './command.ts';
 import { exitCodes } from './exit-code.ts';
-import { askFlags, limitFlag, type OutputForm, prefixArgument, toggle } from './flags.ts';
+import {
+  askFlags,
+  limitFlag,
+  type OutputForm,
+  prefixArgument,
+  toggle,
+  warnOfWildcard,
+} from './flags.ts';
 import { entryLineOf } from './key-value-output.ts';
-import type { Session } from './session.ts';
+import { type Session, warnTo } from './session.ts';
 
 const retryMs = 1_000;
 
@@ -38,6 +45,7 @@ export const watchCommand = defineCommand({
   ],
   run: async (args, session) => {
     const { prefix, current, output, limit = Number.POSITIVE_INFINITY } = args;
+    warnOfWildcard(prefix, warnTo(session));
     const signal = session.isConsole ? session.interruption : interrupted();
     let printed = 0;
     const request = watchRequest('', { prefix, includeCurrent: current });

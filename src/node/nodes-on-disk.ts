@@ -27,3 +27,9 @@ export function nodesOnDisk(
   const known = [...replicas, ...newest.addresses];
   return newest.nodes.flatMap((node) => known.find(({ name }) => name === node) ?? []);
 }
+
+/** Whether a node's data directory records its address, as it does after the node has joined. */
+export function hasStoredAddress(directory: string, node: string): boolean {
+  const ring = DiskStateFile.salvage(ringFormat, join(directory, ringFileName))?.state.ring;
+  return ring?.addresses.some(({ name }) => name === node) ?? false;
+}

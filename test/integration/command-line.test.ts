@@ -293,7 +293,7 @@ describe('the commands of a client', () => {
       [['get', '7', '--servr', 'x'], /--servr is not a flag\. Did you mean --server\?/],
       [['gte', '7'], /no command "gte".*Did you mean get\?/],
       [['get'], /an argument is missing: use get <key..>/],
-      [['delete', '7', 'more'], /"more" is one word too many for delete <key>/],
+      [['locate', '7', 'more'], /"more" is one word too many for locate <key>/],
       [['get', '7', '-c'], /--consistency needs a value/],
       [['get', '7', '--config'], /--config needs a value/],
       [['get', '7', '--no-server'], /--no-server is not a flag/],

@@ -10,6 +10,7 @@ import type {
 } from '../../model/request.ts';
 import { formatVersion } from '../../model/version.ts';
 import type { Value, ValueKind } from '../../model/versioned-value.ts';
+import { formatTime } from '../../runtime/format-time.ts';
 import { checkLevel } from '../../wire/conditional-form.ts';
 import { keyFromPath } from '../../wire/key-form.ts';
 import { valueFromJsonText } from '../../wire/value-form.ts';
@@ -111,10 +112,13 @@ const contentTypes: Readonly<Record<ValueKind, string>> = {
   bytes: 'application/octet-stream',
 };
 
-function readAnswer(request: HttpRequest, { record }: ReadResult): HttpAnswer {
+function readAnswer(request: HttpRequest, { record, expireTimeMs }: ReadResult): HttpAnswer {
   if (record?.value === undefined) return refusal(404, 'NOT_FOUND', 'the key has no value');
   const { kind, bytes } = record.value;
-  const headers = { etag: etagOf(record.version) };
+  const headers = {
+    etag: etagOf(record.version),
+    ...(expireTimeMs !== undefined && { 'quorate-expire-time': formatTime(expireTimeMs) }),
+  };
   if (isKnown(request, record.version)) return { status: 304, headers };
   return { status: 200, headers: { ...headers, 'content-type': contentTypes[kind] }, body: bytes };
 }

@@ -2,6 +2,7 @@ import { createServer } from 'node:net';
 import type { QuorateError } from '../../base/quorate-error.ts';
 import { formatHostPort, type NodeAddress, peerPortOf } from '../../model/node-address.ts';
 import { usageError } from '../exit-code.ts';
+import type { ClusterLayout } from './cluster-layout.ts';
 
 /**
  * Checks all ports before any node starts. Otherwise the nodes whose ports are free would start,
@@ -9,11 +10,14 @@ import { usageError } from '../exit-code.ts';
  *
  * @throws QuorateError CONFIGURATION that names the taken port and the next step.
  */
-export async function checkPorts(replicas: readonly NodeAddress[], path: string): Promise<void> {
+export async function checkPorts(
+  replicas: readonly NodeAddress[],
+  layout: ClusterLayout,
+): Promise<void> {
   for (const replica of replicas) {
     for (const port of [replica.port, peerPortOf(replica)]) {
       const code = await tryListen({ ...replica, port });
-      if (code !== undefined) throw refused({ ...replica, port }, code, path);
+      if (code !== undefined) throw refused({ ...replica, port }, code, layout);
     }
   }
 }
@@ -27,9 +31,16 @@ function tryListen({ host, port }: NodeAddress): Promise<string | undefined> {
   });
 }
 
-function refused(replica: NodeAddress, code: string, path: string): QuorateError {
+function refused(
+  replica: NodeAddress,
+  code: string,
+  { path, isGenerated }: ClusterLayout,
+): QuorateError {
   const { name, port } = replica;
   const address = formatHostPort(replica);
+  if (isGenerated) {
+    return usageError(`${name} cannot listen on ${address} (${code}): choose another --port`);
+  }
   const message =
     code === 'EADDRINUSE'
       ? `port ${port} of ${name} is taken (${address}): is a cluster already running? Stop it, or give ${name} another port in ${path}`

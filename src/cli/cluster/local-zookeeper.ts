@@ -45,11 +45,11 @@ const javaFlags = [
 
 /** Debian keeps all jars in one folder; the server's jar names the ones it needs. */
 const debianJars = '/usr/share/java';
-const homebrewFolders = ['/opt/homebrew/opt/zookeeper', '/usr/local/opt/zookeeper'];
+const homebrewPrefixes = ['/opt/homebrew', '/usr/local'];
 
 /**
  * Looks for ZooKeeper in `ZOOKEEPER_HOME` and where Homebrew and Debian install it, and for Java in
- * `JAVA_HOME` and on the path.
+ * `JAVA_HOME`, or else on the path and in Homebrew.
  *
  * @returns `undefined` unless both are installed.
  */
@@ -57,13 +57,21 @@ export function findZookeeper(
   environment: NodeJS.ProcessEnv = process.env,
 ): ZookeeperInstallation | undefined {
   const { ZOOKEEPER_HOME: home, JAVA_HOME: javaHome } = environment;
-  const java = javaHome ? join(javaHome, 'bin', 'java') : 'java';
+  const homebrew = [environment['HOMEBREW_PREFIX'] || [], homebrewPrefixes].flat();
+  // Homebrew does not link its JDK into the path, where macOS has only a stub that fails.
+  const javaCommands = javaHome
+    ? [join(javaHome, 'bin', 'java')]
+    : ['java', ...homebrew.map((prefix) => join(prefix, 'opt', 'openjdk', 'bin', 'java'))];
   const libraries = [
     ...(home ? [join(home, 'lib'), home] : []),
-    ...homebrewFolders.map((folder) => join(folder, 'libexec', 'lib')),
+    ...homebrew.map((prefix) => join(prefix, 'opt', 'zookeeper', 'libexec', 'lib')),
   ];
   const source = [...libraries, debianJars].find((folder) => hasServer(folder));
-  if (source === undefined || spawnSync(java, ['-version']).status !== 0) return undefined;
+  if (source === undefined) return undefined;
+  const java = javaCommands.find(
+    (command) => spawnSync(command, ['-version'], { env: environment }).status === 0,
+  );
+  if (java === undefined) return undefined;
   const jars = source === debianJars ? ['zookeeper.jar', 'slf4j-simple.jar'] : ['*'];
   return { source, classPath: jars.map((jar) => join(source, jar)).join(delimiter), java };
 }

@@ -98,7 +98,7 @@ const refused: readonly (readonly [string, RegExp])[] = [
   ['got 7', /^there is no command "got"\. Did you mean get\? Type "help" for a list\./],
   ['help nonsense', /^there is no command "nonsense"/],
   ['get', /an argument is missing: use get <key..>/],
-  ['delete 7 8', /"8" is one word too many for delete <key>/],
+  ['locate 7 8', /"8" is one word too many for locate <key>/],
   ['put 7', /give one value/],
   [
     'put 7 hello world',
