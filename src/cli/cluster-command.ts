@@ -6,7 +6,12 @@ import { nodesOnDisk } from '../node/nodes-on-disk.ts';
 import { formatLogLine, isRoutine } from '../runtime/log-line.ts';
 import { SystemClock } from '../runtime/system-clock.ts';
 import { banner } from './cluster/banner.ts';
-import { type ClusterLayout, chooseLayout, layoutFlags } from './cluster/cluster-layout.ts';
+import {
+  type ClusterLayout,
+  checkNodeFolders,
+  chooseLayout,
+  layoutFlags,
+} from './cluster/cluster-layout.ts';
 import { chooseZookeeper } from './cluster/cluster-zookeeper.ts';
 import { checkPorts } from './cluster/free-ports.ts';
 import { invocation } from './cluster/invocation.ts';
@@ -14,7 +19,7 @@ import { Keyboard } from './cluster/keyboard.ts';
 import { LocalCluster } from './cluster/local-cluster.ts';
 import { type LocalSecurity, prepareSecurity } from './cluster/local-security.ts';
 import { defineCommand, type Given, type ValuesOf } from './command.ts';
-import { checkRestore, dataFlags, dataFlagsOf, describePlace, rootDefault } from './data-flags.ts';
+import { dataFlags, dataFlagsOf, describePlace, rootDefault } from './data-flags.ts';
 import { type ExitCode, exitCodes } from './exit-code.ts';
 import { modeHelp, nodeFlags, preset, toggle, zookeeperHelp } from './flags.ts';
 import { countOf } from './progress-line.ts';
@@ -61,11 +66,7 @@ async function runCluster(args: ClusterArgs): Promise<ExitCode> {
   const listed = readReplicas(layout.path);
   const replicas = args.inMemory ? listed : nodesOnDisk(args.dataDir ?? rootDefault, listed);
   const storage = describePlace(args);
-  if (args.restore)
-    checkRestore(
-      args,
-      replicas.map(({ name }) => name),
-    );
+  checkNodeFolders(args, layout, replicas);
   const toldToStop = stopRequest();
   await checkPorts(replicas, layout);
   const width = Math.max(...replicas.map(({ name }) => name.length));

@@ -1,4 +1,3 @@
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { usageError } from './exit-code.ts';
 import { optional, toggle } from './flags.ts';
@@ -56,13 +55,6 @@ export function directoryOf(
 export function dataFlagsOf(place: DataPlace, node: string): readonly string[] {
   const { dataDir = rootDefault, inMemory } = place;
   return [inMemory ? '--in-memory' : `--data-dir=${join(dataDir, node)}`];
-}
-
-/** Rejects a restore that would start an empty cluster. @throws QuorateError CONFIGURATION */
-export function checkRestore({ dataDir = rootDefault }: DataPlace, nodes: readonly string[]): void {
-  const folders = nodes.map((node) => join(dataDir, node));
-  if (folders.some((folder) => existsSync(folder))) return;
-  throw usageError(`--restore found no snapshots: expected them in ${folders.join(', ')}`);
 }
 
 /** What people can expect of the data, for a banner. */

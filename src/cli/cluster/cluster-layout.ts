@@ -1,9 +1,10 @@
 /** Chooses the nodes of a local cluster: those of a replicas file, or `--nodes` starting at `--port`. */
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { portMax } from '../../model/node-address.ts';
+import { type NodeAddress, portMax } from '../../model/node-address.ts';
 import type { ValuesOf } from '../command.ts';
+import { type DataPlace, rootDefault } from '../data-flags.ts';
 import { usageError } from '../exit-code.ts';
 import { optional } from '../flags.ts';
 import { readPort, readWhole } from '../readers.ts';
@@ -55,4 +56,26 @@ export function chooseLayout(flags: ValuesOf<typeof layoutFlags>): ClusterLayout
   );
   writeFileSync(path, lines.join(''));
   return { path, isGenerated: true };
+}
+
+/**
+ * Checks the data directory before any node creates a folder in it.
+ *
+ * @throws QuorateError CONFIGURATION if there is nothing to restore, or `--nodes` has grown.
+ */
+export function checkNodeFolders(
+  { dataDir = rootDefault, inMemory, restore }: DataPlace & { readonly restore: boolean },
+  { isGenerated }: ClusterLayout,
+  nodes: readonly NodeAddress[],
+): void {
+  if (inMemory) return;
+  const missing = nodes.map(({ name }) => join(dataDir, name)).filter((path) => !existsSync(path));
+  const found = nodes.length - missing.length;
+  if (restore && found === 0) {
+    throw usageError(`--restore found no snapshots: expected them in ${missing.join(', ')}`);
+  }
+  if (!isGenerated || found === 0 || missing.length === 0) return;
+  throw usageError(
+    `${dataDir} has data for ${found} of ${nodes.length} nodes: use the original --nodes and type "add" to grow the cluster, or choose another --data-dir`,
+  );
 }
