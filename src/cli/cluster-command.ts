@@ -21,7 +21,8 @@ import { type LocalSecurity, prepareSecurity } from './cluster/local-security.ts
 import { defineCommand, type Given, type ValuesOf } from './command.ts';
 import { dataFlags, dataFlagsOf, describePlace, rootDefault } from './data-flags.ts';
 import { type ExitCode, exitCodes } from './exit-code.ts';
-import { modeHelp, nodeFlags, preset, toggle, zookeeperHelp } from './flags.ts';
+import { preset, toggle } from './flags.ts';
+import { modeHelp, nodeFlags, zookeeperHelp } from './node-flags.ts';
 import { countOf } from './progress-line.ts';
 import { readReplicas } from './readers.ts';
 import { type Colour, paintFor, print, say } from './terminal.ts';

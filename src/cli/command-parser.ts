@@ -112,6 +112,7 @@ export function describeCommand(command: Command, program: string): Promise<stri
     .wrap(Math.max(80, Math.min(100, process.stdout.columns ?? 100)))
     .help(false)
     .version(false);
+  help.group([], 'Arguments:');
   for (const heading of flagHeadings) {
     const members = Object.keys(flags).filter((name) => flagHeading(name) === heading);
     help.group(members.map(kebab), heading);

@@ -13,7 +13,18 @@ const commandGroups: Groups = {
 
 const flagGroups: Groups = {
   'Connection:': ['server', 'zookeeper', 'zookeeperAuth', 'timeout', 'host', 'join'],
-  'Security:': ['secure', 'certificate', 'secret', 'tls', 'users', 'allowedHosts'],
+  'Security:': [
+    'secure',
+    'certificate',
+    'secret',
+    'tls',
+    'tlsKey',
+    'tlsCa',
+    'tlsCluster',
+    'tlsServerName',
+    'users',
+    'allowedHosts',
+  ],
   'Storage:': ['dataDir', 'inMemory', 'rebuild', 'restore', 'acceptLostRecords', 'tombstoneAge'],
   'General:': ['output', 'logLevel', 'config', 'legacyKeys'],
 };

@@ -1,5 +1,6 @@
 import { QuorateError } from '../base/quorate-error.ts';
 import { quote } from '../base/quote.ts';
+import { credentialsOf } from '../client/credentials.ts';
 import { leaseMsMin } from '../client/recipes/lease.ts';
 import { QuorateClient } from '../client/typed/quorate-client.ts';
 import { formatDuration, parseDuration } from '../model/duration.ts';
@@ -45,10 +46,12 @@ export const lockCommand = defineCommand({
   notes:
     "The command receives QUORATE_FENCING_TOKEN and QUORATE_LOCK_NAME. The lock is renewed while it runs; if the lock is lost, the command gets SIGTERM and then SIGKILL. The exit code is the command's, 3 if --wait elapsed, or 5 if the lock was lost.",
   run: async (args, session) => {
-    const { certificate, secret, timeout: timeoutMs } = args;
     const target = targetOf(args);
     const url = target.startsWith(zookeeperScheme) ? target : nodesScheme + target;
-    const client = await QuorateClient.connect(url, { certificate, secret, timeoutMs });
+    const client = await QuorateClient.connect(url, {
+      ...credentialsOf(args),
+      timeoutMs: args.timeout,
+    });
     // The program's exit code is passed through, even if it is not one of Quorate's.
     return (await runUnderLock(client, args, session).finally(() => client.close())) as ExitCode;
   },

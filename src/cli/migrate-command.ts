@@ -8,7 +8,7 @@ import { SystemClock } from '../runtime/system-clock.ts';
 import { SystemRandom } from '../runtime/system-random.ts';
 import { defineCommand, type Flag } from './command.ts';
 import { exitCodes, usageError } from './exit-code.ts';
-import { optional, outputFlag, preset, toggle } from './flags.ts';
+import { optional, optionalList, outputFlag, preset, toggle } from './flags.ts';
 import { countOf, ProgressLine } from './progress-line.ts';
 import { printRows } from './table.ts';
 
@@ -30,8 +30,11 @@ export const migrateCommand = defineCommand({
       'format 1 stored 97 and "a" as the same byte; keep such keys as numbers, text or both',
       (text) => parseChoice(text, byteKeyModes, 'value for --byte-keys'),
     ),
-    numberPrefix: optional('view prefixes that had number keys, as prefix[,prefix]', parsePrefixes),
-    without: optional('nodes whose directories are lost, as name[,name]', (text) =>
+    numberPrefix: {
+      ...optional('view prefixes that had number keys, as prefix[,prefix]', parsePrefixes),
+      isList: true,
+    },
+    without: optionalList('nodes whose directories are lost, as name[,name]', (text) =>
       text.split(','),
     ),
     dryRun: toggle('check the data and report what would change'),

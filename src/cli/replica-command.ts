@@ -1,93 +1,19 @@
-import { availableParallelism } from 'node:os';
 import { QuorateError } from '../base/quorate-error.ts';
-import { parseChoice, parseMode } from '../model/choices.ts';
-import { everyHost, formatHostPort, parseHostPort } from '../model/node-address.ts';
-import { parseZookeeper, parseZookeeperAuth } from '../model/zookeeper-address.ts';
+import { everyHost, formatHostPort } from '../model/node-address.ts';
 import type { Logger } from '../runtime/logger.ts';
 import { openFilesMax } from '../runtime/open-files.ts';
 import { SystemClock } from '../runtime/system-clock.ts';
-import { defineCommand, type ValuesOf } from './command.ts';
-import { dataFlags, directoryOf } from './data-flags.ts';
+import { defineCommand } from './command.ts';
+import { directoryOf } from './data-flags.ts';
 import { defaultReplicas } from './default-replicas.ts';
 import { type ExitCode, exitCodes, usageError } from './exit-code.ts';
 import {
-  modeHelp,
-  nodeFlags,
-  optional,
-  optionalList,
-  required,
-  tlsFileFlags,
-  toggle,
-  zookeeperHelp,
-} from './flags.ts';
-import { readPort, readReplicas, readWhole } from './readers.ts';
+  defaultWorkers,
+  type ReplicaArgs,
+  replicaArguments,
+  replicaFlags,
+} from './replica-flags.ts';
 import { nodeClock } from './test-clock.ts';
-
-const replicaArguments = {
-  name: required('the name of the node', String),
-  port: optional('the port to listen on', readPort),
-  replicasFile: optional(
-    'file with all nodes, one "name host port" per line; the same for every node [default: replicas.txt]',
-    readReplicas,
-  ),
-  mode: optional(`${modeHelp} [default: BOTH]`, parseMode),
-};
-
-const replicaFlags = {
-  ...nodeFlags,
-  ...dataFlags('where it keeps its data'),
-  join: optional(
-    'join the running cluster of this node, host:port; once is enough, and no file is needed',
-    parseHostPort,
-  ),
-  host: optional('the address to listen on [default: the host in its own line]', String),
-  certificate: {
-    ...optional(
-      'speak TLS on both ports, with the file that quorate certificates has made for this node',
-      String,
-    ),
-    canBeOff: true,
-  },
-  ...tlsFileFlags,
-  tls: optional(
-    'required, accept (also those who come without it, while a cluster changes over) or off [default: required with a certificate]',
-    (text) => parseChoice(text, tlsModes, '--tls'),
-  ),
-  users: {
-    ...optional('file that says who may do what; quorate user makes it', String),
-    canBeOff: true,
-  },
-  workers: {
-    ...optional(
-      'number of worker processes that handle client connections; 0 for none [default: one per core, at most 4; none on a single core]',
-      (text) => readWhole(text, '--workers', 0, workersMax),
-    ),
-    aliases: ['doors'],
-  },
-  rebuild: toggle(
-    'start empty and copy the data from the other replicas; the old data is set aside',
-  ),
-  acceptLostRecords: toggle(
-    'where several replicas of a record are damaged, settle for the newest copy left',
-  ),
-  restore: toggle('start from a snapshot; for every node of a cluster that is restored as a whole'),
-  // A launcher says `--no-zookeeper` to override the environment.
-  zookeeper: { ...optionalList(zookeeperHelp, parseZookeeper), canBeOff: true },
-  zookeeperAuth: optional(
-    'user:password that protects the data in ZooKeeper; safer in QUORATE_ZOOKEEPER_AUTH',
-    parseZookeeperAuth,
-  ),
-} as const;
-
-const workersMax = 64;
-
-/** Each worker costs memory, and one engine rarely keeps more than four busy. */
-function defaultWorkers(): number {
-  const cores = availableParallelism();
-  return cores === 1 ? 0 : Math.min(4, cores);
-}
-
-const tlsModes = ['required', 'accept', 'off'] as const;
 
 /** `quorate replica`: one node, in the foreground, until a signal stops it. */
 export const replicaCommand = defineCommand({
@@ -106,8 +32,6 @@ export const replicaCommand = defineCommand({
   },
   run: runReplica,
 });
-
-type ReplicaArgs = ValuesOf<typeof replicaArguments & typeof replicaFlags>;
 
 async function runReplica(args: ReplicaArgs): Promise<ExitCode> {
   const { name, port = '' } = args;

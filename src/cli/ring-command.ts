@@ -7,7 +7,7 @@ import { sleep } from '../runtime/clock.ts';
 import { SystemClock } from '../runtime/system-clock.ts';
 import { defineCommand } from './command.ts';
 import { type ExitCode, exitCodes, usageError } from './exit-code.ts';
-import { askFlags, type OutputForm, optional, toggle } from './flags.ts';
+import { askFlags, type OutputForm, optional, optionalList, toggle } from './flags.ts';
 import { countOf } from './progress-line.ts';
 import type { Session } from './session.ts';
 import { printRows } from './table.ts';
@@ -36,7 +36,7 @@ export const ringCommand = defineCommand({
   flags: {
     ...askFlags,
     commit: optional('carry out the plan with this id', String),
-    without: optional('a node that is gone for good; several have commas between them', String),
+    without: optionalList('a node that is gone for good; several have commas between them', String),
     watch: toggle('with status: look again every second until the change is over'),
   },
   examples: [

@@ -19,10 +19,15 @@ export interface TargetArgs extends Credentials {
 }
 
 /** The target named by the flags; `undefined` if they name none. */
-export function givenTarget({ server, zookeeper, certificate }: TargetArgs): string | undefined {
+export function givenTarget({
+  server,
+  zookeeper,
+  certificate,
+  tlsCa,
+}: TargetArgs): string | undefined {
   if (!server?.startsWith(tlsScheme)) return zookeeper ?? server;
-  if (certificate !== undefined) return server.slice(tlsScheme.length);
-  throw usageError(`${server} needs --certificate: give your own certificate, or authority.crt`);
+  if ((certificate ?? tlsCa) !== undefined) return server.slice(tlsScheme.length);
+  throw usageError(`${server} needs --certificate or --tls-ca to verify the node`);
 }
 
 /**

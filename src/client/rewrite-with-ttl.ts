@@ -92,7 +92,10 @@ async function openSession(
   const port = Number(target.slice(colon + 1));
   await once(socket.connect(port, parseHost(target.slice(0, colon)) ?? ''), 'connect');
   // The HTTP API accepts any IP address as its host, but only the names that it was configured with.
-  const authority = formatHostPort({ host: socket.remoteAddress ?? '', port });
+  const authority = formatHostPort({
+    host: credentials.tlsServerName ?? socket.remoteAddress ?? '',
+    port,
+  });
   const connection = await channelCredentials(credentials, () => undefined)
     ._createSecureConnector({ path: target }, {})
     .connect(socket);
