@@ -14,6 +14,8 @@ const comparisonWaitMsMax = 2_000;
 const comparisonPollMs = 20;
 /** Durable marks are normally up to a second ahead. A lead this small is waited out. */
 const versionLeadMsMin = 1_500;
+/** A larger lead comes from corruption rather than from a clock, and could overflow versions. */
+const versionLeadMsMax = 100 * 365 * 24 * 60 * 60 * 1_000;
 /** Speed of the version clock while it is ahead: an hour's lead is gone after 20 hours. */
 const versionClockRate = 0.95;
 
@@ -76,7 +78,7 @@ export class ClockSupervisor {
   advanceVersionClock(timeMs: number): void {
     const { clock, logger } = this.#context;
     const stepMs = timeMs - this.hybridClock.timeAt(clock.realtimeMs());
-    if (stepMs <= 0) return;
+    if (stepMs <= 0 || timeMs - clock.realtimeMs() > versionLeadMsMax) return;
     this.#versionBaseMs = timeMs - clock.monotonicMs() * versionClockRate;
     if (stepMs <= versionLeadMsMin) return;
     logger.warn('clocks were set back; new versions stay ahead of the wall clock', {
@@ -111,6 +113,7 @@ export class ClockSupervisor {
       this.#storedClock,
       this.hybridClock.last,
       promises.bound,
+      ring.current.versionBaseline,
       floors.newest.highest,
     ];
     const highestMs = clockToMs(clocks.reduce(laterClock)) + 1;

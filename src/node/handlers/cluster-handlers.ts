@@ -50,6 +50,7 @@ export interface ClusterComponents extends RingComponents {
   readonly clockMonitor: ClockMonitor;
   readonly coordinator: Coordinator;
   readonly healthMonitor: HealthMonitor;
+  readonly hybridClock: ImportComponents['hybridClock'];
   readonly ledger: DebtLedger;
   readonly membership: Membership;
   readonly rebuild: Pick<Rebuild, 'status'> | undefined;

@@ -11,7 +11,7 @@ import { bytesToMapKey } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { Coordinator } from '../../coordinator/coordinator.ts';
 import { aheadOfClocks, olderThanForgotten } from '../../coordinator/write-operation.ts';
-import { isTooFarAhead } from '../../model/hybrid-clock.ts';
+import { type HybridClock, isTooFarAhead } from '../../model/hybrid-clock.ts';
 import { asPlainRecord, decideImport, type ImportDecision } from '../../model/import-decision.ts';
 import { formatKey } from '../../model/key-spelling.ts';
 import type { CallContext, ReadRequest } from '../../model/request.ts';
@@ -25,6 +25,7 @@ import type { BaselineKeeper } from '../baseline-keeper.ts';
 export interface ImportComponents {
   readonly baseline: Pick<BaselineKeeper, 'advancePast'>;
   readonly clock: Clock;
+  readonly hybridClock: Pick<HybridClock, 'timeAt'>;
   readonly coordinator: Pick<Coordinator, 'get' | 'write' | 'writeIf'>;
   readonly ring: RingView;
 }
@@ -69,7 +70,8 @@ function plan(batch: Batch, records: readonly KeyedRecord[]): Promise<readonly P
     records.map(async ({ key, record }): Promise<PlannedRecord> => {
       // Such a version would block writes to the key until the clocks catch up.
       const clock = laterClock(madeAt(record), record.version.clock);
-      if (isTooFarAhead(clock, batch.clock.realtimeMs())) return { key, record, decision: 'ahead' };
+      if (isTooFarAhead(clock, batch.hybridClock.timeAt(batch.clock.realtimeMs())))
+        return { key, record, decision: 'ahead' };
       return { key, record, decision: decideImport(record, await readCurrent(batch, key)) };
     }),
   );

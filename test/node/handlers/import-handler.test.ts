@@ -12,7 +12,7 @@ describe('an import as new', () => {
 
   /** Imports a value for the key, while clients do something before it is written. */
   async function importWhile(cluster: SimulatedCluster, meanwhile: () => Promise<unknown>) {
-    const { baseline, coordinator, ring } = cluster.engine('replica0');
+    const { baseline, coordinator, hybridClock, ring } = cluster.engine('replica0');
     await cluster.put('replica0', 7, 'old');
     const { record } = await cluster.read('replica0', 7);
     assert.ok(record !== undefined);
@@ -27,7 +27,13 @@ describe('an import as new', () => {
         return coordinator.writeIf(request);
       },
     } as unknown as Coordinator;
-    const components = { baseline, clock: cluster.host('replica0'), coordinator: watched, ring };
+    const components = {
+      baseline,
+      clock: cluster.host('replica0'),
+      coordinator: watched,
+      hybridClock,
+      ring,
+    };
     const request = { entries, asNew: true, overwrite: false, dryRun: false };
     const context = { timeoutMs: 2_000, onCancel: () => undefined };
     await cluster.time.settle(importEntries(components, request, context));
@@ -57,7 +63,7 @@ describe('an import as new', () => {
 describe('a plain import', () => {
   it('keeps what a conditional write has made later, whose version may be lower', async () => {
     const cluster = await SimulatedCluster.start();
-    const { baseline, coordinator, ring } = cluster.engine('replica0');
+    const { baseline, coordinator, hybridClock, ring } = cluster.engine('replica0');
     const clock = cluster.host('replica0');
     const textOf = (text: string) => ({ kind: 'text', bytes: Buffer.from(text) }) as const;
     const importOf = async (atMs: number) => {
@@ -67,7 +73,7 @@ describe('a plain import', () => {
       const request = { entries, asNew: false, overwrite: false, dryRun: false };
       const context = { timeoutMs: 2_000, onCancel: () => undefined };
       await cluster.time.settle(
-        importEntries({ baseline, clock, coordinator, ring }, request, context),
+        importEntries({ baseline, clock, coordinator, hybridClock, ring }, request, context),
       );
       return cluster.get('replica1', 7);
     };
