@@ -24,7 +24,16 @@ export interface Situation {
   readonly failingSeconds?: number;
 }
 
+const healthy = {
+  failing: [],
+  uptimeMs: 12 * 86_400_000,
+  versionLeadMs: 0,
+  disk: { dataBytes: 182e6, freeBytes: 41.3e9, sizeBytes: 80e9 },
+};
+
 const down = {
+  health: undefined,
+  downForMs: 240_000,
   liveness: 'down',
   servesReads: false,
   takesWrites: false,
@@ -42,6 +51,12 @@ const joiningRanges: ClusterAnswer['tokenRanges'] = [
 
 export const situations = {
   healthy: {},
+  'requests-fail': {
+    nodes: {
+      replica1: { health: { ...healthy, failing: [{ kind: 'ttl', code: 'CLOCK_SKEW' }] } },
+      replica2: down,
+    },
+  },
   new: { seconds: 4, isIdle: true },
   'one-down': { nodes: { replica2: { ...down, missedWrites: 1_284 } } },
   refused: {
@@ -89,6 +104,7 @@ export function invent(situation: Situation, nowMs: number): DashboardState {
       entries: 184_203 + 977 * index,
       roundTripMs: isSelf ? undefined : 0.3 + 0.11 * index,
       clockAheadMs: isSelf ? undefined : ((index * 7) % 5) - 2,
+      health: healthy,
       ...situation.nodes?.[name],
     });
   });
