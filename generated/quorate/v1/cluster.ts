@@ -357,7 +357,11 @@ export interface NodeDescription {
    * Milliseconds since the answering node lost contact with it; unset if it is up, or has not been
    * reachable since the answering node started.
    */
-  downForMs?: number | undefined;
+  downForMs?:
+    | number
+    | undefined;
+  /** The Quorate version that the node last announced; unset if the reporting node has not seen it. */
+  version?: string | undefined;
 }
 
 /** Whether the node can be reached now. */
@@ -390,11 +394,7 @@ export interface NodeHealth {
   /** How many milliseconds new versions are ahead of the wall clock, after clocks were set back. */
   versionLeadMs: number;
   /** Unset for an in-memory node. */
-  disk:
-    | NodeHealth_DiskUse
-    | undefined;
-  /** The Quorate version that the node last announced; unset if the reporting node has not seen it. */
-  version?: string | undefined;
+  disk: NodeHealth_DiskUse | undefined;
 }
 
 /** A kind of request that is failing. */
@@ -1857,6 +1857,7 @@ function createBaseNodeDescription(): NodeDescription {
     mayLackSince: undefined,
     health: undefined,
     downForMs: undefined,
+    version: undefined,
   };
 }
 
@@ -1933,6 +1934,9 @@ export const NodeDescription: MessageFns<NodeDescription> = {
     }
     if (message.downForMs !== undefined) {
       writer.uint32(161).double(message.downForMs);
+    }
+    if (message.version !== undefined) {
+      writer.uint32(242).string(message.version);
     }
     return writer;
   },
@@ -2110,6 +2114,14 @@ export const NodeDescription: MessageFns<NodeDescription> = {
             message.downForMs = reader.double();
             continue;
           }
+          case 30: {
+            if (tag !== 242) {
+              break;
+            }
+
+            message.version = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2155,12 +2167,13 @@ export const NodeDescription: MessageFns<NodeDescription> = {
       ? NodeHealth.fromPartial(object.health)
       : undefined;
     message.downForMs = object.downForMs ?? undefined;
+    message.version = object.version ?? undefined;
     return message;
   },
 };
 
 function createBaseNodeHealth(): NodeHealth {
-  return { failing: [], uptimeMs: 0, versionLeadMs: 0, disk: undefined, version: undefined };
+  return { failing: [], uptimeMs: 0, versionLeadMs: 0, disk: undefined };
 }
 
 export const NodeHealth: MessageFns<NodeHealth> = {
@@ -2176,9 +2189,6 @@ export const NodeHealth: MessageFns<NodeHealth> = {
     }
     if (message.disk !== undefined) {
       NodeHealth_DiskUse.encode(message.disk, writer.uint32(34).fork()).join();
-    }
-    if (message.version !== undefined) {
-      writer.uint32(242).string(message.version);
     }
     return writer;
   },
@@ -2228,14 +2238,6 @@ export const NodeHealth: MessageFns<NodeHealth> = {
             message.disk = NodeHealth_DiskUse.decode(reader, reader.uint32());
             continue;
           }
-          case 30: {
-            if (tag !== 242) {
-              break;
-            }
-
-            message.version = reader.string();
-            continue;
-          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2259,7 +2261,6 @@ export const NodeHealth: MessageFns<NodeHealth> = {
     message.disk = (object.disk !== undefined && object.disk !== null)
       ? NodeHealth_DiskUse.fromPartial(object.disk)
       : undefined;
-    message.version = object.version ?? undefined;
     return message;
   },
 };
