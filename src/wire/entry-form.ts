@@ -13,6 +13,7 @@ import {
   type VersionedValue,
 } from '../model/versioned-value.ts';
 import { keyFromWire, keyToWire } from './key-form.ts';
+import { requestShapes } from './message-shapes.ts';
 import { decodeStrictly } from './protobuf.ts';
 import { exactFromWire, exactToWire } from './value-form.ts';
 import { timestampToMs, timestampToWire, writeTimeToWire } from './version-form.ts';
@@ -98,18 +99,22 @@ export function entryFromWire(entry: Entry): KeyedRecord {
  * @throws QuorateError INVALID_ARGUMENT
  */
 export function decodeImport(message: Buffer): ImportEntriesRequest {
-  return decodeStrictly((reader) => {
-    let entries = 0;
-    while (reader.pos < reader.len) {
-      const [field, wireType] = reader.tag();
-      reader.skip(wireType, field);
-      if (field === 1 && ++entries > requestsInFlightMax) {
-        throw new RangeError(`an import request may have ${requestsInFlightMax} entries at most`);
+  return decodeStrictly(
+    (reader) => {
+      let entries = 0;
+      while (reader.pos < reader.len) {
+        const [field, wireType] = reader.tag();
+        reader.skip(wireType, field);
+        if (field === 1 && ++entries > requestsInFlightMax) {
+          throw new RangeError(`an import request may have ${requestsInFlightMax} entries at most`);
+        }
       }
-    }
-    reader.pos = 0;
-    return ImportEntriesRequest.decode(reader);
-  }, message);
+      reader.pos = 0;
+      return ImportEntriesRequest.decode(reader);
+    },
+    message,
+    requestShapes.importEntries,
+  );
 }
 
 function recordValue({ tombstone, valueForm, expireTime }: Entry): Value | undefined {

@@ -5,7 +5,7 @@ import { QuorateError } from '../base/quorate-error.ts';
 import type { KeyRequest } from '../model/request.ts';
 import { type OutgoingRequest, writeRequest } from './outgoing-request.ts';
 import { bytes, strictReader, varint } from './protobuf.ts';
-import { decodeRequestIn, type RequestKind } from './request-codec.ts';
+import { decodeRequest, decodeRequestIn, type RequestKind } from './request-codec.ts';
 
 const callTag = bytes(1);
 const kinds = [undefined, undefined, 'get', 'put', 'delete', undefined, 'increment'] as const;
@@ -38,7 +38,7 @@ export class PipelineCallReader {
     while (reader.pos < reader.len) {
       const tag = reader.uint32();
       if (tag === callTag) return this.#call(reader);
-      reader.skip(tag & 7, tag >>> 3);
+      skipUnknown(reader, tag);
     }
     return undefined;
   }
@@ -52,31 +52,52 @@ export class PipelineCallReader {
     let kind: RequestKind | undefined;
     let start = 0;
     let stop = 0;
+    // Protobuf merges consecutive occurrences of the same request field.
+    let earlier: Buffer[] | undefined;
     while (reader.pos < end) {
       const tag = reader.uint32();
-      const known = (tag & 7) === 2 ? kinds[tag >>> 3] : undefined;
+      const known = kindOf(tag);
       if (tag === varint(1)) id = reader.uint32();
       else if (tag === varint(5)) timeoutMs = reader.uint32();
       else if (known !== undefined) {
+        earlier = known === kind ? (earlier ?? []) : undefined;
+        earlier?.push(this.#message.subarray(start, stop));
         kind = known;
         const length = reader.uint32();
         start = reader.pos;
         stop = start + length;
         reader.pos = stop;
-      } else reader.skip(tag & 7, tag >>> 3);
+      } else skipUnknown(reader, tag);
     }
     if (reader.pos !== end) throw malformed();
-    const request = () => this.#request(kind, start, stop);
+    const request = () => this.#request(kind, start, stop, earlier);
     return { id, timeoutMs, bytes: end - begin, request };
   }
 
-  #request(kind: RequestKind | undefined, start: number, stop: number): KeyRequest {
+  #request(
+    kind: RequestKind | undefined,
+    start: number,
+    stop: number,
+    earlier: readonly Buffer[] | undefined,
+  ): KeyRequest {
     if (kind === undefined) {
       const message = 'no request: set one of get, put, delete and increment';
       throw QuorateError.invalid('request', message);
     }
+    if (earlier !== undefined) {
+      return decodeRequest(kind, Buffer.concat([...earlier, this.#message.subarray(start, stop)]));
+    }
     return decodeRequestIn(kind, this.#reader, this.#message, { start, stop });
   }
+}
+
+function kindOf(tag: number): RequestKind | undefined {
+  return (tag & 7) === 2 ? kinds[tag >>> 3] : undefined;
+}
+
+function skipUnknown(reader: BinaryReader, tag: number): void {
+  if (tag >>> 3 === 0) throw malformed();
+  reader.skip(tag & 7, tag >>> 3);
 }
 
 function malformed(): Error {

@@ -3,6 +3,8 @@ import { BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire';
 import { asBuffer, decodeText } from '../base/bytes.ts';
 import { valueBytesMax } from '../base/limits.ts';
 import { QuorateError } from '../base/quorate-error.ts';
+import { flatShape, type MessageShape } from './message-shapes.ts';
+import { normalizeMessage } from './normalize-message.ts';
 
 /** The tags of protobuf fields, by the way in which their values are written. */
 export const varint = (field: number) => field << 3;
@@ -51,10 +53,15 @@ export type StrictDecoder<Message> = (reader: BinaryReader) => Message;
  *
  * @throws QuorateError INVALID_ARGUMENT for bytes that are no such message.
  */
-export function decodeStrictly<Message>(decoder: StrictDecoder<Message>, bytes: Buffer): Message {
+export function decodeStrictly<Message>(
+  decoder: StrictDecoder<Message>,
+  bytes: Buffer,
+  shape: MessageShape = flatShape,
+): Message {
   try {
-    return decoder(strictReader(bytes));
+    return decoder(strictReader(normalizeMessage(bytes, shape)));
   } catch (error: unknown) {
+    if (error instanceof QuorateError && error.code === 'INVALID_VALUE') throw error;
     const reason = error instanceof Error ? error.message : String(error);
     throw new QuorateError('INVALID_ARGUMENT', { mayHaveApplied: false, reason });
   }

@@ -20,6 +20,7 @@ import type { KeyedResult, ListQuery, WatchNews, WatchQuery } from '../model/ran
 import { formatVersion } from '../model/version.ts';
 import { keyFromWire, keyToWire } from './key-form.ts';
 import { levelFromWire } from './level-form.ts';
+import { requestShapes } from './message-shapes.ts';
 import { decodeStrictly } from './protobuf.ts';
 import { valueToResponse } from './value-form.ts';
 import { timestampToWire, writeTimeToWire } from './version-form.ts';
@@ -28,7 +29,7 @@ import { timestampToWire, writeTimeToWire } from './version-form.ts';
 
 /** @throws QuorateError INVALID_ARGUMENT, INVALID_KEY or INVALID_CONSISTENCY naming the field. */
 export function decodeList(bytes: Buffer): ListQuery {
-  const request = decodeStrictly(ListRequest.decode, bytes);
+  const request = decodeStrictly(ListRequest.decode, bytes, requestShapes.list);
   const { startAfterForm, limit, reverse } = request;
   const range = listedRange(request.keys);
   const after = startAfterForm && boundFromWire(startAfterForm);

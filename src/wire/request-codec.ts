@@ -26,6 +26,7 @@ import {
 } from './conditional-form.ts';
 import { isKeyLength, keyFromWire } from './key-form.ts';
 import { levelFromWire } from './level-form.ts';
+import { requestShapes } from './message-shapes.ts';
 import { bytes, decodeStrictly, strictReader, varint } from './protobuf.ts';
 import { ttlFromWire } from './ttl-form.ts';
 import { valueFromWire } from './value-form.ts';
@@ -68,7 +69,7 @@ export function decodeByContract(kind: RequestKind, body: Buffer): KeyRequest {
   if (kind === 'delete') {
     return writeOf(kind, decodeStrictly(DeleteRequest.decode, body), { value: undefined });
   }
-  const request = decodeStrictly(PutRequest.decode, body);
+  const request = decodeStrictly(PutRequest.decode, body, requestShapes.put);
   const value = valueFromWire(request.valueForm);
   return writeOf(kind, request, { value, ttlMs: ttlFromWire(request.ttl) });
 }
@@ -90,7 +91,7 @@ function writeOf(
 }
 
 function decodeIncrement(body: Buffer): KeyRequest {
-  const request = decodeStrictly(IncrementRequest.decode, body);
+  const request = decodeStrictly(IncrementRequest.decode, body, requestShapes.increment);
   const base = baseOf(request);
   checkLevel(base.level);
   const change = { kind: 'add', by: request.by ?? 1n, ttlMs: ttlFromWire(request.ttl) } as const;
@@ -122,7 +123,10 @@ function readPlain(kind: PlainKind, reader: BinaryReader, stop: number): KeyRequ
   const parts: PlainParts = { key: undefined, value: undefined, level: 0 };
   try {
     while (reader.pos < stop) {
+      // Every plain tag takes one byte. A longer one may have overflowed into a known value.
+      const tagEnd = reader.pos + 1;
       const tag = reader.uint32();
+      if (reader.pos !== tagEnd) return undefined;
       if (tag === levelTag) parts.level = reader.uint32();
       else if (!readKey(tag, reader, parts) && !(kind === 'put' && readValue(tag, reader, parts))) {
         return undefined;
