@@ -102,7 +102,7 @@ async function resultOf(request: KeyRequest): Promise<KeyAnswer | KeyError> {
   if (isJson && !isExact(value)) return putAsItIs(request);
   const form = isJson ? { json: JSON.parse(value) as unknown } : { value };
   const written = verb === 'write' ? { ...form, ...condition, ...(ttl !== '' && { ttl }) } : {};
-  const response = await fetch(`/quorate.v1.KeyValueService/${methods[verb]}`, {
+  const response = await fetch(`./quorate.v1.KeyValueService/${methods[verb]}`, {
     method: 'POST',
     headers: jsonType,
     body: JSON.stringify({ ...formOf(key), consistency: level, explain: true, ...written }),
@@ -112,7 +112,7 @@ async function resultOf(request: KeyRequest): Promise<KeyAnswer | KeyError> {
   if (verb === 'write' && condition && !result.applied) return conflict;
   const { json, ...rest } = { ...result, clockOffsetMs: clockOffsetOf(response) };
   if (json === undefined) return rest;
-  const stored = await fetch(`${pathOf(key)}?consistency=${level}`);
+  const stored = await fetch(`${urlOf(key)}&consistency=${level}`);
   return { ...rest, jsonText: layOut(stored.ok ? await stored.text() : JSON.stringify(json)) };
 }
 
@@ -134,7 +134,7 @@ async function putAsItIs({
       ? { 'if-match': `"${condition.ifVersion}"` }
       : { 'if-none-match': '*' });
   const put = { method: 'PUT', headers: { ...jsonType, ...precondition }, body: value };
-  const response = await fetch(`${pathOf(key)}?${query}`, put);
+  const response = await fetch(`${urlOf(key)}&${query}`, put);
   if (response.ok) return { version: response.headers.get('etag')?.split('"')[1] ?? '' };
   return response.status === 412 ? conflict : ((await response.json()) as KeyError);
 }
@@ -168,8 +168,12 @@ function formOf(key: string): { readonly textKey: string } | { readonly rawKey: 
   return { rawKey: btoa(String.fromCharCode(...bytes)) };
 }
 
-const pathOf = (key: string) =>
-  `/v1/keys/${digitsOf(key)?.replace(/../g, '%$&') ?? encodeURIComponent(key)}`;
+/** Puts the key in the query, because browsers and proxies rewrite `..` and `//` in paths. */
+function urlOf(key: string): string {
+  const bytes = [...new TextEncoder().encode(key)];
+  const digits = digitsOf(key) ?? bytes.map((byte) => byte.toString(16).padStart(2, '0')).join('');
+  return `./v1/keys/?key=hex:${digits}`;
+}
 
 /** What was read, as a text to change and write back in the same kind. */
 export function draftOf(outcome: Outcome | undefined, key: string | undefined) {

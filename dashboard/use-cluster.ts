@@ -66,7 +66,7 @@ export function useCluster(): Sight {
 
 async function askNode(afterMs: number): Promise<DashboardState> {
   const signal = AbortSignal.timeout(answerMsMax);
-  const response = await fetch(`/dashboard/state?after=${afterMs}`, { signal });
+  const response = await fetch(`./dashboard/state?after=${afterMs}`, { signal });
   if (!response.ok) throw new Error(`the node answers ${response.status}`);
   return (await response.json()) as DashboardState;
 }
@@ -74,6 +74,6 @@ async function askNode(afterMs: number): Promise<DashboardState> {
 /** A node that was away may have come back as a newer one, with another page. */
 async function reloadIfChanged(): Promise<void> {
   const own = document.querySelector('script')?.getAttribute('src') ?? '';
-  const html = await (await fetch('/', { headers: { accept: 'text/html' } })).text();
-  if (!html.includes(own)) location.reload();
+  const response = await fetch('./', { headers: { accept: 'text/html' } });
+  if (response.ok && !(await response.text()).includes(own)) location.reload();
 }

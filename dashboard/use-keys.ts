@@ -46,7 +46,7 @@ export function useKeys({ prefix, level, limit }: WantedKeys, written: unknown):
     const list = async () => {
       const query = new URLSearchParams({ prefix, consistency: level, limit: String(limit) });
       try {
-        const response = await fetch(`/v1/keys?${query}`, { signal: ending.signal });
+        const response = await fetch(`./v1/keys?${query}`, { signal: ending.signal });
         const { keys = [], next, message } = (await response.json()) as ListAnswer;
         setListed({ keys, hasMore: next !== undefined, problem: message && briefly(message) });
       } catch {
@@ -86,7 +86,7 @@ export function useChanges(key: string | undefined, onChange: (change: Change) =
       changes?.close();
       changes = undefined;
       if (document.hidden) return;
-      changes = new EventSource(`/v1/watch?${new URLSearchParams({ key, current: 'true' })}`);
+      changes = new EventSource(`./v1/watch?${new URLSearchParams({ key, current: 'true' })}`);
       changes.onmessage = ({ data }) => {
         const { changes: [change] = [] } = JSON.parse(data) as { changes?: readonly Change[] };
         if (change === undefined) return;

@@ -105,7 +105,7 @@ describe('JSON on the dashboard', () => {
   before(async () => {
     await door.start();
     mock.method(globalThis, 'fetch', (path: string, init?: RequestInit) =>
-      fetched(`${door.address}${path}`, init),
+      fetched(new URL(path, door.address), init),
     );
   });
   after(async () => {

@@ -45,7 +45,7 @@ describe('the dashboard of a node', () => {
 
   it('has files that browsers keep, compressed for those who take that', async () => {
     const html = await (await door.fetch('/', asBrowser)).text();
-    const files = [...html.matchAll(/"(\/dashboard\/[^"]+)"/g)].map(([, path = '']) => path);
+    const files = [...html.matchAll(/"\.(\/dashboard\/[^"]+)"/g)].map(([, path = '']) => path);
     assert.equal(files.length, 2);
     for (const path of files) {
       const [zipped, plain] = await Promise.all([
