@@ -85,15 +85,29 @@ function checkVersion(version: string | string[] | undefined): void {
 /** The answers of a stream, each in an envelope, and how it ended. */
 async function* envelopes(
   method: Extract<ContractMethod, { isStream: true }>,
-  { body, context }: HttpRequest,
+  { body, context, onDeadline }: HttpRequest,
   isJson: boolean,
   logger: Logger,
 ): AsyncIterable<Uint8Array> {
+  const deadline = new AbortController();
+  const { signal } = deadline;
+  onDeadline(() =>
+    deadline.abort(new QuorateError('READ_TIMEOUT', {}, 'connect-timeout-ms has passed')),
+  );
+  const onCancel = (cancel: () => void): void => {
+    context.onCancel?.(cancel);
+    signal.addEventListener('abort', cancel);
+  };
   try {
-    const answers = method.handle(method.decode(await messageIn(body), isJson), context);
-    for await (const answer of answers) yield envelope(method.encode(answer, isJson));
+    const request = method.decode(await messageIn(body), isJson);
+    signal.throwIfAborted();
+    for await (const response of method.handle(request, { ...context, onCancel })) {
+      signal.throwIfAborted();
+      yield envelope(method.encode(response, isJson));
+    }
+    signal.throwIfAborted();
     yield endOfStream();
   } catch (thrown: unknown) {
-    yield endOfStream(errorToConnect(narrowed(thrown, logger)).body);
+    yield endOfStream(errorToConnect(narrowed(signal.reason ?? thrown, logger)).body);
   }
 }

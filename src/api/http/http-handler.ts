@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { timeoutMsDefault } from '../../base/limits.ts';
+import { timeoutMsDefault, timerMsMax } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { CallContext } from '../../model/request.ts';
 import type { Clock } from '../../runtime/clock.ts';
@@ -44,7 +44,7 @@ export interface HttpComponents {
 export type HttpHandler = (request: IncomingMessage, response: ServerResponse) => void;
 
 export function httpHandler(components: HttpComponents): HttpHandler {
-  const { logger, hosts, guard, outbox } = components;
+  const { logger, hosts, guard, outbox, transportClock: clock } = components;
   const bodies = new Bodies(components.transportClock, components.inbox);
   const deliveries = new Deliveries(outbox);
   const table = new RouteTable(components.routes);
@@ -58,7 +58,7 @@ export function httpHandler(components: HttpComponents): HttpHandler {
     lines.set(socket, line);
     line
       .enter(response)
-      .then(() => answer({ hosts, guard, bodies, table, outbox }, request, response))
+      .then(() => answer({ clock, hosts, guard, bodies, table, outbox }, request, response))
       .catch((thrown: unknown) => errorAnswer(narrowed(thrown, logger)))
       .then((ready) => ready && sendAnswer(request, response, ready, outbox, delivery))
       .catch((thrown: unknown) => {
@@ -69,6 +69,7 @@ export function httpHandler(components: HttpComponents): HttpHandler {
 }
 
 interface Parts {
+  readonly clock: Clock;
   readonly hosts: KnownHosts;
   readonly guard: HttpComponents['guard'];
   readonly bodies: Bodies;
@@ -78,15 +79,14 @@ interface Parts {
 
 /** @returns the answer; `undefined` if nobody waits for one. */
 async function answer(
-  { hosts, guard, bodies, table, outbox }: Parts,
+  { clock, hosts, guard, bodies, table, outbox }: Parts,
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<HttpAnswer | undefined> {
-  const { url = '', method = '', headers } = request;
-  const [path = '', ...search] = url.split('?');
+  const { method = '', headers } = request;
+  const { host, path, search } = targetOf(request);
   const routes = table.find(path);
   const route = routes.find((each) => each.method === (method === 'HEAD' ? 'GET' : method));
-  const host = headers.host ?? (headers[':authority'] as string | undefined);
   if (route?.isForAnyHost !== true && !hosts.includes(host)) return foreignHost(host);
   if (route === undefined) return noRoute(table, path, method, routes);
   const { socket } = request;
@@ -101,7 +101,7 @@ async function answer(
   const mediaType = mediaTypeOf(headers['content-type']);
   const wrongBody = checkBody(route, mediaType, headers['content-encoding']);
   if (wrongBody !== undefined) return wrongBody;
-  const query = parseQuery(search.join('?'), route.parameters);
+  const query = parseQuery(search, route.parameters);
   const timeoutMs = timeoutIn(headers['connect-timeout-ms']);
   let body: Buffer | HttpAnswer | undefined = Buffer.alloc(0);
   if (route.bodyBytesMax !== undefined) {
@@ -112,17 +112,46 @@ async function answer(
   }
   if (!Buffer.isBuffer(body)) return body;
   const context: CallContext = {
-    timeoutMs,
+    timeoutMs: timeoutMs === undefined ? timeoutMsDefault : answerWithinMs(timeoutMs),
     onCancel: (cancel) => response.on('close', () => response.writableEnded || cancel()),
     caller,
   };
   const rest = path.slice(route.path.indexOf('{') >>> 0);
   // Whoever asks whether the node is alive must not take a crowd for its death.
   if (route.isForAnyHost !== true) outbox.requireRoom();
-  const asked = { rest, query, headers, mediaType, body, incoming: request, context, user };
+  const onDeadline = (callback: () => void): void => {
+    if (timeoutMs === undefined) return;
+    const timer = clock.schedule(Math.min(timeoutMs, timerMsMax), callback);
+    response.on('close', () => timer.cancel());
+  };
+  const asked = {
+    rest,
+    query,
+    headers,
+    mediaType,
+    body,
+    incoming: request,
+    context,
+    user,
+    onDeadline,
+  };
   const ready = await route.handle(asked);
   if (ready.body instanceof Uint8Array) outbox.requireRoomFor(ready.body.length);
   return ready;
+}
+
+interface RequestTarget {
+  readonly host: string | undefined;
+  readonly path: string;
+  readonly search: string;
+}
+
+/** A target in absolute form overrides the `Host` header (RFC 9112, section 3.2.2). */
+function targetOf({ url = '', headers }: IncomingMessage): RequestTarget {
+  const [, authority, path, search = ''] =
+    /^(?:https?:\/\/([^/?]*))?([^?]*)\??(.*)$/is.exec(url) ?? [];
+  const host = authority ?? headers.host ?? (headers[':authority'] as string | undefined);
+  return { host, path: path || '/', search };
 }
 
 function mediaTypeOf(contentType: string | undefined): string {
@@ -130,10 +159,10 @@ function mediaTypeOf(contentType: string | undefined): string {
 }
 
 /** How long the caller waits. @throws QuorateError INVALID_ARGUMENT */
-function timeoutIn(header: string | string[] | undefined): number {
-  if (header === undefined) return timeoutMsDefault;
+function timeoutIn(header: string | string[] | undefined): number | undefined {
+  if (header === undefined) return undefined;
   const text = String(header);
-  if (/^\d{1,10}$/.test(text)) return answerWithinMs(Number(text));
+  if (/^\d{1,10}$/.test(text)) return Number(text);
   const message = `connect-timeout-ms is "${text}": give whole milliseconds, of 10 digits at most`;
   throw QuorateError.invalid('connect-timeout-ms', message);
 }
@@ -146,7 +175,7 @@ function checkBody(
   mediaType: string,
   encoding = 'identity',
 ): HttpAnswer | undefined {
-  if (encoding !== 'identity') {
+  if (!/^(identity)?$/i.test(encoding)) {
     const message = `the body is compressed (${encoding}): send it as it is`;
     const headers = { 'accept-encoding': 'identity' };
     return refusal(415, 'UNIMPLEMENTED', message, { code: 'unimplemented', headers });
@@ -160,7 +189,7 @@ function checkBody(
 }
 
 function foreignHost(host: string | undefined): HttpAnswer {
-  const message = `this node does not know the name "${host}" as its own: use its address, or start the nodes with --allowed-hosts ${host}`;
+  const message = `this node does not know the name "${host}" as its own: use its address, or start the nodes with --allowed-hosts ${host?.replace(/:\d*$/, '')}`;
   return refusal(403, 'PERMISSION_DENIED', message);
 }
 

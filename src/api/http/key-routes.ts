@@ -1,23 +1,23 @@
 import { decodeText } from '../../base/bytes.ts';
 import { valueBytesMax } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
-import type { Condition } from '../../model/condition.ts';
+import { type Condition, holds } from '../../model/condition.ts';
 import type {
   ConditionalResult,
   ReadResult,
   WriteRequest,
   WriteResult,
 } from '../../model/request.ts';
-import { formatVersion } from '../../model/version.ts';
+import { formatVersion, type Version } from '../../model/version.ts';
 import type { Value, ValueKind } from '../../model/versioned-value.ts';
 import { formatTime } from '../../runtime/format-time.ts';
 import { checkLevel } from '../../wire/conditional-form.ts';
 import { keyFromPath } from '../../wire/key-form.ts';
 import { valueFromJsonText } from '../../wire/value-form.ts';
 import type { Handlers } from '../engine.ts';
-import { conditionIn, etagOf, isKnown } from './conditions.ts';
+import { conditionsIn, etagOf, listsVersion } from './conditions.ts';
 import { refusal } from './errors.ts';
-import { levelIn, ttlIn } from './query.ts';
+import { keyIn, levelIn, ttlIn } from './query.ts';
 import type { HttpAnswer, HttpRequest, Route } from './route.ts';
 
 /** What reads and writes single keys. */
@@ -33,7 +33,7 @@ export function keyRoutes(handlers: KeyHandlers): readonly Route[] {
     {
       ...shared,
       method: 'GET',
-      parameters: ['consistency'],
+      parameters: ['consistency', 'key'],
       answers: {
         200: 'The value. `ETag` is its version.',
         304: 'The version is the one in `If-None-Match`.',
@@ -47,7 +47,7 @@ export function keyRoutes(handlers: KeyHandlers): readonly Route[] {
     {
       ...shared,
       method: 'PUT',
-      parameters: ['consistency', 'ttl'],
+      parameters: ['consistency', 'ttl', 'key'],
       bodyBytesMax: valueBytesMax,
       answers: {
         201: 'The value is stored, and the key was absent, as `If-None-Match: *` demands.',
@@ -61,7 +61,7 @@ export function keyRoutes(handlers: KeyHandlers): readonly Route[] {
     {
       ...shared,
       method: 'DELETE',
-      parameters: ['consistency'],
+      parameters: ['consistency', 'key'],
       answers: { 204: 'The key is deleted, or was absent.' },
       handle: (request) => write(handlers, 'delete', request, { value: undefined }),
     },
@@ -75,15 +75,26 @@ async function write(
   written: Pick<WriteRequest, 'value' | 'ttlMs'>,
 ): Promise<HttpAnswer> {
   const base = baseOf(request);
-  const condition = conditionIn(request);
-  if (condition === undefined) {
+  const conditions = conditionsIn(request);
+  if (conditions === undefined) {
     const result = await handlers[kind]({ kind, ...base, ...written }, request.context);
     return { status: 204, headers: { etag: etagOf((result as WriteResult).version) } };
   }
   checkLevel(base.level);
-  const change = { kind: 'write', condition, ...written } as const;
-  const result = await handlers[kind]({ kind, ...base, change }, request.context);
-  return conditionalAnswer(condition, result as ConditionalResult);
+  const untried = [...conditions];
+  for (let condition = untried.shift(); condition !== undefined; ) {
+    const change = { kind: 'write', condition, ...written } as const;
+    const result = (await handlers[kind](
+      { kind, ...base, change },
+      request.context,
+    )) as ConditionalResult;
+    // A failed attempt reports the current version, so only that one of the other tags is worth trying.
+    const current = result.isApplied ? undefined : result.current.record?.version;
+    const index = untried.findIndex((other) => holds(other, current, undefined, undefined));
+    if (result.isApplied || index === -1) return conditionalAnswer(condition, result);
+    [condition] = untried.splice(index, 1);
+  }
+  return refusal(412, unmet, 'If-Match contains no ETag that this store issued');
 }
 
 function conditionalAnswer({ kind }: Condition, result: ConditionalResult): HttpAnswer {
@@ -94,15 +105,23 @@ function conditionalAnswer({ kind }: Condition, result: ConditionalResult): Http
   }
   const { record } = result.current;
   if (record?.value === undefined) return refusal(412, unmet, 'the key has no value');
-  const headers = { etag: etagOf(record.version) };
-  const message = `the key has a value of version ${formatVersion(record.version)}`;
+  return versionMismatch(record.version);
+}
+
+function versionMismatch(version: Version): HttpAnswer {
+  const headers = { etag: etagOf(version) };
+  const message = `the key has a value of version ${formatVersion(version)}`;
   return refusal(412, unmet, message, { headers });
 }
 
 const unmet = 'CONDITION_NOT_MET';
 
 function baseOf({ rest, query }: HttpRequest) {
-  return { key: keyFromPath(rest), level: levelIn(query), isExplained: false };
+  // Proxies and URL parsers rewrite `//` and `..` in a path, so the key may also come in the query.
+  const key = keyIn(query, 'key');
+  if (key !== undefined && rest !== '')
+    throw QuorateError.invalid('key', 'give the key in the path or in the query, not in both');
+  return { key: key ?? keyFromPath(rest), level: levelIn(query), isExplained: false };
 }
 
 /** Never `text/html`: what anybody may store must not run as a part of the dashboard. */
@@ -119,12 +138,17 @@ function readAnswer(request: HttpRequest, { record, expireTimeMs }: ReadResult):
     etag: etagOf(record.version),
     ...(expireTimeMs !== undefined && { 'quorate-expire-time': formatTime(expireTimeMs) }),
   };
-  if (isKnown(request, record.version)) return { status: 304, headers };
+  const { 'if-match': match = '*', 'if-none-match': noneMatch } = request.headers;
+  if (!listsVersion(match, record.version)) return versionMismatch(record.version);
+  if (listsVersion(noneMatch, record.version)) return { status: 304, headers };
   return { status: 200, headers: { ...headers, 'content-type': contentTypes[kind] }, body: bytes };
 }
 
 /** What `curl -d` says of anything, and what it says with `-T`. */
 const saysNothing: readonly string[] = ['application/x-www-form-urlencoded', ''];
+
+/** Charsets whose bytes can be valid UTF-8 while meaning different text. */
+const lookalikeCharset = /;\s*charset="?(utf-?(7|16|32)|ucs-?[24]|unicode(?!-1-1-utf-8)|iso-2022)/i;
 
 /** The value in the body, of the kind that its type names. @throws QuorateError INVALID_VALUE */
 function valueIn({ mediaType, headers, body: bytes }: HttpRequest): Value {
@@ -140,8 +164,10 @@ function valueIn({ mediaType, headers, body: bytes }: HttpRequest): Value {
   if (/^application\/(.+\+)?json$/.test(mediaType)) return valueFromJsonText(bytes);
   const isText = mediaType.startsWith('text/');
   if (!isText && !saysNothing.includes(mediaType)) return { kind: 'bytes', bytes };
+  const isUtf8 =
+    decodeText(bytes) !== undefined && !lookalikeCharset.test(headers['content-type'] ?? '');
   // Files of bytes may happen to be UTF-8, but hardly without a zero.
-  if (decodeText(bytes) !== undefined && (isText || !bytes.includes(0))) {
+  if (isUtf8 && (isText || !bytes.includes(0))) {
     return { kind: 'text', bytes };
   }
   if (!isText) return { kind: 'bytes', bytes };

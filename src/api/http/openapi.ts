@@ -1,5 +1,6 @@
 import { consistencyLevels } from '../../model/consistency-level.ts';
 import { contractSchemas, type Schema, type SchemaMethod } from '../../wire/contract-schemas.ts';
+import { detailsOf } from './openapi-details.ts';
 import { jsonAnswer, type Route } from './route.ts';
 
 /**
@@ -38,10 +39,24 @@ function openapiDocument(routes: readonly Route[]): unknown {
       license: { name: 'MIT', identifier: 'MIT' },
       description: 'A replicated key-value store. Every node answers all of this at its one port.',
     },
-    servers: [{ url: '/' }],
-    security: [],
+    // Relative to this document, so that it is also right under a proxy's path prefix.
+    servers: [{ url: '.' }],
+    // The empty requirement covers clusters without users, and client certificates.
+    security: [{ bearer: [] }, { basic: [] }, {}],
     paths,
     components: {
+      securitySchemes: {
+        bearer: {
+          type: 'http',
+          scheme: 'bearer',
+          description: 'The API token from `quorate user add`.',
+        },
+        basic: {
+          type: 'http',
+          scheme: 'basic',
+          description: 'The user name, with the API token as password.',
+        },
+      },
       schemas: { ...schemas, Error: errorSchema },
       responses: {
         Error: {
@@ -74,18 +89,36 @@ function methodOperation({ service, name, description, request, answer }: Schema
 function operation(route: Route): unknown {
   const { method, path, summary, parameters = [], bodySchema, answers } = route;
   const [, inPath] = /\{(.*)\}/.exec(path) ?? [];
-  const inQuery = parameters.map((name) => ({ name, in: 'query', ...queryParameters[name] }));
+  const {
+    requestHeaders = [],
+    requestContent,
+    content,
+    responseHeaders: headers,
+  } = detailsOf(method, path);
+  const inQuery = parameters
+    .filter((name) => name !== inPath)
+    // A key is required unless a prefix can take its place.
+    .map((name) => ({
+      name,
+      in: 'query',
+      required: name === 'key' && !parameters.includes('prefix'),
+      ...queryParameters[name],
+    }));
   const pathParameter = { name: inPath, in: 'path', required: true, schema: { type: 'string' } };
   return {
     summary,
-    parameters: inPath === undefined ? inQuery : [pathParameter, ...inQuery],
+    parameters: [...(inPath === undefined ? [] : [pathParameter]), ...inQuery, ...requestHeaders],
+    ...(route.isPublic && { security: [] }),
     ...(bodySchema !== undefined && {
       requestBody: { required: true, content: jsonOf(bodySchema) },
     }),
-    ...(method === 'PUT' && { requestBody: { content: { '*/*': {} } } }),
+    ...(requestContent && { requestBody: { content: requestContent } }),
     responses: {
       ...Object.fromEntries(
-        Object.entries(answers).map(([status, description]) => [status, { description }]),
+        Object.entries(answers).map(([status, description]) => [
+          status,
+          { description, headers, ...(status === '200' && { content }) },
+        ]),
       ),
       ...errorResponses,
     },
@@ -100,13 +133,13 @@ const queryParameters: Readonly<Record<string, Schema>> = {
   },
   consistency: {
     description: 'How many replicas must answer; QUORUM when left out.',
-    schema: { enum: consistencyLevels },
+    schema: { type: 'string', enum: consistencyLevels },
   },
   current: {
     description: 'Whether to send first what is there.',
     schema: { type: 'boolean', default: false },
   },
-  key: { required: true, schema: { type: 'string', minLength: 1 } },
+  key: { schema: { type: 'string', minLength: 1 } },
   limit: {
     description: 'How many keys at most.',
     schema: { type: 'integer', minimum: 1, maximum: 1_000, default: 100 },
@@ -122,7 +155,7 @@ const queryParameters: Readonly<Record<string, Schema>> = {
   },
   ttl: {
     description: 'For how long the value is there, such as `90s`, `15m`, `1h` or `7d`.',
-    schema: { type: 'string', pattern: '^[1-9][0-9]{0,2}(s|m|h|d)$' },
+    schema: { type: 'string', pattern: '^([0-9]+([.][0-9]+)?(ms|s|m|h|d))+$' },
   },
 };
 

@@ -1,3 +1,4 @@
+import { encodeText } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import {
   type ConsistencyLevel,
@@ -6,6 +7,8 @@ import {
   parseConsistencyLevel,
 } from '../../model/consistency-level.ts';
 import { parseDuration } from '../../model/duration.ts';
+import { parseKey } from '../../model/key-spelling.ts';
+import { checkKeyLength } from '../../wire/key-form.ts';
 import { wholeTtl } from '../../wire/ttl-form.ts';
 
 /** What stands behind the `?` of a path, by name. */
@@ -80,4 +83,16 @@ export function wholeIn(query: Query, name: string, max: number): number | undef
   const number = /^\d{1,9}$/.test(text) ? Number(text) : 0;
   if (number >= 1 && number <= max) return number;
   throw QuorateError.invalid(name, `${name} is "${text}": it must be from 1 to ${max}`);
+}
+
+/** A key or prefix, as text or `hex:00ff`. @throws QuorateError INVALID_KEY */
+export function keyIn(query: Query, name: string): Uint8Array | undefined {
+  const text = query.get(name);
+  if (text === undefined || text === '') return undefined;
+  try {
+    const key = parseKey(text);
+    return checkKeyLength(name, typeof key === 'string' ? encodeText(key) : key);
+  } catch (error: unknown) {
+    throw QuorateError.invalid(name, QuorateError.from(error).message, 'INVALID_KEY');
+  }
 }

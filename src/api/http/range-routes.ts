@@ -1,12 +1,10 @@
-import { asBuffer, encodeText } from '../../base/bytes.ts';
-import { QuorateError } from '../../base/quorate-error.ts';
 import { rangeBehind, rangeOfKey, rangeOfPrefix } from '../../model/key-range.ts';
-import { formatKey, parseKey } from '../../model/key-spelling.ts';
-import { checkKeyLength } from '../../wire/key-form.ts';
+import { formatKey } from '../../model/key-spelling.ts';
+import type { WatchQuery } from '../../model/range-request.ts';
 import type { Handlers } from '../engine.ts';
-import { contractMethods } from './contract-method.ts';
-import { levelIn, type Query, switchIn, wholeIn } from './query.ts';
+import { keyIn, levelIn, type Query, switchIn, wholeIn } from './query.ts';
 import { type HttpRequest, jsonAnswer, type Route } from './route.ts';
+import { type WatchEventComponents, watchEvents } from './watch-events.ts';
 
 const limitDefault = 100;
 const limitMax = 1_000;
@@ -15,7 +13,8 @@ const limitMax = 1_000;
  * `/v1/keys` and `/v1/watch`: which keys there are, a page at a time, and what changes, as events that a
  * browser takes up again by itself. Keys are spelled as on the command line: text, or `hex:00ff`.
  */
-export function rangeRoutes(handlers: Handlers): readonly Route[] {
+export function rangeRoutes(components: WatchEventComponents): readonly Route[] {
+  const { handlers } = components;
   return [
     {
       method: 'GET',
@@ -36,7 +35,7 @@ export function rangeRoutes(handlers: Handlers): readonly Route[] {
       handle: (request) => ({
         status: 200,
         headers: { 'content-type': 'text/event-stream' },
-        body: events(handlers, request),
+        body: watchEvents(components, watchedIn(request.query), request),
       }),
     },
   ];
@@ -45,8 +44,8 @@ export function rangeRoutes(handlers: Handlers): readonly Route[] {
 async function pageOf({ list }: Pick<Handlers, 'list'>, { query, context }: HttpRequest) {
   const limit = wholeIn(query, 'limit', limitMax) ?? limitDefault;
   const isReverse = switchIn(query, 'reverse');
-  const after = bytesIn(query, 'after');
-  const all = rangeOfPrefix(bytesIn(query, 'prefix') ?? new Uint8Array());
+  const after = keyIn(query, 'after');
+  const all = rangeOfPrefix(keyIn(query, 'prefix') ?? new Uint8Array());
   const range = after === undefined ? all : rangeBehind(all, after, isReverse);
   // One more than wanted tells whether there is a next page.
   const asked = { range, limit: limit + 1, isKeysOnly: true, isReverse, level: levelIn(query) };
@@ -61,38 +60,9 @@ async function pageOf({ list }: Pick<Handlers, 'list'>, { query, context }: Http
   return { keys: shown, next: `/v1/keys?${next}` };
 }
 
-/** An event is named by its position, which a browser sends when it connects again. */
-function events(
-  handlers: Handlers,
-  { query, headers, context }: HttpRequest,
-): AsyncIterable<Uint8Array> {
-  const watch = contractMethods(handlers).get('/quorate.v1.KeyValueService/Watch');
-  const last = headers['last-event-id'];
-  const key = bytesIn(query, 'key');
-  const prefix = bytesIn(query, 'prefix') ?? new Uint8Array();
-  const asked = {
-    range: key === undefined ? rangeOfPrefix(prefix) : rangeOfKey(key),
-    includesCurrent: switchIn(query, 'current'),
-    position: typeof last === 'string' ? Buffer.from(last, 'base64url') : undefined,
-  };
-  // Whoever may not watch is refused now, while the answer can still have another status.
-  const told = handlers.watch(asked, context);
-  return (async function* () {
-    for await (const news of told) {
-      const id = asBuffer(news.position).toString('base64url');
-      yield Buffer.from(`id: ${id}\ndata: ${watch?.encode(news, true)}\n`);
-    }
-  })();
-}
-
-/** A key or the beginning of one. @throws QuorateError INVALID_KEY */
-function bytesIn(query: Query, name: string): Uint8Array | undefined {
-  const text = query.get(name);
-  if (text === undefined || text === '') return undefined;
-  try {
-    const key = parseKey(text);
-    return checkKeyLength(name, typeof key === 'string' ? encodeText(key) : key);
-  } catch (error: unknown) {
-    throw QuorateError.invalid(name, QuorateError.from(error).message, 'INVALID_KEY');
-  }
+function watchedIn(query: Query): Omit<WatchQuery, 'position'> {
+  const key = keyIn(query, 'key');
+  const prefix = keyIn(query, 'prefix') ?? new Uint8Array();
+  const range = key === undefined ? rangeOfPrefix(prefix) : rangeOfKey(key);
+  return { range, includesCurrent: switchIn(query, 'current') };
 }

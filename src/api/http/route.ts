@@ -54,6 +54,8 @@ export interface HttpRequest {
   readonly context: CallContext;
   /** The authenticated user; absent on public routes and in clusters without users. */
   readonly user?: string | undefined;
+  /** For streams: calls back when `connect-timeout-ms` has passed; never without that header. */
+  readonly onDeadline: (callback: () => void) => void;
 }
 
 export interface HttpAnswer {

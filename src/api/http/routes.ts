@@ -26,7 +26,7 @@ export function httpRoutes({ engine, logger, metrics }: RouteComponents): readon
   const { handlers } = engine;
   const routes = [
     ...keyRoutes(handlers),
-    ...rangeRoutes(handlers),
+    ...rangeRoutes({ handlers, logger }),
     ...contractRoutes({ handlers, logger }),
     ...hashRingRoutes(handlers),
     ...healthRoutes(engine),

@@ -17,7 +17,7 @@ export async function sendAnswer(
   outbox: Outbox,
   delivery: Delivery,
 ): Promise<void> {
-  if (response.destroyed) return;
+  if (isClosed(response, delivery)) return;
   const all = { ...headersOfAll, ...headers };
   if (typeof body === 'string' || body instanceof Uint8Array) {
     const hasBody = status !== 204 && status !== 304;
@@ -28,15 +28,31 @@ export async function sendAnswer(
     else response.end();
     return;
   }
-  response.writeHead(status, all);
+  // Without this header nginx holds back a streamed response until its buffer is full.
+  response.writeHead(status, { ...all, 'x-accel-buffering': 'no' });
   // A watch would never end it.
   if (method === 'HEAD') return void response.end();
   // Whoever watches learns that it is heard before there is news.
   response.flushHeaders();
+  await sendStream(response, body, outbox, delivery);
+}
+
+/** HTTP/2 responses have no `destroyed` property, and writing to a closed one would wait forever. */
+function isClosed(response: ServerResponse, delivery: Delivery): boolean {
+  return response.destroyed || delivery.isOver;
+}
+
+async function sendStream(
+  response: ServerResponse,
+  body: AsyncIterable<Uint8Array>,
+  outbox: Outbox,
+  delivery: Delivery,
+): Promise<void> {
   for await (const chunk of body) {
+    if (isClosed(response, delivery)) return;
     outbox.add(delivery, chunk.length);
     if (!response.write(chunk)) await roomIn(response);
-    if (response.destroyed) return;
+    if (isClosed(response, delivery)) return;
     outbox.taken(delivery, chunk.length);
   }
   response.end();

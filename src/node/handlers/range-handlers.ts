@@ -1,5 +1,6 @@
 import type { Handlers } from '../../api/engine.ts';
 import type { Coordinator } from '../../coordinator/coordinator.ts';
+import { decodePosition } from '../../coordinator/watch/watch-position.ts';
 import type { Watches } from '../../coordinator/watch/watches.ts';
 import type { PackedRecord } from '../../model/packed-records.ts';
 import type { ListPart, ListQuery, WatchNews } from '../../model/range-request.ts';
@@ -16,7 +17,11 @@ export function rangeHandlers(
 ): Pick<Handlers<'KeyValueService'>, 'list' | 'watch'> {
   return {
     list: (query, { onCancel }) => inParts(components.coordinator.list(query, onCancel), query),
-    watch: (query, { onCancel }) => inMessages(components.watches.watch(query, onCancel)),
+    watch: (query, { onCancel }) => {
+      // Reject an invalid position before the response starts, while HTTP can still report 400.
+      if (query.position !== undefined) decodePosition(query.range, query.position);
+      return inMessages(components.watches.watch(query, onCancel), query.position);
+    },
   };
 }
 
@@ -35,9 +40,13 @@ async function* inParts(
 }
 
 /** Takes news apart that is too much for one message. Its position is that of the last part. */
-async function* inMessages(watch: AsyncIterable<WatchNews>): AsyncIterable<WatchNews> {
-  let position: Uint8Array = new Uint8Array();
+async function* inMessages(
+  watch: AsyncIterable<WatchNews>,
+  start: Uint8Array | undefined,
+): AsyncIterable<WatchNews> {
+  let position: Uint8Array = start ?? new Uint8Array();
   for await (const news of watch) {
+    if (news.isRestart) position = new Uint8Array();
     for (let rest = news; ; ) {
       const changes = firstMessageOf(rest.changes);
       // Who watches with others gets the same object as they do.

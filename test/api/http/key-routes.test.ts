@@ -114,10 +114,41 @@ describe('/v1/keys/KEY', () => {
     assert.equal(await remove('*'), 412);
   });
 
+  it('evaluates If-Match lists on reads and writes', async () => {
+    const etag = (await put('/v1/keys/listed', '1')).headers.get('etag');
+    const headers = { 'if-match': `"foreign", "0000000000000001-a", ${etag}` };
+    const statuses: number[] = [];
+    for (const method of ['GET', 'PUT', 'GET', 'PUT', 'DELETE']) {
+      statuses.push((await door.fetch('/v1/keys/listed', { method, headers })).status);
+    }
+    assert.deepEqual(statuses, [200, 204, 412, 412, 412]);
+  });
+
+  it('takes the key from the query, or from a target in absolute form', async () => {
+    await put('/v1/keys/?key=a//../b', 'kept', undefined, { 'content-encoding': 'Identity' });
+    const get = (host: string) =>
+      door.send(
+        `GET http://${host}/v1/keys/a//../b HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n`,
+      );
+    assert.match(await get('shop.example'), /^HTTP.1.1 200 .*kept$/s);
+    assert.match(await get('other.example'), /^HTTP.1.1 403/);
+    assert.equal((await door.fetch('/v1/keys/a?key=b')).status, 400);
+  });
+
+  it('rejects UTF-16 text instead of serving it as UTF-8', async () => {
+    const response = await put(
+      '/v1/keys/a',
+      Buffer.from('hi', 'utf16le'),
+      'text/plain; charset="UTF-16LE"',
+    );
+    assert.equal(response.status, 400);
+  });
+
   it('refuses a write with a condition that it cannot keep', async () => {
     const wrong: readonly (readonly [string, string, number])[] = [
-      ['if-match', '"x"', 400],
-      ['if-match', '"0000000000000001-a", "0000000000000002-a"', 501],
+      ['if-match', 'x', 400],
+      ['if-match', '', 400],
+      ['if-match', '"x,y"', 412],
       ['if-none-match', '"0000000000000001-a"', 501],
       ['if-unmodified-since', 'Thu, 17 Dec 2026 12:00:00 GMT', 501],
     ];
@@ -146,7 +177,7 @@ describe('/v1/keys/KEY', () => {
       [`/v1/keys/${'k'.repeat(1_025)}`, 'x', '', 400, /key has 1025 bytes/],
       ['/v1/keys/50%', 'x', '', 400, /write %25 for it/],
       ['/v1/keys/a?consistency=MOST', 'x', '', 400, /use ONE, TWO, THREE, QUORUM, ALL/],
-      ['/v1/keys/a?ttl=soon', 'x', '', 400, /such as 500ms, 2s or 1m/],
+      ['/v1/keys/a?ttl=soon', 'x', '', 400, /such as 500ms, 2s, 10m or 1h30m/],
       ['/v1/keys/a?ttl=4000d', 'x', '', 400, /up to 3,650 days/],
       ['/v1/keys/a?tlt=1h', 'x', '', 400, /no parameter \\"tlt\\".*takes consistency, ttl/],
       ['/v1/keys/a?ttl=1h&ttl=2h', 'x', '', 400, /ttl is given twice/],
