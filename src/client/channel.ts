@@ -17,6 +17,7 @@ import {
 } from '../wire/error-status.ts';
 import { type Method, methods } from '../wire/methods.ts';
 import { type Credentials, callMetadata, channelCredentials } from './credentials.ts';
+import { type HalfClosableStream, RotatingPipeline } from './rotating-pipeline.ts';
 
 /**
  * How a client connects: nothing is sent twice behind its back, and a node that comes back is found
@@ -62,6 +63,8 @@ export class Channel {
   readonly #metadata: Metadata;
   /** Why the last connection was given up, if there was one. */
   #problem: string | undefined;
+  /** Whether a response came through a proxy. Nodes send neither a `server` nor a `via` header. */
+  #isProxied: boolean | undefined;
 
   /** @throws QuorateError CONFIGURATION for wrong credentials. */
   constructor(target: string, credentials: Credentials = {}) {
@@ -116,7 +119,7 @@ export class Channel {
   ): Promise<Response> {
     const { path, requestSerialize, responseDeserialize, isWrite } = method;
     return new Promise((resolve, reject) => {
-      this.#client.makeUnaryRequest(
+      const call = this.#client.makeUnaryRequest(
         path,
         requestSerialize,
         responseDeserialize,
@@ -128,6 +131,10 @@ export class Channel {
           else resolve(response as Response);
         },
       );
+      if (this.#isProxied !== undefined) return;
+      call.once('metadata', (headers: Metadata) => {
+        this.#isProxied = ['server', 'via'].some((name) => headers.get(name).length > 0);
+      });
     });
   }
 
@@ -165,6 +172,11 @@ export class Channel {
 
   /** Many requests and answers on one stream, whose messages are the caller's business. */
   openPipeline(events: PipelineEvents): PipelineStream {
+    if (this.#isProxied !== true) return this.#openStream(events);
+    return new RotatingPipeline(this.#clock, (each) => this.#openStream(each), events);
+  }
+
+  #openStream(events: PipelineEvents): HalfClosableStream {
     const { path, requestSerialize, responseDeserialize } = methods.pipeline;
     const stream = this.#client.makeBidiStreamRequest(
       path,
@@ -181,7 +193,11 @@ export class Channel {
       const isUntouched = code === 0 || isRefusedStream(details);
       events.onEnd(isUntouched ? undefined : new QuorateError('CONNECTION_FAILED', { reason }));
     });
-    return { write: (message) => stream.write(message), cancel: () => stream.cancel() };
+    return {
+      write: (message) => stream.write(message),
+      cancel: () => stream.cancel(),
+      end: () => stream.end(),
+    };
   }
 
   /** Ends the connection; calls in flight end with CANCELLED or UNAVAILABLE. */

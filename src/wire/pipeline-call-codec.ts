@@ -150,3 +150,23 @@ export function writeCall(
   writer.uint32(varint(5)).uint32(timeoutMs);
   writer.join();
 }
+
+/** Splits a message from {@link PipelineMessageWriter} into batches of at most `bytesMax`, or of one call. */
+export function* splitCalls(
+  message: Buffer,
+  bytesMax: number,
+): Iterable<{ readonly batch: Buffer; readonly calls: number }> {
+  const reader = strictReader(message);
+  let start = 0;
+  let calls = 0;
+  for (; reader.pos < reader.len; calls++) {
+    const callStart = reader.pos;
+    reader.uint32();
+    reader.pos = reader.uint32() + reader.pos;
+    if (calls === 0 || reader.pos - start <= bytesMax) continue;
+    yield { batch: message.subarray(start, callStart), calls };
+    start = callStart;
+    calls = 0;
+  }
+  yield { batch: message.subarray(start), calls };
+}
