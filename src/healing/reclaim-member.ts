@@ -1,26 +1,25 @@
 import { bytesToMapKey, decodeText, encodeText, mapKeyToBytes } from '../base/bytes.ts';
 import { requestLifeMsMax } from '../base/limits.ts';
 import { QuorateError } from '../base/quorate-error.ts';
-import type { ReplicaDirectory } from '../coordinator/ports.ts';
 import { FloorClocks, noFloors } from '../model/floor-clocks.ts';
 import { clockDriftMsMax } from '../model/hybrid-clock.ts';
 import type { Token } from '../model/partitioner.ts';
 import {
   canStore,
+  type GcVoteRequest,
   type KeyedVersion,
   type ReclaimRequest,
   type ReplicaReply,
   type ReplicaStanding,
   refused,
 } from '../model/replica-messages.ts';
-import type { RingKeeper } from '../model/ring.ts';
 import { TokenSet } from '../model/token-set.ts';
 import { clockAtMs, laterClock } from '../model/version.ts';
-import type { NodeContext } from '../runtime/node-context.ts';
 import type { DebtLedger } from '../storage/debt-ledger.ts';
 import type { Storage } from '../storage/storage.ts';
-import type { TokenFloors } from '../storage/token-floors.ts';
 import { askReplica } from './ask-replica.ts';
+import { castVote, isDecisiveCommit } from './gc-consensus.ts';
+import { GcRecovery, type GcRecoveryContext } from './gc-recovery.ts';
 import { notedAtOnce, type TokenCopier } from './token-copier.ts';
 
 /**
@@ -29,16 +28,13 @@ import { notedAtOnce, type TokenCopier } from './token-copier.ts';
  *
  * From its seal to the end of a round a replica has to refuse what it could take before and after: for
  * some milliseconds, and whoever is refused may wait for that end. If the leader falls silent in between,
- * the replica leaves the round. Then it asks the others whether one of them was told to raise its floor, in
- * which case it does so too, or takes its seal back.
+ * the replica leaves the round and GcRecovery resolves it. A round that includes a 0.1.0 node has no vote:
+ * the replica commits if another follower has committed, and aborts once all followers have left.
  */
-export interface ReclaimMemberContext extends NodeContext {
-  readonly ring: RingKeeper;
-  readonly floors: TokenFloors;
+export interface ReclaimMemberContext extends GcRecoveryContext {
   readonly storage: Pick<Storage, 'versionOf' | 'doubtedKeys'>;
   /** The node's replica. */
   readonly replica: { readonly standing: ReplicaStanding };
-  readonly replicas: ReplicaDirectory;
   readonly copier: Pick<TokenCopier, 'copyNoted'>;
   readonly ledger: Pick<DebtLedger, 'isClear'>;
   /** Told when floors were raised. */
@@ -74,12 +70,18 @@ const waitMsMax = 500;
 const silenceMsMax = 3_000;
 
 export class ReclaimMember {
+  readonly recovery: GcRecovery;
   readonly #context: ReclaimMemberContext;
   /** By id; no two have a token in common. */
   readonly #rounds = new Map<bigint, Round>();
 
   constructor(context: ReclaimMemberContext) {
     this.#context = context;
+    this.recovery = new GcRecovery(context, (token) =>
+      [...this.#rounds.values()].some(
+        ({ state, tokens }) => state === 'sealed' && tokens.has(token),
+      ),
+    );
     context.ring.onChange((ring, before) => {
       if (ring.lastMove === before.lastMove) return;
       // The replicas of its tokens are others now, which know nothing of it.
@@ -91,6 +93,8 @@ export class ReclaimMember {
   async answer(request: ReclaimRequest): Promise<ReplicaReply> {
     try {
       if (request.operation === 'list-reclaim') return await this.#list(request.round, request.key);
+      if ('clock' in request && request.operation !== 'join-reclaim')
+        return await this.#vote(request);
       const isDone = await this.#step(request);
       if (!isDone) return refused('not-now');
       return { outcome: 'floors', floors: this.#context.floors.newest.toBytes() };
@@ -140,7 +144,18 @@ export class ReclaimMember {
     return true;
   }
 
-  #step(request: Exclude<ReclaimRequest, { operation: 'list-reclaim' }>): Promise<boolean> {
+  async #vote(request: GcVoteRequest): Promise<ReplicaReply> {
+    const { gcVotes, node } = this.#context;
+    const reply = await castVote(gcVotes, request);
+    const [vote, round] = [gcVotes.get(request.round), this.#rounds.get(request.round)];
+    const isAccepted = reply.outcome === 'gc-vote' && reply.isCommit;
+    if (isAccepted && vote && round && isDecisiveCommit(vote, node)) await this.#raise(round);
+    return reply;
+  }
+
+  #step(
+    request: Exclude<ReclaimRequest, GcVoteRequest | { operation: 'list-reclaim' }>,
+  ): Promise<boolean> {
     if (request.operation === 'read-floors') return Promise.resolve(true);
     if (request.operation === 'join-reclaim') {
       const { round, tokens, clock } = request;
@@ -156,7 +171,8 @@ export class ReclaimMember {
       case 'settle-reclaim':
         return this.#settle(round);
       case 'seal-reclaim':
-        return this.#seal(round);
+      case 'prepare-reclaim':
+        return this.#seal(round, request.operation === 'prepare-reclaim');
       case 'raise-reclaim':
         return this.#raise(round);
       case 'end-reclaim':
@@ -166,6 +182,7 @@ export class ReclaimMember {
 
   #join(id: bigint, tokens: TokenSet, clock: bigint): boolean {
     const { clock: time, ledger, node, replica, ring } = this.#context;
+    if (this.recovery.isVoting(tokens)) return false;
     for (const round of this.#rounds.values()) {
       if (!round.tokens.common(tokens).isEmpty) this.#forget(round);
     }
@@ -258,8 +275,8 @@ export class ReclaimMember {
     return areCopied.every(Boolean) && this.#rounds.get(round.id) === round;
   }
 
-  async #seal(round: Round): Promise<boolean> {
-    const { clock, floors } = this.#context;
+  async #seal(round: Round, hasVote: boolean): Promise<boolean> {
+    const { clock, floors, gcVotes } = this.#context;
     if (round.state !== 'open') return false;
     round.state = 'sealed';
     round.wait = new Promise((resolve) => {
@@ -269,8 +286,21 @@ export class ReclaimMember {
       };
     });
     clock.schedule(waitMsMax, () => round.endWait());
-    clock.schedule(silenceMsMax, () => void this.#endAlone(round));
-    await floors.seal(round.tokens.tokens(), () => round.clock);
+    clock.schedule(silenceMsMax, () =>
+      hasVote ? this.#forget(round) : void this.#endAlone(round),
+    );
+    const tokens = round.tokens.tokens().filter((token) => floors.sealOf(token) < round.clock);
+    const subject = {
+      round: round.id,
+      tokens,
+      threshold: round.clock,
+      acceptors: this.#replicasOf(round),
+    };
+    const voted =
+      hasVote && gcVotes.set({ ...subject, promised: 0n, accepted: 0n, isCommit: false });
+    const closed = floors.seal(tokens, () => round.clock);
+    this.recovery.wake();
+    await Promise.all([voted, closed]);
     return this.#rounds.get(round.id) === round;
   }
 

@@ -1,5 +1,6 @@
 import { QuorateError } from '../base/quorate-error.ts';
 import type { ReplicaDirectory } from '../coordinator/ports.ts';
+import type { CapabilityGate } from '../model/capabilities.ts';
 import type { ClockMonitor } from '../model/clock-monitor.ts';
 import { FloorClocks, noFloors } from '../model/floor-clocks.ts';
 import type { Token } from '../model/partitioner.ts';
@@ -11,6 +12,8 @@ import type { NodeContext } from '../runtime/node-context.ts';
 import type { Storage } from '../storage/storage.ts';
 import type { TokenFloors } from '../storage/token-floors.ts';
 import { askReplica } from './ask-replica.ts';
+import { proposeCommit } from './gc-consensus.ts';
+import type { GcRecovery } from './gc-recovery.ts';
 import { Pause } from './pause.ts';
 import { floorClock, shortLivedAgeMs } from './reclaim-member.ts';
 import { reclaimWalk } from './reclaim-walk.ts';
@@ -37,15 +40,14 @@ import { reclaimWalk } from './reclaim-walk.ts';
  * 5. **settle**: each replica copies from all others what they have noted since step 3. When all have, each
  *    has looked at all that the others held below F when that stood still, and missed nothing: below F
  *    they hold the same, for ever.
- * 6. **raise**: only then each takes F as its floor, the leader last.
+ * 6. **raise**: a majority votes to commit (gc-consensus.ts), and each replica takes F as its floor.
  *
  * So no step trusts a clock; the ages only make sure that nobody notices. Creates on absent keys get versions
  * below F all the time. They are noted, not refused, except in the milliseconds from step 4 to step 6, in
  * which they wait. If a round ends halfway:
  *
  * - Some have sealed, none was told to raise: the leader has them take the seal back, or they do so
- *   themselves when it falls silent; see ReclaimMember. What was sealed by a process that has ended is
- *   seen to by the next round, at once.
+ *   themselves when it falls silent; see ReclaimMember. After a restart, GcRecovery resolves the round.
  * - Some have raised: "absent" is answered with F by these and with G, or a tombstone below F, by the
  *   others. A read that sees F writes it back like any newest version; a replica that is sent a floor
  *   takes it as its own, for it has sealed it. The next round finishes the rest.
@@ -66,6 +68,8 @@ export interface TombstoneReclaimContext extends NodeContext {
   readonly floors: TokenFloors;
   readonly storage: Storage;
   readonly tombstoneAgeMs: number;
+  readonly capabilities: Pick<CapabilityGate, 'allSupport'>;
+  readonly recovery: Pick<GcRecovery, 'start' | 'stop'>;
 }
 
 /** How long tombstones are kept after their deletes. */
@@ -108,7 +112,8 @@ export class TombstoneReclaim {
   }
 
   start(): void {
-    const { clock, random, ring } = this.#context;
+    const { clock, random, recovery, ring } = this.#context;
+    recovery.start();
     this.#findInterrupted();
     ring.onChange(({ change }) => {
       if (change === undefined) this.#findInterrupted();
@@ -128,7 +133,7 @@ export class TombstoneReclaim {
   async stop(): Promise<void> {
     this.#timer?.cancel();
     this.#pause.end();
-    await this.#running;
+    await Promise.all([this.#running, this.#context.recovery.stop()]);
   }
 
   /** Looks soon, because floors were raised. */
@@ -238,10 +243,11 @@ export class TombstoneReclaim {
     if (!(await this.#copyAll(replicas, tokens, round))) return 'held-up';
     const settle = { operation: 'settle-reclaim', round } as const;
     if ((await this.#askAll(replicas, settle)) === undefined) return 'held-up';
-    const seal = { operation: 'seal-reclaim', round } as const;
+    const hasVote = this.#context.capabilities.allSupport('gc-consensus');
+    const seal = { operation: hasVote ? 'prepare-reclaim' : 'seal-reclaim', round } as const;
     const isSealed = (await this.#askAll(replicas, seal)) !== undefined;
     if (isSealed && (await this.#askAll(replicas, settle)) !== undefined) {
-      return this.#tellToRaise(replicas, tokens, round);
+      return hasVote ? this.#commit(replicas, round) : this.#tellToRaise(replicas, tokens, round);
     }
     const end = { operation: 'end-reclaim', round } as const;
     if ((await this.#askAll(replicas, end)) === undefined) {
@@ -250,7 +256,16 @@ export class TombstoneReclaim {
     return 'disturbed';
   }
 
+  /** A replica that misses the outcome learns it through GcRecovery. */
+  async #commit(replicas: readonly string[], round: bigint): Promise<'raised' | 'held-up'> {
+    if (!(await proposeCommit(this.#context, round, replicas))) return 'held-up';
+    await this.#askAll(replicas, { operation: 'raise-reclaim', round });
+    return 'raised';
+  }
+
   /**
+   * Commits without a vote, which 0.1.0 nodes do not support.
+   *
    * Has all replicas raise their floors, now that all have sealed and settled. This node comes last, and only
    * if another has done it: should it fail in between, the others can find out without it.
    */

@@ -15,6 +15,8 @@ export const capabilities = [
   'increment-batches',
   // Conditional writes honour the ring's version baseline.
   'version-baseline',
+  // The replicas decide by Paxos whether a tombstone GC round commits.
+  'gc-consensus',
 ] as const;
 
 export type Capability = (typeof capabilities)[number];

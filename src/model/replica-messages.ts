@@ -266,8 +266,17 @@ export interface KeyedProposal extends Proposal {
   readonly key: Uint8Array;
 }
 
+/** Asks a replica to promise a ballot, or to accept an outcome, for a tombstone GC round. */
+export interface GcVoteRequest {
+  readonly operation: 'promise-reclaim' | 'commit-reclaim' | 'abort-reclaim';
+  readonly round: bigint;
+  /** The ballot number. */
+  readonly clock: bigint;
+}
+
 /** The steps of a round that raises the floors of tokens; see TombstoneReclaim. */
 export type ReclaimRequest =
+  | GcVoteRequest
   | {
       /** Asks for the floors of all tokens. */
       readonly operation: 'read-floors';
@@ -298,6 +307,7 @@ export type ReclaimRequest =
       readonly operation:
         | 'settle-reclaim'
         | 'seal-reclaim'
+        | 'prepare-reclaim'
         | 'raise-reclaim'
         | 'end-reclaim'
         | 'leave-reclaim';
@@ -351,6 +361,8 @@ export interface ChangesReply {
 }
 
 export type ReplicaReply =
+  /** The outcome of a GC round that the replica accepted last; abort under ballot 0 if none. */
+  | { readonly outcome: 'gc-vote'; readonly ballot: bigint; readonly isCommit: boolean }
   | {
       readonly outcome: 'ok';
       /** What the replica holds after the request; `undefined` if nothing. */

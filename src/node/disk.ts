@@ -11,6 +11,7 @@ import { type SnapshotState, snapshotBytes } from '../storage/directory/snapshot
 import { DurableRing, type KeptRing } from '../storage/durable-ring.ts';
 import { DurableState } from '../storage/durable-state.ts';
 import { DurableStorage } from '../storage/durable-storage.ts';
+import { GcVotes } from '../storage/gc-votes.ts';
 import { KeptTimes } from '../storage/kept-times.ts';
 import type { NodeState } from '../storage/node-state.ts';
 import { Outcomes } from '../storage/outcomes.ts';
@@ -39,6 +40,7 @@ export interface Disk {
   readonly storage: Storage;
   readonly ledger: DebtLedger;
   readonly floors: TokenFloors;
+  readonly gcVotes: GcVotes;
   readonly sharedDigests: SharedDigests;
   readonly tenures: Tenures;
   readonly promises: Promises;
@@ -129,6 +131,7 @@ export async function openDisk(
     storage,
     ledger,
     floors,
+    gcVotes: new GcVotes(tables),
     sharedDigests: new SharedDigests({ ring, storage, floors }),
     tenures,
     promises,

@@ -155,7 +155,7 @@ export class Engine {
     this.#replica = replica;
     this.links = new LinkSet({ ...shared, service: replica, news: () => this.#news() });
     this.#replicas = new NodeReplicaDirectory(node, replica, this.links);
-    const healing = { ...shared, replicas: this.#replicas };
+    const healing = { ...shared, replicas: this.#replicas, capabilities: this.links.capabilities };
     this.healthMonitor = new HealthMonitor({ ...healing, clocks: this.#clocks, links: this.links });
     this.ringChanges = new RingChanges(healing);
     this.baseline = new BaselineKeeper(healing, this.links, this.ringChanges);
@@ -171,7 +171,7 @@ export class Engine {
       onRaised: () => this.reclaim.lookSoon(),
       compareFloors: () => this.#floorExchange.verify(),
     });
-    this.reclaim = new TombstoneReclaim(healing);
+    this.reclaim = new TombstoneReclaim({ ...healing, recovery: member.recovery });
     this.rebuild =
       disk.rebuild &&
       new Rebuild({

@@ -18,7 +18,14 @@ const checkpointRow = 'moved from the journal';
 const ringRow = 'ring';
 const ringCopyRow = 'ring copy';
 const peerPrefix = 'peer/';
-const jsonRows = ['identity', 'tenures', 'rebuilding', 'rebuild-progress', 'compared-at'];
+const jsonRows = [
+  'identity',
+  'tenures',
+  'gc-votes',
+  'rebuilding',
+  'rebuild-progress',
+  'compared-at',
+];
 /** Rows whose readers detect corruption themselves and fall back to a safe value. */
 const recoverableRows = ['floors', 'promised', 'newest clock', 'rebuild-progress', 'compared-at'];
 const knownRows = [...jsonRows, ...recoverableRows, checkpointRow, ringRow];

@@ -79,6 +79,7 @@ export function writeReply(writer: BinaryWriter, { id, reply }: LinkReply): void
 
 function writeRare(writer: BinaryWriter, reply: ReplicaReply): void {
   if (reply.outcome === 'slice') writeSlice(writer.uint32(bytes(15)), reply);
+  else if (reply.outcome === 'gc-vote') writer.uint32(fixed64(3)).fixed64(reply.ballot);
   else if (reply.outcome === 'digested') writeDigests(writer, reply.digests);
   else if (reply.outcome === 'compared') {
     for (const difference of reply.differences) {
@@ -262,6 +263,13 @@ function rareReplyOf(outcome: number, clock: bigint, rare: RareReply): ReplicaRe
       check(promised !== undefined, 'a refusal without the greater ballot');
       return { outcome: 'outvoted', promised };
     }
+    case PeerReply_Outcome.GC_COMMIT:
+    case PeerReply_Outcome.GC_ABORT:
+      return {
+        outcome: 'gc-vote',
+        ballot: clock,
+        isCommit: outcome === PeerReply_Outcome.GC_COMMIT,
+      };
     case PeerReply_Outcome.COPIED:
     case PeerReply_Outcome.COPYING:
       return { outcome: 'copying', isDone: outcome === PeerReply_Outcome.COPIED };
@@ -290,6 +298,9 @@ const outcomes = {
 function outcomeOf(reply: ReplicaReply): number {
   if (reply.outcome === 'copying') {
     return reply.isDone ? PeerReply_Outcome.COPIED : PeerReply_Outcome.COPYING;
+  }
+  if (reply.outcome === 'gc-vote') {
+    return reply.isCommit ? PeerReply_Outcome.GC_COMMIT : PeerReply_Outcome.GC_ABORT;
   }
   if (reply.outcome === 'unknown') return PeerReply_Outcome.FAILED;
   if (reply.outcome !== 'refused') return outcomes[reply.outcome];

@@ -253,6 +253,11 @@ function rareRequestOf(
     case 'watch':
       check(watched !== undefined && key.length <= keyBytesMax, 'a watch of no range');
       return { operation, key, ...watched };
+    case 'promise-reclaim':
+    case 'commit-reclaim':
+    case 'abort-reclaim':
+      return { operation, round, clock };
+    case 'prepare-reclaim':
     case 'settle-reclaim':
     case 'seal-reclaim':
     case 'raise-reclaim':

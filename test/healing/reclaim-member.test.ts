@@ -6,9 +6,10 @@ import { FloorClocks, noFloors } from '../../src/model/floor-clocks.ts';
 import type { ReclaimRequest, ReplicaReply } from '../../src/model/replica-messages.ts';
 import { TokenSet } from '../../src/model/token-set.ts';
 import { clockAtMs, type Version } from '../../src/model/version.ts';
+import { GcVotes } from '../../src/storage/gc-votes.ts';
 import { TokenFloors } from '../../src/storage/token-floors.ts';
 import { versionAt } from '../model/samples.ts';
-import { contextOf, ringOf } from '../support/node-context.ts';
+import { contextOf, noArrivals, ringOf } from '../support/node-context.ts';
 import { PowerCutTables } from '../support/power-cut-tables.ts';
 import { SimulatedHost, SimulatedTime } from '../support/simulated-time.ts';
 
@@ -41,6 +42,8 @@ describe('ReclaimMember', () => {
       node,
       tombstoneAgeMs: 60_000,
       isDurable,
+      gcVotes: new GcVotes(disk.tables),
+      arrivals: noArrivals,
       floors,
       storage: { versionOf: ([key = 0]) => versions.get(key), doubtedKeys: () => doubted },
       copier: {

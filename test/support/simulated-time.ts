@@ -42,6 +42,15 @@ export class SimulatedTime {
     this.#nowMs = untilMs;
   }
 
+  /** Jumps ahead as if every host were suspended: each overdue timer fires once, late. */
+  skip(durationMs: number): void {
+    this.#nowMs += durationMs;
+  }
+
+  sleep(durationMs: number): Promise<void> {
+    return new Promise((resolve) => this.at(this.#nowMs + durationMs, resolve));
+  }
+
   /** Advances until a promise settles, at most `limitMs`. */
   async settle<T>(promise: Promise<T>, limitMs = 60_000): Promise<T> {
     let isSettled = false;
@@ -86,7 +95,7 @@ export class SimulatedTime {
           const event = isOver() ? undefined : this.#takeUntil(untilMs);
           if (event === undefined) end(resolve);
           else {
-            this.#nowMs = event.atMs;
+            this.#nowMs = Math.max(this.#nowMs, event.atMs);
             event.callback?.();
           }
         } catch (error: unknown) {

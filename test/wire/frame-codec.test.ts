@@ -78,6 +78,10 @@ const operations = {
   'take-turn': 28,
   'end-turn': 29,
   digest: 30,
+  'prepare-reclaim': 32,
+  'promise-reclaim': 33,
+  'commit-reclaim': 34,
+  'abort-reclaim': 35,
   unreadable: 0,
 } as const;
 const refusals = {
@@ -230,6 +234,7 @@ function outcomeOf({ reply }: LinkReply): PeerReply_Outcome {
   if (reply.outcome === 'ring-promised') return 22;
   if (reply.outcome === 'arrived') return 23;
   if (reply.outcome === 'digested') return 24;
+  if (reply.outcome === 'gc-vote') return reply.isCommit ? 26 : 27;
   return refusals[reply.reason];
 }
 
@@ -244,7 +249,7 @@ function wireReply(linkReply: LinkReply) {
   return {
     id,
     outcome: outcomeOf(linkReply),
-    versionClock: proposals?.promised ?? version.clock,
+    versionClock: 'ballot' in reply ? reply.ballot : (proposals?.promised ?? version.clock),
     versionNode: version.node,
     versionNumber: version.number,
     record: record && wireRecord(record),

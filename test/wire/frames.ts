@@ -92,11 +92,21 @@ const arbitraryTokenRequest: fc.Arbitrary<ReplicaRequest> = fc.oneof(
     round: anyClock,
     clock: anyClock,
   }),
+  fc.record({
+    operation: fc.constantFrom(
+      'promise-reclaim' as const,
+      'commit-reclaim' as const,
+      'abort-reclaim' as const,
+    ),
+    round: anyClock,
+    clock: anyClock,
+  }),
   fc.record({ operation: fc.constant('open-reclaim' as const), round: anyClock, floors }),
   fc.record({
     operation: fc.constantFrom(
       'settle-reclaim' as const,
       'seal-reclaim' as const,
+      'prepare-reclaim' as const,
       'raise-reclaim' as const,
       'end-reclaim' as const,
       'leave-reclaim' as const,
@@ -232,6 +242,11 @@ function arbitraryReply(ms: number): fc.Arbitrary<ReplicaReply> {
       digests: fc.array(fc.uint8Array({ minLength: 16, maxLength: 16 }), { maxLength: 2 }),
       damaged: fc.array(arbitraryKey, { maxLength: 2 }),
       last: fc.option(arbitraryKey, { nil: undefined }),
+    }),
+    fc.record({
+      outcome: fc.constant('gc-vote' as const),
+      ballot: anyClock,
+      isCommit: fc.boolean(),
     }),
     fc.record({ outcome: fc.constant('floors' as const), floors }),
     fc.record({ outcome: fc.constant('arrived' as const), tokens }),

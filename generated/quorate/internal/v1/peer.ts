@@ -434,6 +434,17 @@ export const PeerRequest_Operation = {
   DIGEST: 30,
   /** HAND_OVER - Say whether others have all that a node had which leaves the ring. */
   HAND_OVER: 31,
+  /**
+   * PREPARE_RECLAIM - Like OPERATION_SEAL_RECLAIM, in a GC round whose outcome the replicas decide by Paxos.
+   * This operation and the next three require the capability "gc-consensus".
+   */
+  PREPARE_RECLAIM: 32,
+  /** PROMISE_RECLAIM - Promise the ballot in `clock` for a GC round. */
+  PROMISE_RECLAIM: 33,
+  /** COMMIT_RECLAIM - Accept, under the ballot in `clock`, that a GC round commits. */
+  COMMIT_RECLAIM: 34,
+  /** ABORT_RECLAIM - Accept, under the ballot in `clock`, that a GC round aborts. */
+  ABORT_RECLAIM: 35,
 } as const;
 
 export type PeerRequest_Operation = typeof PeerRequest_Operation[keyof typeof PeerRequest_Operation];
@@ -471,6 +482,10 @@ export namespace PeerRequest_Operation {
   export type END_TURN = typeof PeerRequest_Operation.END_TURN;
   export type DIGEST = typeof PeerRequest_Operation.DIGEST;
   export type HAND_OVER = typeof PeerRequest_Operation.HAND_OVER;
+  export type PREPARE_RECLAIM = typeof PeerRequest_Operation.PREPARE_RECLAIM;
+  export type PROMISE_RECLAIM = typeof PeerRequest_Operation.PROMISE_RECLAIM;
+  export type COMMIT_RECLAIM = typeof PeerRequest_Operation.COMMIT_RECLAIM;
+  export type ABORT_RECLAIM = typeof PeerRequest_Operation.ABORT_RECLAIM;
 }
 
 /** A vote about the next ring, or what was accepted in an earlier one. */
@@ -763,6 +778,10 @@ export const PeerReply_Outcome = {
   DIGESTED: 24,
   /** UNREADABLE - Refused, certainly nothing stored: the request makes no sense to the replica. */
   UNREADABLE: 25,
+  /** GC_COMMIT - The replica last accepted that the GC round commits, under the ballot in `version_clock`. */
+  GC_COMMIT: 26,
+  /** GC_ABORT - The replica last accepted that the GC round aborts; with ballot 0, it accepted no outcome. */
+  GC_ABORT: 27,
 } as const;
 
 export type PeerReply_Outcome = typeof PeerReply_Outcome[keyof typeof PeerReply_Outcome];
@@ -794,6 +813,8 @@ export namespace PeerReply_Outcome {
   export type ARRIVED = typeof PeerReply_Outcome.ARRIVED;
   export type DIGESTED = typeof PeerReply_Outcome.DIGESTED;
   export type UNREADABLE = typeof PeerReply_Outcome.UNREADABLE;
+  export type GC_COMMIT = typeof PeerReply_Outcome.GC_COMMIT;
+  export type GC_ABORT = typeof PeerReply_Outcome.GC_ABORT;
 }
 
 /** Stands for the keys of a range and their versions. */
