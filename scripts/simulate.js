@@ -4,6 +4,9 @@
  *   node scripts/simulate.js --seeds 1000 --from 0   seeds 0 to 999, each twice to compare hashes
  *   node scripts/simulate.js --seeds 1 --from 447 --faults 0,3   one seed with some of its faults
  *
+ *   --mode M   safety (default): no response is ever wrong
+ *              liveness: a healthy majority serves every operation while the other nodes stay broken
+ *              aged: no call fails in 30 days with default settings
  *   --jobs N   how many at a time; one a core by default
  *   --once     no second run of each seed
  *   --json     the figures as one line of JSON
@@ -18,8 +21,12 @@ import { prepare } from './prepare.js';
 import { fail, root } from './process.js';
 
 const { values } = readArgs();
+const { mode } = values;
+if (!['safety', 'liveness', 'aged'].includes(mode)) {
+  fail(`--mode is "${mode}": use safety, liveness or aged.`, 2);
+}
 const from = wholeNumber('from', values.from);
-const seeds = wholeNumber('seeds', values.seeds);
+const seeds = wholeNumber('seeds', values.seeds ?? (mode === 'aged' ? '20' : '1000'));
 const jobs = wholeNumber('jobs', values.jobs ?? String(availableParallelism()));
 const keptFaults = values.faults
   ?.split(',')
@@ -39,7 +46,8 @@ function readArgs() {
   try {
     return parseArgs({
       options: {
-        seeds: { type: 'string', default: '1000' },
+        mode: { type: 'string', default: 'safety' },
+        seeds: { type: 'string' },
         from: { type: 'string', default: '0' },
         jobs: { type: 'string' },
         faults: { type: 'string' },
@@ -68,6 +76,7 @@ function runJob(job) {
         return;
       }
       worker.postMessage({
+        mode,
         seed: next++,
         isTwice: !values.once,
         isShrunk: true,
@@ -91,7 +100,7 @@ function add({ seed, operations, problems, faults, keptFaults: kept }) {
   if (problems.length === 0) return;
   totals.failed++;
   process.exitCode = 1;
-  const again = `npm run simulate -- --from ${seed} --seeds 1 --faults=${kept.join(',')}`;
+  const again = `npm run simulate -- --mode ${mode} --from ${seed} --seeds 1 --faults=${kept.join(',')}`;
   const lines = [`\nseed ${seed} fails: ${again}`, ...faults, ...problems];
   process.stderr.write(`${lines.join('\n  ')}\n`);
 }

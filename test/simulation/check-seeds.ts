@@ -1,13 +1,21 @@
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
-import { runSeed } from './run-seed.ts';
+import { type Mode, modes } from './modes.ts';
 
 /** Runs seeds, and fails at the first that breaks a promise. */
-export async function checkSeeds(seeds: readonly number[], context: TestContext): Promise<void> {
+export async function checkSeeds(
+  seeds: readonly number[],
+  context: TestContext,
+  mode: Mode = 'safety',
+): Promise<void> {
   let operations = 0;
   for (const seed of seeds) {
-    const run = await runSeed({ seed });
-    assert.deepEqual(run.problems, [], `npm run simulate -- --from ${seed} --seeds 1`);
+    const run = await modes[mode]({ seed });
+    assert.deepEqual(
+      run.problems,
+      [],
+      `npm run simulate -- --mode ${mode} --from ${seed} --seeds 1`,
+    );
     operations += run.operations;
   }
   context.diagnostic(`${seeds.length} seeds, ${operations} operations`);

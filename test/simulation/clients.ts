@@ -40,6 +40,19 @@ export class Clients {
     }
   }
 
+  /** Increments a counter, or reads another key and replaces it with a conditional write. */
+  async update(by: string, key: Uint8Array): Promise<Call> {
+    const wanted = { client: 'updater', by, key, timeoutMs: 2_000 };
+    if (decodeText(key) === String(firstCounter)) return this.#call({ ...wanted, kind: 'add' });
+    const read = await this.#call({ ...wanted, kind: 'get' });
+    if (read.outcome !== 'ok') return read;
+    return this.#call({
+      ...wanted,
+      kind: 'put',
+      condition: read.text === undefined ? 'absent' : read,
+    });
+  }
+
   async #client(client: string, endMs: number): Promise<void> {
     const { time, names } = this.#cluster;
     const random = this.#random;

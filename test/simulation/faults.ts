@@ -20,7 +20,13 @@ export type FaultKind =
   | 'io-error'
   | 'full'
   | 'damage'
+  | 'corrupt-metadata'
   | 'ring';
+
+/** Whether a fault can destroy data that its node has acknowledged. */
+export function isDiskFault(kind: FaultKind): boolean {
+  return kind === 'damage' || kind === 'lose-disk' || kind === 'corrupt-metadata';
+}
 
 export interface Fault {
   /** After the clients have begun. */
@@ -42,8 +48,7 @@ export function planFaults(seed: number, names: readonly string[], profile: Prof
   let disksLost = 0;
   return Array.from({ length: profile.faults }, (): Fault => {
     const kind = random.pick(profile.faultKinds);
-    const isOfDisk = kind === 'damage' || kind === 'lose-disk';
-    const node = isOfDisk ? unlucky : random.pick(names);
+    const node = isDiskFault(kind) ? unlucky : random.pick(names);
     const fault = {
       atMs: random.below(profile.durationMs),
       kind,
@@ -72,6 +77,8 @@ export class Faults {
   /** What cuts links now: each fault ends its own. */
   readonly #cuts = new Set<() => void>();
   #isOver = false;
+  /** Nodes that are never repaired. Once set, no scheduled fault begins or ends. */
+  #abandoned: readonly string[] | undefined;
 
   constructor(cluster: SimulatedCluster, keys: readonly Uint8Array[]) {
     this.#cluster = cluster;
@@ -89,10 +96,19 @@ export class Faults {
     const startMs = time.nowMs;
     for (const fault of faults) {
       time.at(startMs + fault.atMs, () => {
+        if (this.#abandoned !== undefined) return;
         const undo = this.#begin(fault);
-        time.at(time.nowMs + fault.durationMs, undo);
+        time.at(time.nowMs + fault.durationMs, () => {
+          if (this.#abandoned === undefined) undo();
+        });
       });
     }
+  }
+
+  /** Like {@link end}, but some nodes stay as they are for good. */
+  endExcept(nodes: readonly string[]): void {
+    this.#abandoned = nodes;
+    this.end();
   }
 
   /** Ends them all: links and clocks are right, disks have room, and every node runs. */
@@ -102,6 +118,7 @@ export class Faults {
     this.#cuts.clear();
     this.#cluster.network.heal();
     for (const node of this.#cluster.names) {
+      if (this.#abandoned?.includes(node)) continue;
       const host = this.#cluster.host(node);
       host.resume();
       host.skewMs = 0;
@@ -118,7 +135,7 @@ export class Faults {
   /** Starts a node if it does not run, again and again until that works. */
   boot(node: string): void {
     const { time } = this.#cluster;
-    if (!this.#cluster.host(node).isDead) return;
+    if (!this.#cluster.host(node).isDead || this.#abandoned?.includes(node)) return;
     const { skewMs, drift } = this.#cluster.host(node);
     const booted = this.#cluster.boot(node, this.#isOver ? 0 : skewMs);
     const host = this.#cluster.host(node);
@@ -148,6 +165,9 @@ export class Faults {
       case 'lose-disk':
         this.#kill(node, false);
         this.#cluster.wipe(node);
+        return boot;
+      case 'corrupt-metadata':
+        this.#corruptMetadata(node, detail);
         return boot;
       case 'stop':
         return this.#stop(node);
@@ -261,6 +281,13 @@ export class Faults {
     if (detail < 0.7) disk.tables.failFlush(nth);
     else disk.stateFile.failWrite(nth);
     return () => this.boot(node);
+  }
+
+  /** If the node then refuses to start, its operator rebuilds it. */
+  #corruptMetadata(node: string, detail: number): void {
+    this.#kill(node, false);
+    const disk = this.#cluster.disk(node);
+    if (!disk.tables.isFull && disk.flipMetadata(new SeededRandom(detail * 2 ** 32))) disk.wipe();
   }
 
   #damage(node: string, detail: number): void {

@@ -105,6 +105,6 @@ function faultKindsOf(random: SeededRandom, nodes: number, isLosingDisk: boolean
   ];
   const kinds = all.filter(() => random.fraction() < 0.4);
   if (nodes > 3 && random.fraction() < 0.4) kinds.push('ring');
-  if (isLosingDisk) kinds.push('lose-disk');
+  if (isLosingDisk) kinds.push('lose-disk', 'corrupt-metadata');
   return kinds.length === 0 ? [random.pick(all)] : kinds;
 }

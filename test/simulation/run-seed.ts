@@ -7,7 +7,7 @@ import type { Call } from '../checkers/history.ts';
 import { SimulatedCluster, textOf } from '../support/simulated-cluster.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 import { Clients, keysOf } from './clients.ts';
-import { type Fault, Faults, planFaults } from './faults.ts';
+import { type Fault, Faults, isDiskFault, planFaults } from './faults.ts';
 import { Listers } from './listers.ts';
 import { type Profile, profileOf } from './profile.ts';
 import { TraceHash } from './trace-hash.ts';
@@ -43,26 +43,11 @@ export async function runSeed({ seed, ...options }: RunOptions): Promise<RunOutc
   const profile = profileOf(seed, options.profile);
   const random = new SeededRandom(seed);
   const trace = new TraceHash();
-  const share = (most: number, slow: number, slowMs: number) =>
-    random.fraction() < slow ? random.below(slowMs) : random.below(most + 1);
-  const cluster = new SimulatedCluster({
-    nodes: profile.nodes,
-    replicationFactor: Math.min(profile.replicationFactor, profile.nodes),
-    mode: profile.mode,
-    // The keys are numbers, which both put in the same places: only what walks through them differs.
-    partitioner: seed % 2 === 0 ? hashPartitioner : byteOrderedPartitioner,
-    seed: seed ^ 0x5eed,
-    isDurable: true,
-    hintLimits: profile.hintLimits,
-    flushMs: () => 1 + share(profile.flushMsMax - 1, profile.slowFlushes, 300),
-    ...(profile.isNewsUnreliable && {
-      membershipOf: (ring, clock) => new UnreliableNews(ring, { clock, random }),
-    }),
-  });
+  const cluster = clusterOf(seed, profile, random);
   const keys = keysOf(profile);
   const faults = new Faults(cluster, keys);
   cluster.network.delayMs = (from, to) =>
-    share(profile.delayMsMax, profile.slowFrames, 1_500) + faults.slownessMs(from, to);
+    latencyMs(random, profile.delayMsMax, profile.slowFrames, 1_500) + faults.slownessMs(from, to);
   cluster.network.onArrival = (from, to) => trace.add(`${cluster.time.nowMs}${from}${to}`);
   for (const node of cluster.names) {
     void cluster.boot(node, (random.fraction() * 2 - 1) * profile.clockSkewMsMax);
@@ -83,7 +68,7 @@ export async function runSeed({ seed, ...options }: RunOptions): Promise<RunOutc
   problems.push(...listers.problems, ...(await watchers.problems(keys)));
   const { calls } = clients.recorder;
   const isSound = problems.length === 0;
-  const isDiskLost = planned.some(({ kind }) => kind === 'lose-disk' || kind === 'damage');
+  const isDiskLost = planned.some(({ kind }) => isDiskFault(kind));
   problems.push(
     ...clients.late.map((call) => `no answer within 100 ms of its deadline: ${call}`),
     ...differences(cluster, keys),
@@ -93,6 +78,33 @@ export async function runSeed({ seed, ...options }: RunOptions): Promise<RunOutc
   if (isSound) problems.push(...clients.recorder.losses({ isDiskLost }));
   for (const call of calls) trace.add(`${call.endMs}${call.outcome}${call.version}`);
   return { problems, operations: calls.length, hash: trace.hash, faults: planned, calls };
+}
+
+/** The cluster of a seed, with no node started yet. */
+export function clusterOf(seed: number, profile: Profile, random: SeededRandom): SimulatedCluster {
+  return new SimulatedCluster({
+    nodes: profile.nodes,
+    replicationFactor: Math.min(profile.replicationFactor, profile.nodes),
+    mode: profile.mode,
+    // The keys are numbers, which both put in the same places: only what walks through them differs.
+    partitioner: seed % 2 === 0 ? hashPartitioner : byteOrderedPartitioner,
+    seed: seed ^ 0x5eed,
+    isDurable: true,
+    hintLimits: profile.hintLimits,
+    flushMs: () => 1 + latencyMs(random, profile.flushMsMax - 1, profile.slowFlushes, 300),
+    ...(profile.isNewsUnreliable && {
+      membershipOf: (ring, clock) => new UnreliableNews(ring, { clock, random }),
+    }),
+  });
+}
+
+function latencyMs(
+  random: SeededRandom,
+  usualMsMax: number,
+  slowShare: number,
+  slowMsMax: number,
+): number {
+  return random.fraction() < slowShare ? random.below(slowMsMax) : random.below(usualMsMax + 1);
 }
 
 /** Ends the faults and waits until nobody owes anything. @returns what is wrong then. */

@@ -1,11 +1,13 @@
 import { parentPort } from 'node:worker_threads';
 import { describeFault } from './faults.ts';
+import { type Mode, modes } from './modes.ts';
 import type { Profile } from './profile.ts';
-import { runSeed } from './run-seed.ts';
 import { shrinkFaults } from './shrink.ts';
 
 /** Runs the seeds that it is sent, one at a time, and answers with a {@link SeedReport} each. */
 export interface SeedTask {
+  /** `safety` by default. */
+  readonly mode?: Mode | undefined;
   readonly seed: number;
   /** Whether to run it twice and compare the hashes. */
   readonly isTwice: boolean;
@@ -28,8 +30,14 @@ export interface SeedReport {
   readonly keptFaults: readonly number[];
 }
 
-async function report({ isTwice, isShrunk, ...options }: SeedTask): Promise<SeedReport> {
+async function report({
+  mode = 'safety',
+  isTwice,
+  isShrunk,
+  ...options
+}: SeedTask): Promise<SeedReport> {
   const { seed } = options;
+  const runSeed = modes[mode];
   const startMs = performance.now();
   const first = await runSeed(options);
   const tookMs = performance.now() - startMs;
@@ -39,7 +47,7 @@ async function report({ isTwice, isShrunk, ...options }: SeedTask): Promise<Seed
     if (second.hash !== first.hash) problems.push(`two runs differ: ${first.hash}, ${second.hash}`);
   }
   const isToShrink = isShrunk && problems.length > 0;
-  const kept = isToShrink ? await shrinkFaults(options, first) : [];
+  const kept = isToShrink ? await shrinkFaults(runSeed, options, first) : [];
   const needed = first.faults.filter((_, index) => kept.includes(index));
   const { operations } = first;
   const faults = needed.map(describeFault);

@@ -1,11 +1,15 @@
-import { type RunOptions, type RunOutcome, runSeed } from './run-seed.ts';
+import type { RunOptions, RunOutcome } from './run-seed.ts';
 
 /**
  * Leaves out faults for as long as the run still fails: one at a time, from the last to the first.
  *
  * @returns the indices of those that are needed.
  */
-export async function shrinkFaults(options: RunOptions, failed: RunOutcome): Promise<number[]> {
+export async function shrinkFaults(
+  runSeed: (options: RunOptions) => Promise<RunOutcome>,
+  options: RunOptions,
+  failed: RunOutcome,
+): Promise<number[]> {
   let kept = options.keptFaults ?? failed.faults.map((_, index) => index);
   for (const index of [...kept].reverse()) {
     const fewer = kept.filter((other) => other !== index);

@@ -9,7 +9,7 @@ export function handlersOf(cluster: SimulatedCluster, node: string) {
     {
       clusterName: 'simulated',
       mode: 'BOTH',
-      addresses: { all: cluster.names.map((name) => ({ name, host: 'localhost', port: 1 })) },
+      addresses: { all: cluster.names.map((name) => ({ name, host: name, port: 1 })) },
       storageKind: 'durable',
       status: () => 'ready',
       warnings: () => [],

@@ -3,10 +3,12 @@ import type { OpenDirectory } from '../../src/node/disk.ts';
 import type { Clock } from '../../src/runtime/clock.ts';
 import { metaKeys } from '../../src/storage/directory/identity.ts';
 import { type KeptRing, lostRing, noKeptRing } from '../../src/storage/durable-ring.ts';
+import { findCorruptRow, metaRows } from '../../src/storage/meta-rows.ts';
 import { initialNodeState, type NodeState, noProvenance } from '../../src/storage/node-state.ts';
 import { type Change, tableNames } from '../../src/storage/tables.ts';
 import { PowerCutStateFile } from './power-cut-state-file.ts';
 import { PowerCutTables } from './power-cut-tables.ts';
+import type { SeededRandom } from './simulated-time.ts';
 
 /** How long the next flush of a file takes. */
 export type FlushMs = (file: 'tables' | 'state') => number;
@@ -105,6 +107,26 @@ export class SimulatedDisk {
       { table: 'data', key: flipped, value },
     ]);
     return flipped;
+  }
+
+  /** Flips one bit in the key or value of a `meta` row. @returns whether a node would refuse to start. */
+  flipMetadata(random: SeededRandom): boolean {
+    const { tables } = this.#power;
+    const rows = metaRows(tables);
+    if (rows.length === 0) return false;
+    const row = random.pick(rows);
+    const bytes = Buffer.concat([row.key, row.value]);
+    const at = random.below(bytes.length);
+    bytes.writeUInt8(bytes.readUInt8(at) ^ (1 << random.below(8)), at);
+    tables.writeNow([
+      { table: 'meta', key: row.key, value: undefined },
+      {
+        table: 'meta',
+        key: bytes.subarray(0, row.key.length),
+        value: bytes.subarray(row.key.length),
+      },
+    ]);
+    return findCorruptRow(metaRows(tables)) !== undefined;
   }
 
   /** Puts an older state of the whole disk in its place. */

@@ -42,9 +42,17 @@ export class SimulatedTime {
     this.#nowMs = untilMs;
   }
 
-  /** Jumps ahead as if every host were suspended: each overdue timer fires once, late. */
-  skip(durationMs: number): void {
+  /**
+   * Jumps ahead as if every host were suspended. Each overdue timer fires once, after its remaining
+   * delay or `wakeUpMs`, whichever is shorter, so that links reconnect before slow periodic tasks run.
+   */
+  skip(durationMs: number, wakeUpMs = 0): void {
+    const latestMs = this.#nowMs + wakeUpMs;
     this.#nowMs += durationMs;
+    for (const event of this.#events.splice(0)) {
+      event.atMs = Math.max(event.atMs, Math.min(event.atMs, latestMs) + durationMs);
+      if (event.callback !== undefined) this.#insert(event);
+    }
   }
 
   sleep(durationMs: number): Promise<void> {
@@ -95,7 +103,7 @@ export class SimulatedTime {
           const event = isOver() ? undefined : this.#takeUntil(untilMs);
           if (event === undefined) end(resolve);
           else {
-            this.#nowMs = Math.max(this.#nowMs, event.atMs);
+            this.#nowMs = event.atMs;
             event.callback?.();
           }
         } catch (error: unknown) {
@@ -153,7 +161,7 @@ export class SimulatedTime {
 }
 
 interface SimulatedEvent {
-  readonly atMs: number;
+  atMs: number;
   readonly sequence: number;
   /** `undefined` once cancelled. */
   callback: (() => void) | undefined;
@@ -174,6 +182,7 @@ export function settlePromises(): Promise<void> {
 export class SimulatedHost implements Clock {
   readonly #time: SimulatedTime;
   readonly #held: (() => void)[] = [];
+  readonly #killListeners = new Set<() => void>();
   #state: 'running' | 'paused' | 'dead' = 'running';
   /** How far this clock is ahead of the true one. */
   skewMs = 0;
@@ -228,6 +237,13 @@ export class SimulatedHost implements Clock {
   kill(): void {
     this.#state = 'dead';
     this.#held.length = 0;
+    for (const listener of [...this.#killListeners]) listener();
+  }
+
+  /** @returns a function that removes the listener. */
+  onKill(listener: () => void): () => void {
+    this.#killListeners.add(listener);
+    return () => this.#killListeners.delete(listener);
   }
 }
 

@@ -1,0 +1,41 @@
+import { SeededRandom } from '../support/simulated-time.ts';
+import type { FaultKind } from './faults.ts';
+import { type Profile, profileOf } from './profile.ts';
+
+export interface LivenessProfile extends Profile {
+  /** Maximum round-trip time of a healthy link. */
+  readonly roundTripMs: number;
+  /** Probability that a healthy node restarts when the fault phase ends. */
+  readonly restartShare: number;
+  /** Whether the fault phase ends while a GC round is undecided. */
+  readonly endsInGcRound: boolean;
+  /** How long the permanent faults have lasted at the final probes. */
+  readonly outageMs: number;
+}
+
+const hourMs = 3_600_000;
+
+/** The safety profile of a seed, with a lighter load and a cluster that tolerates a failure. */
+export function livenessProfileOf(seed: number, wanted: Partial<Profile> = {}): LivenessProfile {
+  const random = new SeededRandom(seed * 2 + 7);
+  const nodes = wanted.nodes ?? random.pick([3, 3, 3, 3, 3, 3, 4, 4, 5, 6]);
+  const base = profileOf(seed, { nodes });
+  const extraKinds: readonly FaultKind[] = random.pick([[], [], ['ring'], ['corrupt-metadata']]);
+  return {
+    ...base,
+    replicationFactor: nodes >= 5 ? random.pick([3, 3, 5]) : 3,
+    isMixed: false,
+    clients: 5,
+    durationMs: random.pick([1_500, 3_000]),
+    restMsMax: 300,
+    conditional: 0.6,
+    counters: 1,
+    slowFlushes: 0,
+    faultKinds: [...base.faultKinds, ...extraKinds],
+    roundTripMs: random.pick([2, 2, 10, 60, 150, 300]),
+    restartShare: random.pick([0, 0.5, 1]),
+    endsInGcRound: random.fraction() < 0.3,
+    outageMs: random.pick([0, 0, hourMs / 4, 4 * hourMs, 14 * 24 * hourMs]),
+    ...wanted,
+  };
+}

@@ -1,0 +1,199 @@
+/**
+ * Liveness mode: a healthy majority must serve every operation.
+ *
+ * The safety mode heals every fault before its final checks, so it cannot see an operation that
+ * fails for as long as one node is down. As in TigerBeetle's simulator, this mode heals only a
+ * majority and makes the other faults permanent:
+ *
+ * 1. Write keys, and age them until they are below the GC threshold of their tokens.
+ * 2. Inject random faults under load, while the next GC round is due.
+ * 3. Heal the majority and restart some of it. Every probe must succeed within a bound, with retries.
+ * 4. Up to two weeks later, every probe must succeed at its first try, and status must be truthful.
+ */
+import assert from 'node:assert/strict';
+import { everything } from '../../src/model/key-range.ts';
+import { problemsOf } from '../checkers/check-history.ts';
+import { connectClient } from '../support/simulated-client.ts';
+import { type SimulatedCluster, textValue } from '../support/simulated-cluster.ts';
+import { SeededRandom } from '../support/simulated-time.ts';
+import { Clients, keysOf } from './clients.ts';
+import { type Fault, Faults, isDiskFault, planFaults } from './faults.ts';
+import { keyOnToken } from './key-on-token.ts';
+import { type LivenessProfile, livenessProfileOf } from './liveness-profile.ts';
+import { permanentFaults, pickUnhealthy } from './permanent-faults.ts';
+import { Prober } from './prober.ts';
+import { clusterOf, type RunOptions, type RunOutcome } from './run-seed.ts';
+import { statusProblems } from './status-checks.ts';
+import { TraceHash } from './trace-hash.ts';
+
+/** With default settings, a GC round is due this long after a key expires. */
+const gcDueMs = 11 * 60_000;
+/** Time for links to reconnect and clocks to be compared after a skip. */
+const reconnectMs = 4_000;
+const phaseMsMax = 300_000;
+
+export function runLivenessSeed(options: RunOptions): Promise<RunOutcome> {
+  return new LivenessRun(options).run();
+}
+
+class LivenessRun {
+  readonly #options: RunOptions;
+  readonly #profile: LivenessProfile;
+  readonly #random: SeededRandom;
+  readonly #cluster: SimulatedCluster;
+  readonly #faults: Faults;
+  readonly #clients: Clients;
+  readonly #prober: Prober;
+  readonly #trace = new TraceHash();
+
+  constructor(options: RunOptions) {
+    this.#options = options;
+    this.#profile = livenessProfileOf(options.seed, options.profile);
+    this.#random = new SeededRandom(options.seed);
+    this.#cluster = clusterOf(options.seed, this.#profile, this.#random);
+    this.#faults = new Faults(this.#cluster, keysOf(this.#profile));
+    this.#clients = new Clients(this.#cluster, this.#random, this.#profile);
+    this.#prober = new Prober(this.#cluster.time);
+  }
+
+  async run(): Promise<RunOutcome> {
+    const { seed, keptFaults } = this.#options;
+    const cluster = this.#cluster;
+    const { time, network } = cluster;
+    const planned = planFaults(seed, cluster.names, this.#profile);
+    const unhealthy = pickUnhealthy(cluster.ring, planned, this.#random);
+    const healthy = () => cluster.names.filter((node) => !unhealthy.has(node));
+    network.onArrival = (from, to) => this.#trace.add(`${time.nowMs}${from}${to}`);
+    await this.#age();
+    const { load } = await this.#injectFaults(
+      planned.filter((_, index) => keptFaults?.includes(index) ?? true),
+    );
+    this.#faults.endExcept([...unhealthy.keys()]);
+    for (const [node, fault] of unhealthy) permanentFaults[fault](cluster, node);
+    for (const node of healthy()) {
+      if (this.#random.fraction() < this.#profile.restartShare) cluster.kill(node);
+    }
+    this.#supervise(healthy);
+    await time.settle(Promise.all([load, time.sleep(1_000)]), phaseMsMax);
+    await time.settle(this.#probeRecovery(healthy), phaseMsMax);
+    const { problems } = this.#prober;
+    if (problems.length === 0) {
+      if (this.#profile.outageMs > 0) time.skip(this.#profile.outageMs, reconnectMs);
+      await time.advance(reconnectMs);
+      await time.settle(this.#probeSteadyState(healthy), phaseMsMax);
+    }
+    const { calls } = this.#clients.recorder;
+    problems.push(
+      ...problemsOf(calls, { isDiskLost: planned.some(({ kind }) => isDiskFault(kind)) }),
+    );
+    if (problems.length > 0) {
+      const { nodes, roundTripMs } = this.#profile;
+      const broken = [...unhealthy].map(([node, fault]) => `${node} stays ${fault}`);
+      problems.push(`(${nodes} nodes, ${roundTripMs} ms round trip, ${broken.join(', ')})`);
+    }
+    const operations = calls.length + this.#prober.runs;
+    return { problems, operations, hash: this.#trace.hash, faults: planned, calls };
+  }
+
+  async #age(): Promise<void> {
+    const cluster = this.#cluster;
+    const { time, names } = cluster;
+    await time.settle(Promise.all([...names.map((node) => cluster.boot(node)), time.sleep(1_000)]));
+    const client = await time.settle(connectClient(cluster));
+    const writes = keysOf(this.#profile).map((key) => this.#clients.update('replica0', key));
+    await time.settle(
+      Promise.all([...writes, this.#prober.probeAll('setup', client, ['old'])]),
+      phaseMsMax,
+    );
+    await time.settle(client.close());
+    const tokens = await this.#makeGcDue(
+      names.flatMap((node) => cluster.engine(node).storage.keys(everything, 1_000)),
+    );
+    const isAged = (token: number) => cluster.floorOf(cluster.ring.ownerOf(token), token) > 0n;
+    await time.until(() => tokens.every(isAged), phaseMsMax, 500);
+  }
+
+  /** Lets a key expire on the token of each given key, and skips ahead. @returns the tokens. */
+  async #makeGcDue(keys: readonly Uint8Array[]): Promise<readonly number[]> {
+    const { ring, time } = this.#cluster;
+    const tokens = [...new Set(keys.map((key) => ring.partitioner.tokenOf(key)))];
+    const writes = tokens.map((token) => {
+      const key = keyOnToken(ring, token, 'session');
+      const request = { key, level: 'ALL', timeoutMs: 5_000, isExplained: false } as const;
+      return this.#cluster
+        .engine('replica0')
+        .coordinator.write({ ...request, value: textValue('session'), ttlMs: 1 });
+    });
+    await time.settle(Promise.all([...writes, time.sleep(1_500)]));
+    time.skip(gcDueMs, 1_500 + 4 * this.#profile.roundTripMs);
+    return tokens;
+  }
+
+  /** Returns when the fault phase ends; calls of the `load` may still be in flight. */
+  async #injectFaults(faults: readonly Fault[]): Promise<{ readonly load: Promise<void> }> {
+    const cluster = this.#cluster;
+    const { time, network } = cluster;
+    const { durationMs, endsInGcRound, roundTripMs } = this.#profile;
+    const tokens = await this.#makeGcDue(keysOf(this.#profile));
+    network.delayMs = (from, to) =>
+      (roundTripMs / 2) * (1 - this.#random.fraction() / 4) + this.#faults.slownessMs(from, to);
+    await time.advance(1_000);
+    this.#faults.schedule(faults);
+    const load = this.#clients.run();
+    if (!endsInGcRound) return time.advance(durationMs).then(() => ({ load }));
+    const isInRound = (node: string) => {
+      const floors = cluster.isUp(node) ? cluster.engine(node).floors : undefined;
+      return tokens.some((token) => floors?.sealOf(token) !== floors?.floorOf(token));
+    };
+    const endMs = time.nowMs + durationMs + 20 * roundTripMs;
+    await time.until(
+      () => time.nowMs >= endMs || cluster.names.some(isInRound),
+      phaseMsMax,
+      2 + roundTripMs,
+    );
+    await time.advance(this.#random.below(4 * roundTripMs));
+    return { load };
+  }
+
+  /** Restarts healthy nodes that exit, as a process supervisor does. */
+  #supervise(healthy: () => readonly string[]): void {
+    const { time } = this.#cluster;
+    void this.#cluster.bootNewcomers();
+    for (const node of healthy()) this.#faults.boot(node);
+    time.at(time.nowMs + 500, () => this.#supervise(healthy));
+  }
+
+  /** Uses a client that knows every node, and so has to avoid the broken ones. */
+  async #probeRecovery(healthy: () => readonly string[]): Promise<void> {
+    const client = await connectClient(this.#cluster);
+    const updates = keysOf(this.#profile).map((key) => {
+      const update = async () => {
+        const node = this.#random.pick(this.#serving(healthy()));
+        assert.equal((await this.#clients.update(node, key)).outcome, 'ok');
+      };
+      return this.#prober.expect(`recovery: contended key ${Buffer.from(key)}`, update, true);
+    });
+    await Promise.all([...updates, this.#prober.probeAll('recovery', client, ['old'], true)]);
+    await client.close();
+  }
+
+  async #probeSteadyState(healthy: () => readonly string[]): Promise<void> {
+    const cluster = this.#cluster;
+    const coordinator = this.#random.pick(this.#serving(healthy()));
+    const client = await connectClient(cluster, { coordinator });
+    await this.#prober.probeAll(`steady state via ${coordinator}`, client, ['old', 'new']);
+    await client.close();
+    const reports = this.#serving(cluster.names).map((node) => statusProblems(cluster, node));
+    this.#prober.problems.push(...(await Promise.all(reports)).flat());
+  }
+
+  /** The nodes that are running and not being decommissioned. */
+  #serving(nodes: readonly string[]): readonly string[] {
+    const cluster = this.#cluster;
+    const { ring } = cluster;
+    const isMember = (node: string) => ring.nodes.includes(node) && ring.change?.leaver !== node;
+    return nodes.filter(
+      (node) => isMember(node) && cluster.isUp(node) && !cluster.host(node).isPaused,
+    );
+  }
+}

@@ -1,0 +1,8 @@
+import { runAgedSeed } from './aged.ts';
+import { runLivenessSeed } from './liveness.ts';
+import { runSeed } from './run-seed.ts';
+
+/** The simulator's modes, by the name that `--mode` takes. */
+export const modes = { safety: runSeed, liveness: runLivenessSeed, aged: runAgedSeed } as const;
+
+export type Mode = keyof typeof modes;

@@ -1,0 +1,62 @@
+import type { Ring } from '../../src/model/ring.ts';
+import type { SimulatedCluster } from '../support/simulated-cluster.ts';
+import type { SeededRandom } from '../support/simulated-time.ts';
+import { type Fault, isDiskFault } from './faults.ts';
+
+/** Ways in which a node outside the healthy majority stays broken. */
+export const permanentFaults = {
+  dead: (cluster, node) => cluster.kill(node),
+  frozen: (cluster, node) => cluster.host(node).pause(),
+  isolated: (cluster, node) => cutLinks(cluster, node, cluster.names, cluster.names),
+  'cannot send': (cluster, node) => cutLinks(cluster, node, cluster.names, []),
+  'cannot receive': (cluster, node) => cutLinks(cluster, node, [], cluster.names),
+  'cut off from one peer': (cluster, node) => {
+    const peer = [cluster.random.pick(cluster.names.filter((other) => other !== node))];
+    cutLinks(cluster, node, peer, peer);
+  },
+  'out of disk space': (cluster, node) => {
+    cluster.disk(node).tables.isFull = true;
+  },
+  'on a wrong clock': (cluster, node) => {
+    cluster.host(node).skewMs = cluster.random.pick([-3_600_000, -2_000, 2_000, 3_600_000]);
+  },
+} satisfies Record<string, (cluster: SimulatedCluster, node: string) => void>;
+
+export type PermanentFault = keyof typeof permanentFaults;
+
+function cutLinks(
+  { network }: SimulatedCluster,
+  node: string,
+  to: readonly string[],
+  from: readonly string[],
+): void {
+  for (const peer of to) network.cut(node, peer);
+  for (const peer of from) network.cut(peer, node);
+}
+
+/**
+ * Picks as many nodes as can stay broken while every token keeps a majority of its replicas. A node
+ * that lost data comes first, since it cannot count as healthy.
+ */
+export function pickUnhealthy(
+  ring: Ring,
+  faults: readonly Fault[],
+  random: SeededRandom,
+): ReadonlyMap<string, PermanentFault> {
+  const minority = Math.floor((ring.preferenceList(0).length - 1) / 2);
+  // A ring change may put any nodes into one replica set.
+  const isChanging = faults.some(({ kind }) => kind === 'ring');
+  const replicaSets = isChanging ? [ring.nodes] : ring.places.map(({ replicas }) => replicas);
+  const candidates = [
+    ...faults.filter(({ kind }) => isDiskFault(kind)).map(({ node }) => node),
+    ...ring.nodes.map(() => random.pick(ring.nodes)),
+  ];
+  const kinds = Object.keys(permanentFaults) as PermanentFault[];
+  const unhealthy = new Map<string, PermanentFault>();
+  for (const node of candidates) {
+    const isLost = (replica: string) => replica === node || unhealthy.has(replica);
+    if (replicaSets.some((replicas) => replicas.filter(isLost).length > minority)) continue;
+    unhealthy.set(node, random.fraction() < 0.3 ? 'dead' : random.pick(kinds));
+  }
+  return unhealthy;
+}

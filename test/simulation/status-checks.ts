@@ -1,0 +1,30 @@
+import { headlineOf } from '../../src/model/headline.ts';
+import { connectClient } from '../support/simulated-client.ts';
+import type { SimulatedCluster } from '../support/simulated-cluster.ts';
+import { statusOf } from '../support/simulated-connection.ts';
+import { keyOnToken } from './key-on-token.ts';
+
+/** Compares a node's status with the experience of a client that uses only this node. */
+export async function statusProblems(cluster: SimulatedCluster, node: string): Promise<string[]> {
+  const client = await connectClient(cluster, { coordinator: node });
+  const { ring } = cluster;
+  const keys = ring.heldRanges().map(({ first }) => keyOnToken(ring, first, node));
+  const calls = keys.map((key) => client.increment(key, 1, { ttlMs: 1 }));
+  const failure = (await Promise.allSettled(calls)).find((call) => call.status === 'rejected');
+  await client.close();
+  const status = await statusOf(cluster, node);
+  const { tone, state, effect } = headlineOf(status);
+  const isReady = cluster.engine(node).healthMonitor.unavailability('QUORUM') === undefined;
+  if (isReady !== (failure === undefined)) {
+    return [
+      `${node} is ${isReady ? `ready, but ${failure?.reason}` : 'not ready, but its requests succeed'}`,
+    ];
+  }
+  const summary = `status of ${node} is ${tone} ("${state}: ${effect}")`;
+  const isReassuring = tone === 'good' || tone === 'healing';
+  if (failure !== undefined) return isReassuring ? [`${summary}, but ${failure.reason}`] : [];
+  const hasRecentFailures = status.nodes.some(({ health }) => health?.failing.length);
+  if (tone === 'bad' && !hasRecentFailures) return [`${summary}, but its requests succeed`];
+  const dead = cluster.engine(node).ring.current.owners.find((owner) => !cluster.isUp(owner));
+  return isReassuring && dead !== undefined ? [`${summary}, but ${dead} is dead`] : [];
+}

@@ -1,0 +1,27 @@
+import { Calls } from '../../src/client/typed/calls.ts';
+import type { ConnectOptions } from '../../src/client/typed/key-view.ts';
+import { QuorateClient } from '../../src/client/typed/quorate-client.ts';
+import type { SimulatedCluster } from './simulated-cluster.ts';
+import { SimulatedConnection } from './simulated-connection.ts';
+import { SimulatedHost } from './simulated-time.ts';
+
+/** Connects the real client, recipes included, to a simulated cluster. Time must advance. */
+export async function connectClient(
+  cluster: SimulatedCluster,
+  options: Pick<ConnectOptions, 'coordinator' | 'timeoutMs'> = {},
+): Promise<QuorateClient> {
+  const { coordinator } = options;
+  const seeds = coordinator === undefined ? cluster.names : [coordinator];
+  const calls = new Calls(
+    {
+      clock: new SimulatedHost(cluster.time),
+      random: cluster.random,
+      seeds: { list: async () => seeds.map((name) => ({ address: `${name}:1` })) },
+      open: (address) => new SimulatedConnection(cluster, address.split(':')[0] ?? ''),
+    },
+    { coordinator, isPipelining: true, isHedging: true },
+  );
+  await calls.connect(5_000);
+  // The constructor is private, and `connect` always uses the system clock and sockets.
+  return Reflect.construct(QuorateClient, [calls, options]);
+}

@@ -1,0 +1,174 @@
+import assert from 'node:assert/strict';
+import type {
+  ListRequest,
+  ListResponse,
+  WatchRequest,
+  WatchResponse,
+} from '../../generated/quorate/v1/key_value.ts';
+import type { Handlers, StreamHandler } from '../../src/api/engine.ts';
+import { Outbox } from '../../src/api/outbox.ts';
+import { PipelineSession } from '../../src/api/pipeline-session.ts';
+import { QuorateError } from '../../src/base/quorate-error.ts';
+import type { ClusterAnswer } from '../../src/client/answers.ts';
+import type { PipelineEvents, PipelineStream } from '../../src/client/channel.ts';
+import type { Connection } from '../../src/client/typed/attempt.ts';
+import { keyHandlers } from '../../src/node/handlers/key-handlers.ts';
+import { rangeHandlers } from '../../src/node/handlers/range-handlers.ts';
+import { reportingFailures } from '../../src/node/handlers/reporting-failures.ts';
+import { silentLogger } from '../../src/runtime/logger.ts';
+import { clusterAnswer } from '../../src/wire/cluster-form.ts';
+import { type Method, methods } from '../../src/wire/methods.ts';
+import { handlersOf } from './cluster-handlers.ts';
+import type { SimulatedCluster } from './simulated-cluster.ts';
+import type { SimulatedHost } from './simulated-time.ts';
+
+interface StreamMethod<Request, Query, Part, Response> extends Method<Request, Response> {
+  readonly requestDeserialize: (bytes: Buffer) => Query;
+  readonly responseSerialize: (part: Part) => Buffer;
+}
+
+/** How long gRPC keepalive takes to detect a frozen server. */
+const keepaliveMs = 13_000;
+
+/** The cluster as `quorate status` would receive it from a node. */
+export async function statusOf(cluster: SimulatedCluster, node: string): Promise<ClusterAnswer> {
+  return clusterAnswer(await handlersOf(cluster, node).describeCluster({}, { timeoutMs: 2_000 }));
+}
+
+/** A client connection to a simulated node: the real codecs and handlers, without gRPC. */
+export class SimulatedConnection implements Connection {
+  readonly #cluster: SimulatedCluster;
+  readonly #node: string;
+  readonly #host: SimulatedHost;
+  readonly #onClose = new Set<() => void>();
+  #isClosed = false;
+
+  constructor(cluster: SimulatedCluster, node: string) {
+    this.#cluster = cluster;
+    this.#node = node;
+    this.#host = cluster.host(node);
+  }
+
+  async connect(): Promise<void> {
+    if (!this.#cluster.isUp(this.#node) || this.#host.isPaused) throw connectionFailed();
+    this.#onClose.add(this.#host.onKill(() => this.close()));
+    this.#keepAlive();
+  }
+
+  describeCluster(): Promise<ClusterAnswer> {
+    return this.#onServer(() => statusOf(this.#cluster, this.#node));
+  }
+
+  openPipeline(events: PipelineEvents): PipelineStream {
+    const { time } = this.#cluster;
+    const clock = this.#host;
+    const outbox = new Outbox(clock, { cutOff: () => this.close() });
+    const end = (error?: QuorateError) => {
+      if (!this.#onClose.delete(abort)) return;
+      clock.run(() => session.onClosed());
+      time.at(time.nowMs, () => events.onEnd(error));
+    };
+    const abort = () => end(connectionFailed());
+    const session = new PipelineSession(
+      { clock, outbox, logger: silentLogger, handlers: this.#handlers },
+      { getPeer: () => 'client' },
+      {
+        write: (message, onTaken) =>
+          clock.schedule(1, () => {
+            if (this.#onClose.has(abort)) events.onMessage(message);
+            onTaken();
+          }),
+        pause: () => undefined,
+        resume: () => undefined,
+        end,
+        fail: end,
+      },
+    );
+    this.#onClose.add(abort);
+    if (this.#isClosed) abort();
+    const write = (message: Buffer) => {
+      const copy = Buffer.from(message);
+      clock.schedule(0, () => session.onMessage(copy));
+      return true;
+    };
+    return { write, cancel: abort };
+  }
+
+  call(): never {
+    assert.fail('simulated clients always use the pipeline');
+  }
+
+  list(request: ListRequest, signal?: AbortSignal): AsyncIterable<ListResponse> {
+    return this.#stream(methods.list, this.#handlers.list, request, signal);
+  }
+
+  watch(request: WatchRequest, signal?: AbortSignal): AsyncIterable<WatchResponse> {
+    return this.#stream(methods.watch, this.#handlers.watch, request, signal);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const listener of [...this.#onClose]) listener();
+  }
+
+  get #handlers(): Handlers {
+    const engine = this.#cluster.engine(this.#node);
+    return reportingFailures(engine.healthMonitor, {
+      ...keyHandlers(engine.coordinator),
+      ...rangeHandlers(engine),
+      ...handlersOf(this.#cluster, this.#node),
+    });
+  }
+
+  #keepAlive(): void {
+    if (this.#host.isPaused) this.close();
+    const { time } = this.#cluster;
+    if (!this.#isClosed) time.at(time.nowMs + keepaliveMs, () => this.#keepAlive());
+  }
+
+  async *#stream<Request, Query, Part, Response>(
+    method: StreamMethod<Request, Query, Part, Response>,
+    handler: StreamHandler<Query, Part>,
+    request: Request,
+    signal: AbortSignal | undefined,
+  ): AsyncIterable<Response> {
+    const cancellations: (() => void)[] = [];
+    const query = method.requestDeserialize(method.requestSerialize(request));
+    const parts = (async function* () {
+      yield* handler(query, { onCancel: (cancel) => cancellations.push(cancel) });
+    })();
+    try {
+      for (;;) {
+        const next = await this.#onServer(() => parts.next(), signal);
+        if (next.done) return;
+        yield method.responseDeserialize(method.responseSerialize(next.value));
+      }
+    } finally {
+      this.#host.schedule(1, () => {
+        for (const cancel of cancellations) cancel();
+        parts.return().catch(() => undefined);
+      });
+    }
+  }
+
+  /** Runs in the node's process, and fails if the connection closes or the signal aborts first. */
+  async #onServer<T>(work: () => Promise<T>, signal?: AbortSignal): Promise<T> {
+    let abort: () => void = () => undefined;
+    try {
+      return await new Promise<T>((resolve, reject) => {
+        abort = () => reject(signal?.aborted ? new QuorateError('CANCELLED') : connectionFailed());
+        if (this.#isClosed || signal?.aborted) return abort();
+        this.#onClose.add(abort);
+        signal?.addEventListener('abort', abort);
+        this.#host.schedule(1, () => void work().then(resolve, reject));
+      });
+    } finally {
+      this.#onClose.delete(abort);
+      signal?.removeEventListener('abort', abort);
+    }
+  }
+}
+
+function connectionFailed(): QuorateError {
+  return new QuorateError('CONNECTION_FAILED', { reason: 'connection refused or reset' });
+}
