@@ -9,13 +9,9 @@ import {
 } from '@grpc/grpc-js';
 import { QuorateError } from '../base/quorate-error.ts';
 import { SystemClock } from '../runtime/system-clock.ts';
-import {
-  connectionProblem,
-  errorFromWire,
-  isRefusedStream,
-  statusDetailsKey,
-} from '../wire/error-status.ts';
+import { errorFromWire, statusDetailsKey } from '../wire/error-status.ts';
 import { type Method, methods } from '../wire/methods.ts';
+import { connectionProblem, isRefusedStream } from '../wire/transport-failure.ts';
 import { type Credentials, callMetadata, channelCredentials } from './credentials.ts';
 import { type HalfClosableStream, RotatingPipeline } from './rotating-pipeline.ts';
 
@@ -54,6 +50,14 @@ export interface StreamOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
+export interface ChannelInit extends Credentials {
+  /**
+   * Fails calls once the connection made by `connect` has ended. gRPC would reconnect silently,
+   * possibly to a node of another cluster.
+   */
+  readonly isSingleUse?: boolean;
+}
+
 /** One connection to a node, for calls by the table of methods, which says whether they write. */
 export class Channel {
   /** The node, as `host:port`. */
@@ -61,13 +65,15 @@ export class Channel {
   readonly #clock = new SystemClock();
   readonly #client: Client;
   readonly #metadata: Metadata;
+  readonly #isSingleUse: boolean;
   /** Why the last connection was given up, if there was one. */
   #problem: string | undefined;
   /** Whether a response came through a proxy. Nodes send neither a `server` nor a `via` header. */
   #isProxied: boolean | undefined;
 
   /** @throws QuorateError CONFIGURATION for wrong credentials. */
-  constructor(target: string, credentials: Credentials = {}) {
+  constructor(target: string, credentials: ChannelInit = {}) {
+    this.#isSingleUse = credentials.isSingleUse ?? false;
     this.target = target;
     this.#metadata = callMetadata(credentials);
     const secured = channelCredentials(credentials, (reason) => {
@@ -119,6 +125,7 @@ export class Channel {
   ): Promise<Response> {
     const { path, requestSerialize, responseDeserialize, isWrite } = method;
     return new Promise((resolve, reject) => {
+      this.#requireConnection();
       const call = this.#client.makeUnaryRequest(
         path,
         requestSerialize,
@@ -149,6 +156,7 @@ export class Channel {
     { timeoutMs, signal }: StreamOptions = {},
   ): AsyncIterable<Response> {
     const { path, requestSerialize, responseDeserialize, isWrite } = method;
+    this.#requireConnection();
     const stream = this.#client.makeServerStreamRequest(
       path,
       requestSerialize,
@@ -177,6 +185,10 @@ export class Channel {
   }
 
   #openStream(events: PipelineEvents): HalfClosableStream {
+    if (this.#isSpent) {
+      queueMicrotask(() => events.onEnd(undefined));
+      return { write: () => false, cancel: () => undefined, end: () => undefined };
+    }
     const { path, requestSerialize, responseDeserialize } = methods.pipeline;
     const stream = this.#client.makeBidiStreamRequest(
       path,
@@ -203,6 +215,18 @@ export class Channel {
   /** Ends the connection; calls in flight end with CANCELLED or UNAVAILABLE. */
   close(): void {
     this.#client.close();
+  }
+
+  /** A disconnected gRPC channel stays idle until a call makes it reconnect. */
+  get #isSpent(): boolean {
+    if (!this.#isSingleUse) return false;
+    return this.#client.getChannel().getConnectivityState(false) !== connectivityState.READY;
+  }
+
+  #requireConnection(): void {
+    if (!this.#isSpent) return;
+    const details = { target: this.target, mayHaveApplied: false, reason: 'connection closed' };
+    throw new QuorateError('CONNECTION_FAILED', details);
   }
 
   #within(timeoutMs = Number.POSITIVE_INFINITY): CallOptions & { deadline: number } {

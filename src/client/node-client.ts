@@ -44,13 +44,13 @@ import {
   sumAnswer,
   writeAnswer,
 } from './answers.ts';
-import { Channel, type PipelineEvents, type PipelineStream } from './channel.ts';
+import { Channel, type ChannelInit, type PipelineEvents, type PipelineStream } from './channel.ts';
 import { type Credentials, credentialsOf } from './credentials.ts';
 
 /**
  * A client of one node. It never sends anything twice; an error says whether a retry is safe.
  */
-export interface NodeClientOptions extends Credentials {
+export interface NodeClientOptions extends ChannelInit {
   /** The default level; QUORUM if left out. */
   readonly consistency?: ConsistencyLevel;
   /** The default timeout; 2,000 ms if left out, 30,000 at most. */

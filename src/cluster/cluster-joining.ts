@@ -1,3 +1,4 @@
+import { withLineage } from '../model/cluster-lineage.ts';
 import type { Timer } from '../runtime/clock.ts';
 import type { NodeContext } from '../runtime/node-context.ts';
 import { drawId, shortId } from '../runtime/random.ts';
@@ -83,25 +84,29 @@ export class ClusterJoining {
   }
 
   async #agree(): Promise<string | undefined> {
-    const { random, register } = this.#context;
+    const { register } = this.#context;
     // Until every peer has been tried, one of them may have an id.
-    return this.#startedAtMs === undefined ? undefined : register?.agree(drawId(random));
+    return this.#startedAtMs === undefined ? undefined : register?.agree(this.#newId());
   }
 
   /** The id that a step leads to; `undefined` if it is too early to know. */
   #follow(step: FoundingStep): string | undefined {
-    const { clock, random, register } = this.#context;
+    const { clock, register } = this.#context;
     const nowMs = clock.monotonicMs();
     if (step.kind === 'take') return step.clusterId;
     if (step.kind === 'draw') {
       // A peer that has just come may reach the register, and needs time to agree on an id there.
       this.#drawAtMs ??= nowMs + (register === undefined ? 0 : registerMsMax);
-      return nowMs >= this.#drawAtMs ? drawId(random) : undefined;
+      return nowMs >= this.#drawAtMs ? this.#newId() : undefined;
     }
     this.#drawAtMs = undefined;
     const waitedMs = this.#startedAtMs === undefined ? 0 : nowMs - this.#startedAtMs;
     if (waitedMs >= tellAfterMs) this.#tell(step.for.join(', '));
     return undefined;
+  }
+
+  #newId(): string {
+    return withLineage(drawId(this.#context.random), this.#context.ownData.lineage);
   }
 
   #tell(missing: string): void {

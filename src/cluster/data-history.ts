@@ -44,6 +44,8 @@ export interface OwnData {
   readonly origin: DataOrigin;
   /** The id of the cluster; empty until {@link joinCluster}. */
   readonly clusterId: string;
+  /** The cluster lineage of the snapshot that this data was restored from, if any. */
+  readonly lineage?: string | undefined;
   /** Saves the id; resolves when it is durable. */
   joinCluster(clusterId: string): Promise<void>;
   /** Saves the ids of data that this data has replaced; in {@link origin} once durable. */

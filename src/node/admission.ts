@@ -12,7 +12,7 @@ import { withNode } from '../model/ring-nodes.ts';
 import { formatRing } from '../model/ring-text.ts';
 import type { NodeContext } from '../runtime/node-context.ts';
 import { shortId } from '../runtime/random.ts';
-import { connectionProblem } from '../wire/error-status.ts';
+import { connectionProblem } from '../wire/transport-failure.ts';
 import type { AddressBook } from './address-book.ts';
 import { dial } from './joining.ts';
 

@@ -82,6 +82,7 @@ interface Snapshots {
 export interface OpenDirectory {
   /** How the peers know the data; empty if it ends with the process. */
   readonly dataId: string;
+  readonly identity?: { readonly lineage?: string };
   readonly tables: Tables;
   readonly stateFile: StateFile<NodeState>;
   readonly ringFile: StateFile<KeptRing>;
@@ -138,7 +139,12 @@ export async function openDisk(
     outcomes: new Outcomes(promises.all),
     comparedAt: new KeptTimes(tables, 'compared-at'),
     restoreMarker: new RestoreMarker(tables),
-    ownData: new DurableOwnData(state, dataId, () => directory.isRebuilding),
+    ownData: new DurableOwnData(
+      state,
+      dataId,
+      () => directory.isRebuilding,
+      directory.identity?.lineage,
+    ),
     peerData: new DurablePeerData(tables),
     writeGuard,
     ...(directory.isRebuilding && { rebuild: new RebuildProgress(directory) }),

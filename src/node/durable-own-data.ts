@@ -7,11 +7,18 @@ import { marksMax, type NodeState, type Provenance, replacedMax } from '../stora
  * full.
  */
 export class DurableOwnData implements OwnData {
+  readonly lineage: string | undefined;
   readonly #state: DurableState<NodeState>;
   readonly #id: string;
   readonly #isRebuilding: () => boolean;
 
-  constructor(state: DurableState<NodeState>, id: string, isRebuilding: () => boolean) {
+  constructor(
+    state: DurableState<NodeState>,
+    id: string,
+    isRebuilding: () => boolean,
+    lineage?: string,
+  ) {
+    this.lineage = lineage;
     this.#state = state;
     this.#id = id;
     this.#isRebuilding = isRebuilding;

@@ -17,7 +17,7 @@ import type { Ring } from '../model/ring.ts';
 import { parseRing } from '../model/ring-text.ts';
 import type { Clock } from '../runtime/clock.ts';
 import { drawId, type Random } from '../runtime/random.ts';
-import { connectionProblem } from '../wire/error-status.ts';
+import { connectionProblem } from '../wire/transport-failure.ts';
 import { askToJoin } from './peer-stream.ts';
 
 /**

@@ -19,13 +19,13 @@ import { QuorateError } from '../base/quorate-error.ts';
 import type { FrameChannel, FrameDialer, RequestFrame, ResponseFrame } from '../cluster/frames.ts';
 import type { LinkSet } from '../cluster/link-set.ts';
 import type { Logger } from '../runtime/logger.ts';
-import { connectionProblem } from '../wire/error-status.ts';
 import {
   decodeRequestFrame,
   decodeResponseFrame,
   encodeRequestFrame,
   encodeResponseFrame,
 } from '../wire/frame-codec.ts';
+import { connectionProblem } from '../wire/transport-failure.ts';
 import { peerTarget } from './peer-stream-resolver.ts';
 
 /** PeerService over gRPC: frames in and out of a bidirectional stream, and nothing more. */

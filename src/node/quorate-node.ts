@@ -26,6 +26,7 @@ import { type HomeOptions, openHome } from './home.ts';
 import { PeerIdentity } from './peer-identity.ts';
 import { PeerServer } from './peer-server.ts';
 import { GrpcDialer } from './peer-stream.ts';
+import { publicClusterId } from './public-cluster-id.ts';
 import { Warnings } from './warnings.ts';
 
 /** How a node is set up; the defaults are those of the command line. */
@@ -214,6 +215,7 @@ export class QuorateNode {
       },
       {
         clusterName,
+        clusterId: () => publicClusterId(disk.ownData.clusterId),
         mode,
         addresses,
         storageKind: disk.kind,

@@ -7,6 +7,12 @@ import {
   type QuorateErrorCode,
   type QuorateErrorDetails,
 } from '../base/quorate-error.ts';
+import {
+  connectionProblem,
+  isBrokenStream,
+  isOversizedMessage,
+  isRefusedStream,
+} from './transport-failure.ts';
 import { durationToMs } from './version-form.ts';
 
 /**
@@ -81,26 +87,30 @@ export interface WireStatus {
   readonly details: Buffer;
 }
 
-/** The status of an error. */
+/** Returns the status of an error, with texts that echo caller input cut to fit the trailers. */
 export function errorToWire(error: QuorateError): WireStatus {
   const code = statusOf[error.code];
-  const message = shorten(error.message);
-  const details = [packErrorInfo(error)];
-  if (error.code === 'OVERLOADED') details.push(packRetryInfo());
-  if ('field' in error.details) details.push(packBadRequest(error, message));
-  const encoded = Status.encode({ code, message, details }).finish();
-  return { code, message, details: Buffer.from(encoded) };
+  for (let lengthMax = textLengthMax; ; lengthMax = Math.floor(lengthMax * 0.75)) {
+    const message = shorten(error.message, lengthMax);
+    const packed = [packErrorInfo(error, lengthMax)];
+    if (error.code === 'OVERLOADED') packed.push(packRetryInfo());
+    if ('field' in error.details) {
+      packed.push(packBadRequest(shorten(String(error.details['field']), lengthMax), message));
+    }
+    const details = Buffer.from(Status.encode({ code, message, details: packed }).finish());
+    // The message travels percent-encoded, and the details in base64.
+    const trailerBytes = encodeURI(message).length + (details.length * 4) / 3;
+    if (trailerBytes <= trailerBytesMax || lengthMax === 0) return { code, message, details };
+  }
 }
 
-/**
- * An error may repeat what a caller sent, of any length. It travels in the trailers of the call, and
- * longer ones than HTTP/2 allows would silence the whole connection.
- */
-function shorten(text: string): string {
-  return text.length <= textLengthMax ? text : `${text.slice(0, textLengthMax).toWellFormed()}…`;
+function shorten(text: string, lengthMax: number): string {
+  return (text.length <= lengthMax ? text : `${text.slice(0, lengthMax)}…`).toWellFormed();
 }
 
 const textLengthMax = 2_000;
+/** gRPC clients accept 8 KiB of trailers, nginx 4 KiB; the rest is for names and other headers. */
+const trailerBytesMax = 3_600;
 
 /** For timeouts that the client notices itself: it cannot know what the replicas did. */
 const silence = { reason: 'no answer in time' };
@@ -124,7 +134,12 @@ export function errorFromWire(
     const all = retryDelayMs === undefined ? details : { ...details, retryDelayMs };
     return new QuorateError(info.reason, all, message);
   }
-  switch (code) {
+  if (code === statusCodes.RESOURCE_EXHAUSTED && !isOversizedMessage(message)) {
+    // ENHANCE_YOUR_CALM, unlike REFUSED_STREAM, does not promise that nothing was processed.
+    const details = { mayHaveApplied: isWrite, reason: message, retryDelayMs: overloadRetryMs };
+    return new QuorateError('OVERLOADED', details);
+  }
+  switch (isBrokenStream(message) ? statusCodes.UNAVAILABLE : code) {
     case statusCodes.DEADLINE_EXCEEDED:
       return isWrite
         ? new QuorateError('WRITE_TIMEOUT', { ...silence, mayHaveApplied: true }, silenceMessage)
@@ -142,7 +157,6 @@ export function errorFromWire(
     case statusCodes.UNIMPLEMENTED:
       return new QuorateError('UNIMPLEMENTED', {}, message);
     case statusCodes.INVALID_ARGUMENT:
-    // An overloaded node sends details. Without them a message was over the size limit.
     case statusCodes.RESOURCE_EXHAUSTED:
       return new QuorateError('INVALID_ARGUMENT', { mayHaveApplied: false }, message);
     default:
@@ -150,42 +164,16 @@ export function errorFromWire(
   }
 }
 
-/**
- * Whether a server has refused a stream before it looked at it, as it does while it stops (RFC 9113, 8.7).
- * gRPC says so only in the text of the status.
- */
-export function isRefusedStream(details: string): boolean {
-  return details === 'Stream refused by server';
-}
-
-/**
- * Why there is no connection, in a few words. gRPC wraps the error of the system in sentences of its
- * own: "No connection established. Last error: Error: connect ECONNREFUSED 127.0.0.1:9090".
- */
-export function connectionProblem(details: string): string {
-  const [code = ''] = /\bE[A-Z]{4,}\b/.exec(details) ?? [];
-  return systemProblems[code] ?? details;
-}
-
-const systemProblems: Readonly<Record<string, string>> = {
-  ECONNREFUSED: 'connection refused',
-  ECONNRESET: 'connection reset',
-  EHOSTUNREACH: 'host unreachable',
-  ENETUNREACH: 'network unreachable',
-  ENOTFOUND: 'unknown host',
-  ETIMEDOUT: 'connection timed out',
-};
-
 /** The error of an encoded google.rpc.Status, as {@link errorFromWire} reads it. */
 export function errorFromStatus(encoded: Uint8Array, isWrite: boolean): QuorateError {
   const { code, message } = Status.decode(encoded);
   return errorFromWire(code, message, encoded, isWrite);
 }
 
-function packErrorInfo(error: QuorateError): Any {
+function packErrorInfo(error: QuorateError, lengthMax: number): Any {
   const metadata: Record<string, string> = {};
   for (const [name, value] of Object.entries(error.details)) {
-    metadata[name] = shorten(String(value));
+    metadata[name] = name === 'attempt' ? String(value) : shorten(String(value), lengthMax);
   }
   const info = { reason: error.code, domain: errorDomain, metadata };
   return pack('google.rpc.ErrorInfo', ErrorInfo.encode(info).finish());
@@ -196,8 +184,8 @@ function packRetryInfo(): Any {
   return pack('google.rpc.RetryInfo', RetryInfo.encode({ retryDelay }).finish());
 }
 
-function packBadRequest(error: QuorateError, description: string): Any {
-  const violation = { field: String(error.details['field']), description };
+function packBadRequest(field: string, description: string): Any {
+  const violation = { field, description };
   const badRequest = { fieldViolations: [violation] };
   return pack('google.rpc.BadRequest', BadRequest.encode(badRequest).finish());
 }

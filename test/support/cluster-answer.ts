@@ -8,6 +8,7 @@ export function clusterAnswer(
     serverId: 1,
     nodeCount: known.nodes.length,
     clusterName: 'quorate',
+    clusterId: '',
     status: 'ready',
     ringEpoch: 1,
     partitioner: 'byte-ordered',

@@ -8,6 +8,7 @@ export function handlersOf(cluster: SimulatedCluster, node: string) {
     { ...engine.context, ...engine, snapshots: undefined },
     {
       clusterName: 'simulated',
+      clusterId: () => '',
       mode: 'BOTH',
       addresses: { all: cluster.names.map((name) => ({ name, host: name, port: 1 })) },
       storageKind: 'durable',

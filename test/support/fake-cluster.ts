@@ -92,6 +92,7 @@ export class FakeCluster {
       tokenRanges: ring.heldRanges().map((range) => {
         return { ...range, next: [], preferenceList: [...range.preferenceList] };
       }),
+      ...node.description,
     });
   }
 }
@@ -102,6 +103,8 @@ export class FakeNode {
   readonly #streams = new Set<FakeStream>();
   status: ClusterAnswer['status'] = 'ready';
   clusterName = 'quorate';
+  /** Overrides fields of its cluster description. */
+  description: Partial<ClusterAnswer> = {};
   /** How long an answer takes. */
   latencyMs = 1;
   /** How long it works on a call, one after the other. */

@@ -103,7 +103,7 @@ describe('statuses of others', () => {
     [1, false, 'CANCELLED', false],
     [12, true, 'UNIMPLEMENTED', false],
     [3, true, 'INVALID_ARGUMENT', false],
-    [8, true, 'INVALID_ARGUMENT', false],
+    [8, true, 'OVERLOADED', true],
     [2, true, 'INTERNAL', true],
     [13, true, 'INTERNAL', true],
     [2, false, 'INTERNAL', false],
@@ -141,5 +141,46 @@ describe('statuses of others', () => {
     const error = new QuorateError('NODE_NOT_READY', { node: '007' });
     const { code, message, details } = errorToWire(error);
     assert.deepEqual(errorFromWire(code, message, details, false).details, { node: '007' });
+  });
+});
+
+describe('transport statuses', () => {
+  it('separate an oversized message from overload', () => {
+    const oversized = errorFromWire(
+      8,
+      'Received message larger than max (5 vs 4)',
+      undefined,
+      true,
+    );
+    assert.deepEqual([oversized.code, oversized.mayHaveApplied], ['INVALID_ARGUMENT', false]);
+    const shed = errorFromWire(8, 'Bandwidth exhausted or memory limit exceeded', undefined, false);
+    assert.deepEqual([shed.code, shed.retryable], ['OVERLOADED', true]);
+  });
+
+  it('report a reset stream as a lost connection', () => {
+    const reset = errorFromWire(13, 'Received RST_STREAM with code 2', undefined, true);
+    assert.deepEqual([reset.code, reset.mayHaveApplied], ['CONNECTION_FAILED', true]);
+  });
+});
+
+describe('trailers', () => {
+  it('fit into 4 KiB whatever text the error echoes', () => {
+    for (const unit of ['a', ' ', '%', 'ö', '鍵', '🌍', '\ud800']) {
+      for (const count of [1, 700, 100_000]) {
+        const text = unit.repeat(count);
+        const error = new QuorateError(
+          'INVALID_KEY',
+          { field: text, text, mayHaveApplied: false },
+          text,
+        );
+        const { code, message, details } = errorToWire(error);
+        assert.ok(encodeURI(message).length + details.toString('base64').length < 3_700);
+        const received = errorFromWire(code, message, details, true);
+        assert.deepEqual(
+          [received.code, received.details['mayHaveApplied']],
+          ['INVALID_KEY', false],
+        );
+      }
+    }
   });
 });

@@ -36,6 +36,11 @@ export interface DescribeClusterResponse {
   node: string;
   /** The cluster's name. */
   clusterName: string;
+  /**
+   * Distinguishes clusters with the same name and survives a snapshot restore. Empty until the node
+   * has joined a cluster, and from nodes of older releases.
+   */
+  clusterId: string;
   /** Whether this node serves. */
   status: DescribeClusterResponse_Status;
   /** The epoch of the ring. */
@@ -692,6 +697,7 @@ function createBaseDescribeClusterResponse(): DescribeClusterResponse {
   return {
     node: "",
     clusterName: "",
+    clusterId: "",
     status: 0,
     ringEpoch: 0,
     partitioner: "",
@@ -724,6 +730,9 @@ export const DescribeClusterResponse: MessageFns<DescribeClusterResponse> = {
     }
     if (message.clusterName !== "") {
       writer.uint32(18).string(message.clusterName);
+    }
+    if (message.clusterId !== "") {
+      writer.uint32(402).string(message.clusterId);
     }
     if (message.status !== 0) {
       writer.uint32(24).int32(message.status);
@@ -827,6 +836,14 @@ export const DescribeClusterResponse: MessageFns<DescribeClusterResponse> = {
             }
 
             message.clusterName = reader.string();
+            continue;
+          }
+          case 50: {
+            if (tag !== 402) {
+              break;
+            }
+
+            message.clusterId = reader.string();
             continue;
           }
           case 3: {
@@ -1024,6 +1041,7 @@ export const DescribeClusterResponse: MessageFns<DescribeClusterResponse> = {
     const message = createBaseDescribeClusterResponse();
     message.node = object.node ?? "";
     message.clusterName = object.clusterName ?? "";
+    message.clusterId = object.clusterId ?? "";
     message.status = object.status ?? 0;
     message.ringEpoch = object.ringEpoch ?? 0;
     message.partitioner = object.partitioner ?? "";

@@ -124,6 +124,7 @@ export class Call<Result> implements Attempt, OpenCall {
 
   onDeadline(): void {
     this.#deadline = undefined;
+    if (this.#isSent) this.#link?.suspect();
     this.#fail(this.#tooLate());
   }
 
@@ -202,7 +203,10 @@ export class Call<Result> implements Attempt, OpenCall {
     if (this.#isOver) return;
     const { clock, links } = this.#around;
     const nowMs = clock.monotonicMs();
-    if (speaksAgainstNode(failure, this.outgoing.level)) link.score.failed(nowMs);
+    if (speaksAgainstNode(failure, this.outgoing.level)) {
+      link.score.failed(nowMs);
+      if (failure.error.code !== 'OVERLOADED') link.suspect();
+    }
     this.#failed = [...this.#failed, link];
     this.#lastError = failure.error;
     // The other attempt may still succeed.
@@ -244,6 +248,12 @@ export class Call<Result> implements Attempt, OpenCall {
 
   #tooLate(): QuorateError {
     const isSent = this.#isSent;
+    // The links know better than an earlier broken connection why no node is available now.
+    const isOutdated = this.#lastError?.code === 'CONNECTION_FAILED' && !this.#isUnderWay;
+    if (isOutdated && !this.#around.links.isAnyUp) {
+      const reason = this.#around.links.problem;
+      return new QuorateError('CONNECTION_FAILED', { mayHaveApplied: false, reason });
+    }
     if (!isSent && this.#lastError !== undefined) return this.#lastError;
     if (!this.#isUnderWay) {
       const reason = this.#around.links.problem;

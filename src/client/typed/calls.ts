@@ -15,6 +15,7 @@ import { SlowReads } from './slow-reads.ts';
 /** How calls are sent. */
 export interface CallsInit {
   readonly coordinator: string | undefined;
+  readonly clusterId?: string | undefined;
   readonly isPipelining: boolean;
   readonly isHedging: boolean;
 }
@@ -44,12 +45,12 @@ export class Calls {
 
   constructor(components: ClusterLinksComponents, init: CallsInit) {
     const { clock, random } = components;
-    const { coordinator, isPipelining, isHedging } = init;
+    const { clusterId, coordinator, isPipelining, isHedging } = init;
     this.clock = clock;
     this.random = random;
     const latencies = new Latencies();
     const onUp = () => this.#onUp();
-    this.#links = new ClusterLinks(components, { coordinator, isPipelining, onUp });
+    this.#links = new ClusterLinks(components, { clusterId, coordinator, isPipelining, onUp });
     this.#around = {
       clock,
       random,

@@ -136,6 +136,10 @@ export const connectOptions: OptionRules = withSharedOptions<ConnectOptions>({
   timeoutMs,
   connectTimeoutMs: milliseconds(timerMsMax),
   coordinator: text,
+  clusterId: {
+    holds: (value) => typeof value === 'string' && /^(any|first|[0-9a-f]{16})$/.test(value),
+    form: "'any', 'first' or the clusterId from quorate status -o json",
+  },
   pipelining: truth,
   hedging: truth,
   certificate: text,

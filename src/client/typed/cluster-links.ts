@@ -3,6 +3,8 @@ import type { Ring } from '../../model/ring.ts';
 import type { Timer } from '../../runtime/clock.ts';
 import type { ClusterAnswer } from '../answers.ts';
 import type { Attempt } from './attempt.ts';
+import { ClusterPin } from './cluster-pin.ts';
+import { cheapestLink } from './link-choice.ts';
 import { NodeLink, type NodeLinkComponents } from './node-link.ts';
 import { knownRingOf, Routes } from './routes.ts';
 import type { Seeds } from './seeds.ts';
@@ -12,7 +14,7 @@ import type { Seeds } from './seeds.ts';
  * refreshed whenever a node comes up, and every 15 s. While no node is up, the seeds are looked up
  * again, since the nodes may have moved.
  */
-export interface ClusterLinksComponents extends NodeLinkComponents {
+export interface ClusterLinksComponents extends Omit<NodeLinkComponents, 'pin'> {
   readonly seeds: Seeds;
 }
 
@@ -20,6 +22,8 @@ export interface ClusterLinksInit {
   readonly isPipelining: boolean;
   /** The one node to use, as its name or `host:port`. */
   readonly coordinator: string | undefined;
+  /** See `ConnectOptions.clusterId`. */
+  readonly clusterId: string | undefined;
   /** A node that may be used has become available. */
   readonly onUp: () => void;
 }
@@ -28,18 +32,19 @@ const refreshMs = 15_000;
 const relistMs = 2_000;
 
 export class ClusterLinks {
-  readonly #components: ClusterLinksComponents;
+  readonly #components: ClusterLinksComponents & NodeLinkComponents;
   readonly #init: ClusterLinksInit;
   #links: NodeLink[] = [];
   #ring: Ring | undefined;
-  #clusterName: string | undefined;
+  /** Replaced links that still wait for responses. */
+  readonly #draining = new Set<NodeLink>();
   #routes = new Routes(undefined, []);
   #timer: Timer | undefined;
   #isLooking = false;
   #isClosed = false;
 
   constructor(components: ClusterLinksComponents, init: ClusterLinksInit) {
-    this.#components = components;
+    this.#components = { ...components, pin: new ClusterPin(init.clusterId) };
     this.#init = init;
   }
 
@@ -78,15 +83,13 @@ export class ClusterLinks {
   ): NodeLink | undefined {
     const withinMs = deadlineMs - nowMs;
     const replicas = this.#routes.replicasOf(outgoing.key);
+    const isEligible = (link: NodeLink) => this.#isUsable(link) && !avoided.includes(link);
     const isFree = (link: NodeLink) =>
-      this.#isUsable(link) &&
-      !avoided.includes(link) &&
-      !link.isFrozen &&
-      !link.isTooBusyFor(withinMs);
+      isEligible(link) && !link.isFrozen && !link.isTooBusyFor(withinMs);
     return (
       (outgoing.conditional && replicas.find(isFree)) ??
-      this.#best(replicas, avoided, nowMs, withinMs) ??
-      this.#best(this.#links, avoided, nowMs, withinMs)
+      cheapestLink(replicas, isEligible, nowMs, withinMs) ??
+      cheapestLink(this.#links, isEligible, nowMs, withinMs)
     );
   }
 
@@ -104,30 +107,7 @@ export class ClusterLinks {
   close(): void {
     this.#isClosed = true;
     this.#timer?.cancel();
-    for (const link of this.#links) link.close();
-  }
-
-  #best(
-    links: readonly NodeLink[],
-    avoided: readonly NodeLink[],
-    nowMs: number,
-    withinMs: number,
-  ): NodeLink | undefined {
-    let best: NodeLink | undefined;
-    let leastMs = Number.POSITIVE_INFINITY;
-    let busy: NodeLink | undefined;
-    for (const link of links) {
-      if (!this.#isUsable(link) || avoided.includes(link)) continue;
-      const costMs = link.costMs(nowMs);
-      if (costMs >= leastMs) continue;
-      if (link.isTooBusyFor(withinMs)) {
-        busy ??= link;
-        continue;
-      }
-      best = link;
-      leastMs = costMs;
-    }
-    return best ?? busy;
+    for (const link of [...this.#links, ...this.#draining]) link.close();
   }
 
   #pick(links: readonly NodeLink[]): NodeLink | undefined {
@@ -147,21 +127,40 @@ export class ClusterLinks {
   }
 
   #add(address: string, name: string | undefined): void {
-    if (this.#links.some((link) => link.address === address)) return;
+    if (!this.#links.some((link) => link.address === address)) this.#open(address, name);
+  }
+
+  #open(address: string, name: string | undefined): void {
     const link = new NodeLink(this.#components, {
       address,
       name,
       isPipelining: this.#init.isPipelining,
       onUp: (up, cluster) => this.#onUp(up, cluster),
-      onDown: () => this.#onDown(),
+      onDown: (down) => this.#onDown(down),
+      onStale: (stale) => this.#onStale(stale),
     });
     this.#links.push(link);
     link.start();
   }
 
+  /** Opens a second link to the same address. The stale link serves until the new one is up. */
+  #onStale(link: NodeLink): void {
+    if (this.#isClosed || !link.isUp || !this.#links.includes(link)) return;
+    if (this.#twinOf(link) === undefined) this.#open(link.address, undefined);
+  }
+
+  #twinOf(link: NodeLink): NodeLink | undefined {
+    return this.#links.find((other) => other !== link && other.address === link.address);
+  }
+
   #onUp(link: NodeLink, cluster: ClusterAnswer): void {
-    this.#clusterName ??= cluster.clusterName;
-    if (cluster.clusterName !== this.#clusterName) return this.#remove(link);
+    const stale = this.#twinOf(link);
+    if (stale !== undefined) {
+      if (this.#isUsable(stale) && !this.#isUsable(link)) return this.#remove(link);
+      this.#remove(stale);
+    }
+    // After a full outage the cluster may have been restored to an earlier ring epoch.
+    if (!this.#links.some((other) => other !== link && other.isUp)) this.#ring = undefined;
     // Two addresses lead to the same node: keep the one that works.
     for (const other of this.#links) {
       if (other === link || other.name !== link.name) continue;
@@ -172,13 +171,26 @@ export class ClusterLinks {
     if (this.#isUsable(link)) this.#init.onUp();
   }
 
-  #onDown(): void {
+  #onDown(link: NodeLink): void {
+    if (this.#draining.delete(link)) link.close();
+    else if (this.#twinOf(link) !== undefined) this.#remove(link);
     if (!this.isAnyUp) this.#schedule();
   }
 
   #remove(link: NodeLink): void {
     this.#links = this.#links.filter((other) => other !== link);
-    link.close();
+    this.#routes = new Routes(this.#ring, this.#links);
+    this.#draining.add(link);
+    this.#closeDrained();
+  }
+
+  /** Closing a link with open writes would make their outcome uncertain. */
+  #closeDrained(): void {
+    for (const link of this.#draining) {
+      if (link.pending > 0) continue;
+      this.#draining.delete(link);
+      link.close();
+    }
   }
 
   /** Adopts a node's description of the cluster. */
@@ -209,6 +221,7 @@ export class ClusterLinks {
   async #look(): Promise<void> {
     if (this.#isLooking) return;
     this.#isLooking = true;
+    this.#closeDrained();
     try {
       const link = this.#pick(this.#links.filter((each) => each.isUp));
       if (link === undefined) await this.#addSeeds(relistMs);

@@ -24,6 +24,7 @@ const parameters: Readonly<Record<string, (text: string) => ConnectOptions>> = {
   timeout: (text) => ({ timeoutMs: parseDuration(text) }),
   'connect-timeout': (text) => ({ connectTimeoutMs: parseDuration(text) }),
   coordinator: (text) => ({ coordinator: text }),
+  'cluster-id': (text) => ({ clusterId: text }),
   pipelining: (text) => ({ pipelining: parseSwitch('pipelining', text) }),
   hedging: (text) => ({ hedging: parseSwitch('hedging', text) }),
   certificate: (text) => ({ certificate: text }),

@@ -144,10 +144,16 @@ export interface ConnectOptions extends Credentials, DeprecatedConnectOptions {
   readonly consistency?: ConsistencyLevel | undefined;
   /** The default timeout of all calls; 2,000 if left out, 30,000 at most. */
   readonly timeoutMs?: number | undefined;
-  /** How long `connect` waits for a node that serves; 5,000 by default. */
+  /** How long `connect` waits for a node that serves; by default 5,000 after DNS has responded. */
   readonly connectTimeoutMs?: number | undefined;
   /** The name or `host:port` of a node that gets all calls. */
   readonly coordinator?: string | undefined;
+  /**
+   * The cluster that the client may use. By default it is the first one reached, unless that keeps
+   * its data in memory. `'first'` also pins an in-memory cluster, `'any'` follows a cluster that is
+   * recreated, and the `clusterId` from `quorate status -o json` accepts only that cluster.
+   */
+  readonly clusterId?: string | undefined;
   /** Whether calls made at the same time share a message; true by default. */
   readonly pipelining?: boolean | undefined;
   /** Whether a slow read is also sent to a second node; true by default. */

@@ -1,5 +1,6 @@
 import { QuorateError } from '../../base/quorate-error.ts';
-import type { Clock, Timer } from '../../runtime/clock.ts';
+import { formatHostPort } from '../../model/node-address.ts';
+import type { Timer } from '../../runtime/clock.ts';
 import type { Random } from '../../runtime/random.ts';
 import type { ClusterAnswer } from '../answers.ts';
 import type { Attempt, Connection, Sender } from './attempt.ts';
@@ -7,17 +8,16 @@ import { Backlog } from './backlog.ts';
 import { FreezeWatch } from './freeze-watch.ts';
 import { NodeScore } from './node-score.ts';
 import { PipelineSender } from './pipeline-sender.ts';
+import { StreamPool } from './stream-pool.ts';
 import { UnarySender } from './unary-sender.ts';
+import { type ConnectionComponents, verifyConnection } from './verify-connection.ts';
 
 /**
  * The link to one node: connects, asks who the node is and whether it serves, and reconnects for as
  * long as the client is open. It never reuses a connection, so that no old state can get in the way.
  */
-export interface NodeLinkComponents {
-  readonly clock: Clock;
+export interface NodeLinkComponents extends ConnectionComponents {
   readonly random: Random;
-  /** Makes a connection to `host:port`. */
-  readonly open: (address: string) => Connection;
 }
 
 export interface NodeLinkInit {
@@ -28,9 +28,12 @@ export interface NodeLinkInit {
   readonly isPipelining: boolean;
   readonly onUp: (link: NodeLink, cluster: ClusterAnswer) => void;
   readonly onDown: (link: NodeLink) => void;
+  /** A new connection to the same address may work better than the current one. */
+  readonly onStale: (link: NodeLink) => void;
 }
 
-const connectMsMax = 2_000;
+/** How long a connection through a load balancer is kept although its node fails requests. */
+const rebalanceMs = 1_000;
 const retryMsMin = 50;
 const retryMsMax = 1_000;
 
@@ -42,6 +45,9 @@ export class NodeLink {
   #name: string | undefined;
   #connection: Connection | undefined;
   #sender: Sender | undefined;
+  #streams: StreamPool | undefined;
+  /** Infinite if the address is the node's own, so that reconnecting cannot reach another. */
+  #rebalanceAtMs = Number.POSITIVE_INFINITY;
   #backlog = new Backlog(0);
   #timer: Timer | undefined;
   #freezeWatch: FreezeWatch | undefined;
@@ -122,14 +128,28 @@ export class NodeLink {
     this.#backlog.givenUp(this.#components.clock.monotonicMs() - attempt.queuedAtMs);
   }
 
-  /** The cluster as the node sees it now. @throws QuorateError */
-  async describeCluster(): Promise<ClusterAnswer> {
-    return this.#connected.describeCluster();
+  /** Reports a failure that another node behind the same address might not have. */
+  suspect(): void {
+    if (this.#components.clock.monotonicMs() >= this.#rebalanceAtMs) this.#init.onStale(this);
   }
 
-  /** Where calls with many answers are made; only while {@link isUp}. @throws QuorateError */
+  /** The cluster as the node sees it now. @throws QuorateError */
+  async describeCluster(): Promise<ClusterAnswer> {
+    try {
+      const cluster = await (this.#connection ?? this.#disconnected()).describeCluster();
+      this.#components.pin.verify(cluster);
+      return cluster;
+    } catch (error: unknown) {
+      // After a GOAWAY the pipeline stays open, but the connection accepts no new stream.
+      if (QuorateError.from(error).code === 'CONNECTION_FAILED') this.#init.onStale(this);
+      else this.suspect();
+      throw error;
+    }
+  }
+
+  /** Opens lists and watches; only while {@link isUp}. @throws QuorateError */
   get streams(): Pick<Connection, 'list' | 'watch'> {
-    return this.#connected;
+    return this.#streams ?? this.#disconnected();
   }
 
   /** Closes the link for good; open calls fail. */
@@ -138,8 +158,7 @@ export class NodeLink {
     this.#drop(new QuorateError('CANCELLED', { reason: 'the client is closed' }));
   }
 
-  get #connected(): Connection {
-    if (this.#connection !== undefined) return this.#connection;
+  #disconnected(): never {
     throw new QuorateError('CONNECTION_FAILED', { target: this.address, reason: 'no connection' });
   }
 
@@ -152,20 +171,17 @@ export class NodeLink {
     const { clock, open } = this.#components;
     const connection = open(this.address);
     this.#connection = connection;
-    await connection.connect(connectMsMax);
-    const askedAtMs = clock.monotonicMs();
-    const cluster = await connection.describeCluster();
+    const { cluster, roundTripMs } = await verifyConnection(this.#components, connection);
     const nowMs = clock.monotonicMs();
     if (this.#isClosed) return;
-    if (cluster.status !== 'ready') {
-      const reason = `the node is ${cluster.status}`;
-      throw new QuorateError('NODE_NOT_READY', { reason, mayHaveApplied: false });
-    }
+    const isDirect = cluster.nodes.some((node) => formatHostPort(node) === this.address);
+    this.#rebalanceAtMs = isDirect ? Number.POSITIVE_INFINITY : nowMs + rebalanceMs;
+    this.#streams = new StreamPool(this.#components, this.address);
     this.#failures = 0;
     this.#problem = undefined;
     this.#name = cluster.node;
-    this.score.connected(nowMs - askedAtMs, nowMs);
-    const backlog = new Backlog(nowMs - askedAtMs);
+    this.score.connected(roundTripMs, nowMs);
+    const backlog = new Backlog(roundTripMs);
     this.#backlog = backlog;
     const init = {
       clock,
@@ -183,7 +199,7 @@ export class NodeLink {
       clock,
       patienceMs: () => this.score.patienceMs,
       silentSinceMs: () => (this.#toDo === 0 ? undefined : this.score.silentSinceMs),
-      ask: () => connection.describeCluster(),
+      ask: () => this.describeCluster(),
       onFrozen: () => {
         for (const attempt of [...(this.#sender?.unanswered ?? [])]) attempt.onFrozen();
       },
@@ -213,6 +229,8 @@ export class NodeLink {
     const connection = this.#connection;
     this.#sender = undefined;
     this.#connection = undefined;
+    this.#streams?.close();
+    this.#streams = undefined;
     sender?.close(error);
     connection?.close();
   }

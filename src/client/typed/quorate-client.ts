@@ -107,12 +107,13 @@ export class QuorateClient implements AsyncDisposable {
     };
     const machine = { clock: new SystemClock(), random: new SystemRandom() };
     const seeds = await openSeeds(machine, parsed.seeds);
-    const asked = { timeoutMs: describeMsMax, ...credentialsOf(all) };
+    const asked = { timeoutMs: describeMsMax, isSingleUse: true, ...credentialsOf(all) };
     const open = (address: string) => new NodeClient(address, asked);
     const calls = new Calls(
       { ...machine, seeds, open },
       {
         coordinator: all.coordinator,
+        clusterId: all.clusterId,
         isPipelining: all.pipelining ?? true,
         isHedging: all.hedging ?? true,
       },

@@ -63,6 +63,7 @@ export interface ClusterComponents extends RingComponents {
 
 export interface ClusterOptions {
   readonly clusterName: string;
+  readonly clusterId: () => string;
   readonly mode: RepairMode;
   readonly addresses: Pick<AddressBook, 'all'>;
   readonly storageKind: string;
@@ -107,6 +108,7 @@ function describe(components: ClusterComponents, options: ClusterOptions): Descr
   return {
     node,
     clusterName: options.clusterName,
+    clusterId: options.clusterId(),
     status: statuses[options.status()],
     ringEpoch: ring.epoch,
     partitioner: ring.partitioner.name,

@@ -16,6 +16,8 @@ export interface Identity {
   readonly createdMs: number;
   /** When this copy was made, in a snapshot that was not restored yet. */
   readonly snapshotMs?: number;
+  /** The cluster's lineage, in a snapshot and in data restored from one. */
+  readonly lineage?: string;
 }
 
 /**
@@ -56,7 +58,7 @@ export function encodeIdentity(identity: Identity): Uint8Array {
 /** The identity in some bytes, or `undefined` if they hold none. */
 export function decodeIdentity(bytes: Uint8Array): Identity | undefined {
   const parsed = parseJson(decodeText(bytes) ?? '');
-  const { cluster, node, format = 1, dataId, createdMs, snapshotMs } = parsed;
+  const { cluster, node, format = 1, dataId, createdMs, snapshotMs, lineage } = parsed;
   if (typeof cluster !== 'string' || typeof node !== 'string') return undefined;
   if (typeof dataId !== 'string' || !/^[0-9a-f]{32}$/.test(dataId)) return undefined;
   return {
@@ -66,6 +68,7 @@ export function decodeIdentity(bytes: Uint8Array): Identity | undefined {
     dataId,
     createdMs: Number(createdMs),
     ...(snapshotMs !== undefined && { snapshotMs: Number(snapshotMs) }),
+    ...(typeof lineage === 'string' && { lineage }),
   };
 }
 

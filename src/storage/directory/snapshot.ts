@@ -2,6 +2,7 @@ import { existsSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
 import { keyAfter } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
+import { lineageOf } from '../../model/cluster-lineage.ts';
 import { everything } from '../../model/key-range.ts';
 import { tokenCount } from '../../model/partitioner.ts';
 import { Ring } from '../../model/ring.ts';
@@ -81,7 +82,8 @@ export async function writeSnapshot(
     if (readdirSync(directory).length > 0) throw refused(directory, 'is not empty: name a new one');
     const snapshotMs = components.clock.realtimeMs();
     await copyTo(part);
-    await writeIdentity(components, part, { ...identity, snapshotMs });
+    const lineage = lineageOf(kept().state.provenance.clusterId);
+    await writeIdentity(components, part, { ...identity, snapshotMs, ...(lineage && { lineage }) });
     const { state, ring } = kept();
     const keptRing = { ...noKeptRing, ring };
     DiskStateFile.create(ringFormat, join(directory, ringFileName), identity.dataId, keptRing);

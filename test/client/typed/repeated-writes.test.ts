@@ -119,6 +119,7 @@ describe('a write that may have been applied', () => {
     const nowMs = clock.monotonicMs();
     let sent = 0;
     const link = {
+      suspect: () => undefined,
       score: { failed: () => undefined },
       isTooBusyFor: () => sent > 0,
       tooBusy: () => QuorateError.overloaded({}),

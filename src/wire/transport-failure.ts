@@ -1,0 +1,39 @@
+/** Interprets statuses that grpc-js generates itself, which it tells apart only by their text. */
+
+/**
+ * Whether a server has refused a stream before it looked at it, as it does while it stops (RFC 9113, 8.7).
+ * gRPC says so only in the text of the status.
+ */
+export function isRefusedStream(details: string): boolean {
+  return details === 'Stream refused by server';
+}
+
+/**
+ * Why there is no connection, in a few words. gRPC wraps the error of the system in sentences of its
+ * own: "No connection established. Last error: Error: connect ECONNREFUSED 127.0.0.1:9090".
+ */
+export function connectionProblem(details: string): string {
+  const [code = ''] = /\bE[A-Z]{4,}\b/.exec(details) ?? [];
+  return systemProblems[code] ?? details;
+}
+
+const systemProblems: Readonly<Record<string, string>> = {
+  ECONNREFUSED: 'connection refused',
+  ECONNRESET: 'connection reset',
+  EHOSTUNREACH: 'host unreachable',
+  ENETUNREACH: 'network unreachable',
+  ENOTFOUND: 'unknown host',
+  ETIMEDOUT: 'connection timed out',
+};
+
+/** Whether a stream or its connection was torn down before the node sent a status. */
+export function isBrokenStream(details: string): boolean {
+  return /^(Received RST_STREAM|Received HTTP status code 5|Failed to start HTTP\/2|Write error)/.test(
+    details,
+  );
+}
+
+/** Whether RESOURCE_EXHAUSTED refers to the size limit of a message rather than to load. */
+export function isOversizedMessage(details: string): boolean {
+  return details.includes('larger than');
+}
