@@ -1,7 +1,9 @@
 /** Heavy use of one kind of call must not fail a client's other calls. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
+import { isLockLoadSound, LockLoad } from '../../bench/lock-load.ts';
 import type { QuorateClient } from '../../src/client/typed/index.ts';
+import { SystemClock } from '../../src/runtime/system-clock.ts';
 import { TestCluster } from '../../src/testing/index.ts';
 
 const inParallel = <T>(length: number, run: (index: number) => Promise<T>): Promise<T[]> =>
@@ -29,6 +31,19 @@ describe('a client', () => {
     await client.put('done', 'yes');
     assert.equal((await bystander.next()).value.value, 'yes');
     await bystander.return?.();
+  });
+
+  it('serves 100 workers on 13 locks in turn while unrelated calls succeed', async () => {
+    const clients = [client, await cluster.connect({ timeoutMs: 30_000 })];
+    const options = { clients, workers: 100, locks: 13, signal: AbortSignal.timeout(3_000) };
+    const result = await new LockLoad(new SystemClock(), options).run();
+    assert.ok(isLockLoadSound(result, 100 / 13), JSON.stringify(result));
+    assert.ok(result.workerTurnsMin > 0 && result.unrelatedCalls > 0);
+  });
+
+  it('contends for a lock whose name leaves no space for a queue key', async () => {
+    const served = await inParallel(3, (index) => client.lock('x'.repeat(1_019), () => index));
+    assert.deepEqual(served, [0, 1, 2]);
   });
 
   it('holds more watches than one connection allows', async () => {

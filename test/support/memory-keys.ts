@@ -37,7 +37,14 @@ export class MemoryKeys {
   process(name: string): RecipeContext & { readonly clock: SimulatedHost } {
     const clock = new SimulatedHost(this.time);
     const openWork = new OpenWork();
-    return { clock, random: this.random, openWork, process: name, keys: this.#keysOf(clock) };
+    return {
+      clock,
+      random: this.random,
+      openWork,
+      contenders: new Map(),
+      process: name,
+      keys: this.#keysOf(clock),
+    };
   }
 
   /** What a key holds now by a clock that is right. */
@@ -46,17 +53,19 @@ export class MemoryKeys {
   }
 
   #keysOf(host: SimulatedHost): ConditionalKeys {
+    const getEntry: ConditionalKeys['getEntry'] = (key) =>
+      new Promise((resolve, reject) => {
+        this.gets++;
+        const isLost = this.random.fraction() < this.faults;
+        const afterMs = isLost ? 2_000 : 1 + this.random.below(10);
+        const entry = this.#read(key, this.random.below(501) - 250);
+        this.time.at(this.time.nowMs + afterMs, () =>
+          host.run(() => (isLost ? reject(new QuorateError('READ_TIMEOUT')) : resolve(entry))),
+        );
+      });
     return {
-      get: (key) =>
-        new Promise((resolve, reject) => {
-          this.gets++;
-          const isLost = this.random.fraction() < this.faults;
-          const afterMs = isLost ? 2_000 : 1 + this.random.below(10);
-          const { value } = this.#read(key, this.random.below(501) - 250);
-          this.time.at(this.time.nowMs + afterMs, () =>
-            host.run(() => (isLost ? reject(new QuorateError('READ_TIMEOUT')) : resolve(value))),
-          );
-        }),
+      getEntry,
+      get: async (key) => (await getEntry(key)).value,
       put: async (key, value, { ifAbsent, ifVersion, ttlMs, timeoutMs }) => {
         // Refuses what a client refuses.
         anyKind.encode(value);

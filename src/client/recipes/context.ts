@@ -4,6 +4,7 @@ import type { KeyEntry, WriteOutcome } from '../answers.ts';
 import { onAbort } from '../on-abort.ts';
 import type { CallOptions, PutCondition } from '../typed/key-view.ts';
 import type { Change, WatchOptions } from '../typed/range-options.ts';
+import type { LockContender } from './lock-contender.ts';
 import type { OpenWork } from './open-work.ts';
 
 /** What the recipes are made of: keys with conditions, time and chance. */
@@ -13,6 +14,8 @@ export interface RecipeContext {
   readonly keys: ConditionalKeys;
   /** What has to stop when the client closes. */
   readonly openWork: OpenWork;
+  /** The locks that this client waits for, by key. */
+  readonly contenders: Map<string, LockContender>;
   /** Tells people which process holds a lock, such as `web-3:4711`. */
   readonly process: string;
 }
@@ -20,6 +23,7 @@ export interface RecipeContext {
 /** The calls of a client that recipes make. */
 export interface ConditionalKeys {
   get(key: string): Promise<unknown>;
+  getEntry(key: string): Promise<KeyEntry<unknown>>;
   put(
     key: string,
     value: unknown,

@@ -19,7 +19,8 @@ export async function lead(
   work: (signal: AbortSignal, token: string) => Promise<void> | void,
 ): Promise<void> {
   // While the cluster does not answer nobody else leads either.
-  const options = { ttlMs, signal, patienceMs: Number.POSITIVE_INFINITY };
+  // Candidates do not queue: a dead one would delay failover.
+  const options = { ttlMs, signal, patienceMs: Number.POSITIVE_INFINITY, isFair: false };
   const isOver = () => signal?.aborted || context.openWork.signal.aborted;
   while (!isOver()) {
     let told: AbortSignal | undefined;

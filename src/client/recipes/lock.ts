@@ -24,6 +24,6 @@ export async function lock<T>(
   { ttlMs = ttlMsDefault, signal }: LockOptions,
   work: (lock: HeldLock) => Promise<T> | T,
 ): Promise<T> {
-  const lease = await acquire(context, `lock:${name}`, { ttlMs, signal, patienceMs });
+  const lease = await acquire(context, `lock:${name}`, { ttlMs, signal, patienceMs, isFair: true });
   return lease.hold(work);
 }

@@ -85,6 +85,7 @@ export class QuorateClient implements AsyncDisposable {
       random: calls.random,
       keys: this.view(anyKind, { consistency: 'QUORUM' }),
       openWork: new OpenWork(),
+      contenders: new Map(),
       process: `${hostname()}:${process.pid}`,
     };
   }
@@ -335,7 +336,7 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * Waits for a lock, works, and gives the lock back.
+   * Waits for a lock, works, and gives the lock back. Waiters are served roughly in arrival order.
    *
    *     await client.lock('report', async ({ token, signal }) => { … });
    *

@@ -71,6 +71,7 @@ describe('lock', () => {
     const keys = new MemoryKeys();
     const holder = holding(keys.process('p'));
     await keys.time.advance(100);
+    keys.gets = 0;
     const other = holding(keys.process('q'));
     await keys.time.advance(60_000);
     assert.ok(keys.gets <= 12, `${keys.gets} gets in a minute`);
@@ -198,6 +199,7 @@ describe('lock', () => {
     const process = keys.process('p');
     const patience = new AbortController();
     const waiting = lock(process, 'a', { signal: patience.signal }, () => 1).catch(codeOf);
+    await keys.time.until(() => keys.sent === 1);
     patience.abort();
     assert.equal(await keys.time.settle(waiting), 'CANCELLED');
     await keys.time.settle(Promise.resolve(process.openWork.end(process.clock)));

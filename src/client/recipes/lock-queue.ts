@@ -1,0 +1,180 @@
+import { QuorateError } from '../../base/quorate-error.ts';
+import type { KeyEntry, WriteOutcome } from '../answers.ts';
+import type { RecipeContext } from './context.ts';
+
+interface Ticket {
+  readonly client: string;
+  readonly number: number;
+}
+
+/** The stored value. Its property names are shared with clients of other releases. */
+interface QueueState {
+  readonly tickets: readonly Ticket[];
+  /** How long the lock has been seen free without the first ticket's owner taking it. */
+  readonly stalledMs: number;
+}
+
+/** A local caller of `lock`. The queue assigns its ticket. */
+export interface TicketOwner {
+  ticket?: Ticket | undefined;
+}
+
+/** A suffix, so that a role that grants the lock's key also grants its queue. */
+const keySuffix = '#quorate-waiters';
+const ttlMs = 15_000;
+const renewAfterMs = 4_000;
+/** How long a free lock is reserved for the first waiter. */
+const graceMs = 1_500;
+/** Added to the grace period for each position, so that the first live waiter skips the dead. */
+const staggerMs = 100;
+const staggerMsMax = 1_000;
+/** Bounds the stored value. Further local waiters get tickets as earlier ones leave. */
+const ticketsPerClientMax = 64;
+const writeAttemptsMax = 4;
+const empty: QueueState = { tickets: [], stalledMs: 0 };
+
+/**
+ * One client's view of the waiters of a lock: a list of numbered tickets in one key, changed by CAS.
+ *
+ * The queue only decides who tries next. Mutual exclusion rests on the lock's own key, so clients
+ * that ignore the queue are still excluded, and a queue that is lost or unavailable costs only
+ * fairness. Waiters send no heartbeats: those that leave a free lock unclaimed are skipped, and a
+ * skipped waiter that is alive reinserts its ticket under the same number.
+ */
+export class LockQueue {
+  readonly #context: RecipeContext;
+  readonly #key: string;
+  readonly #client: string;
+  #state = empty;
+  /** `undefined` if the key was absent. */
+  #version: string | undefined;
+  #changedAtMs = 0;
+  /** Clients whose tickets the next write removes. */
+  readonly #skipped = new Set<string>();
+  /** Whether a write that timed out may have left tickets of this client. */
+  #isUncertain = false;
+
+  constructor(context: RecipeContext, lockKey: string) {
+    this.#context = context;
+    this.#key = lockKey + keySuffix;
+    this.#client = context.random.uint64().toString(36);
+  }
+
+  /** Refreshes the view. After a failure the previous view stays in use. */
+  async read(): Promise<void> {
+    const entry = await this.#context.keys.getEntry(this.#key).catch(() => undefined);
+    if (entry !== undefined) this.#adopt(entry);
+  }
+
+  /** How much longer a free lock is reserved for earlier waiters; 0 if `owner` may take it. */
+  reservedMs(owner: TicketOwner): number {
+    const { length } = this.ticketsBefore(owner);
+    if (length === 0) return 0;
+    return Math.max(
+      0,
+      graceMs + Math.min(length * staggerMs, staggerMsMax) - this.#state.stalledMs,
+    );
+  }
+
+  ticketsBefore({ ticket }: TicketOwner): readonly Ticket[] {
+    return this.#foreignTickets.filter(
+      (other) => ticket === undefined || compareTickets(other, ticket) < 0,
+    );
+  }
+
+  /** Records that the lock stayed free. Writes pass the total on, so that short waits add up. */
+  addStall(ms: number): void {
+    this.#state = { ...this.#state, stalledMs: this.#state.stalledMs + Math.ceil(ms) };
+  }
+
+  /** Drops the clients that were ahead of a waiter that has taken the lock. */
+  skipTo(owner: TicketOwner): void {
+    for (const { client } of this.ticketsBefore(owner)) this.#skipped.add(client);
+  }
+
+  /**
+   * Stores the tickets of this client's waiters and renews the key's TTL, if either is needed.
+   *
+   * @returns false if the caller should try again soon.
+   */
+  async publish(waiters: ReadonlySet<TicketOwner>): Promise<boolean> {
+    try {
+      for (let attempt = 0; attempt < writeAttemptsMax; attempt++) {
+        if (await this.#publishOnce([...waiters].slice(0, ticketsPerClientMax))) return true;
+      }
+      return false;
+    } catch (thrown: unknown) {
+      const error = QuorateError.from(thrown);
+      this.#isUncertain ||= error.mayHaveApplied;
+      // For example, a lock name that leaves no space for the suffix gets no queue.
+      return !error.retryable;
+    }
+  }
+
+  get #foreignTickets(): readonly Ticket[] {
+    return this.#state.tickets.filter(
+      ({ client }) => client !== this.#client && !this.#skipped.has(client),
+    );
+  }
+
+  async #publishOnce(owners: readonly TicketOwner[]): Promise<boolean> {
+    if (this.#isUncertain) this.#adopt(await this.#context.keys.getEntry(this.#key));
+    this.#isUncertain = false;
+    const stored = this.#state.tickets;
+    let last = Math.max(
+      stored.at(-1)?.number ?? 0,
+      ...owners.map(({ ticket }) => ticket?.number ?? 0),
+    );
+    const own = owners.map(({ ticket }) => ticket ?? { client: this.#client, number: ++last });
+    const tickets = [...this.#foreignTickets, ...own].sort(compareTickets);
+    const isSame =
+      tickets.length === stored.length &&
+      tickets.every((ticket, index) => isSameTicket(ticket, stored[index]));
+    const ageMs = this.#context.clock.monotonicMs() - this.#changedAtMs;
+    if (!isSame || (own.length > 0 && ageMs >= renewAfterMs)) {
+      const value =
+        tickets.length === 0 ? undefined : { tickets, stalledMs: this.#stallOf(tickets) };
+      const outcome = await this.#write(value);
+      this.#adopt(outcome.applied ? { value, version: outcome.version } : outcome.current);
+      if (!outcome.applied) return false;
+    }
+    for (const [index, owner] of owners.entries()) owner.ticket = own[index];
+    this.#skipped.clear();
+    return true;
+  }
+
+  #write(value: QueueState | undefined): Promise<WriteOutcome<unknown>> {
+    const { keys } = this.#context;
+    const ifVersion = this.#version;
+    if (ifVersion === undefined) return keys.put(this.#key, value, { ifAbsent: true, ttlMs });
+    if (value === undefined) return keys.delete(this.#key, { ifVersion });
+    return keys.put(this.#key, value, { ifVersion, ttlMs });
+  }
+
+  #adopt({ value, version }: Pick<KeyEntry<unknown>, 'value' | 'version'>): void {
+    const { tickets, stalledMs } = isQueueState(value) ? value : empty;
+    this.#state = { tickets, stalledMs: Math.max(stalledMs, this.#stallOf(tickets)) };
+    if (version !== this.#version) this.#changedAtMs = this.#context.clock.monotonicMs();
+    this.#version = value === undefined ? undefined : version;
+  }
+
+  /** The stall seen so far counts only while the same ticket is first. */
+  #stallOf([first]: readonly Ticket[]): number {
+    return isSameTicket(first, this.#state.tickets[0]) ? this.#state.stalledMs : 0;
+  }
+}
+
+function compareTickets(left: Ticket, right: Ticket): number {
+  return left.number - right.number || (left.client < right.client ? -1 : 1);
+}
+
+function isSameTicket(left: Ticket | undefined, right: Ticket | undefined): boolean {
+  return left?.client === right?.client && left?.number === right?.number;
+}
+
+function isQueueState(value: unknown): value is QueueState {
+  const { tickets, stalledMs }: Partial<QueueState> = Object(value);
+  const isTicket = (ticket: Partial<Ticket> | null): boolean =>
+    typeof ticket?.client === 'string' && typeof ticket.number === 'number';
+  return typeof stalledMs === 'number' && Array.isArray(tickets) && tickets.every(isTicket);
+}
