@@ -23,10 +23,10 @@ it('clients reject a recreated cluster and accept their own after a restore', as
     startNode({ name: 'replica0', port, replicasFile, args: ['--data-dir', data, ...flags] });
   let node = await start();
   const destroy = async (): Promise<void> => {
-    await node.stop();
+    await node.kill();
     rmSync(data, { recursive: true });
   };
-  test.after(() => node.stop().finally(folder.remove));
+  test.after(() => node.kill().finally(folder.remove));
   const connect = async (query: string): Promise<QuorateClient> => {
     const client = await QuorateClient.connect(`${address}?timeout=20s&${query}`);
     test.after(() => client.close());

@@ -141,9 +141,11 @@ export class Mirror<T> extends EventEmitter<{ change: [MirrorChange<T>] }> {
   #put(entry: ListedEntry<T, Uint8Array>): void {
     const key = decodeText(entry.key);
     if (key === undefined) return;
-    this.#doubted.delete(key);
+    const isResync = this.#doubted.delete(key);
     const known = this.#entries.get(key);
-    if (known !== undefined && known.version >= entry.version) return;
+    if (known?.version === entry.version) return;
+    // A resync returns older versions after the cluster was restored from a backup.
+    if (known !== undefined && known.version > entry.version && !isResync) return;
     if (known === undefined && this.#entries.size >= keysMax) {
       const sentence = `a mirror takes ${keysMax} keys at most: choose a longer prefix, or list and watch the keys`;
       throw QuorateError.invalid('prefix', sentence);

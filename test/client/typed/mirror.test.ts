@@ -84,6 +84,13 @@ describe('a mirror', () => {
     );
   });
 
+  it('adopts older versions from a restored cluster', async () => {
+    const { mirror, tell } = mirrored();
+    await tell(put('a', 'lost', 'v2'), { type: 'current' });
+    await tell({ type: 'restart' }, put('a', 'restored', 'v1'), { type: 'current' });
+    assert.equal(mirror.get('a'), 'restored');
+  });
+
   it('keeps what it has while no node answers, and says so', async () => {
     const { mirror, time, watches, tell, say } = mirrored();
     await tell(put('a', '1', 'v1'), { type: 'current' });
