@@ -51,6 +51,7 @@ export function encodeIdentity(identity: Identity): Uint8Array {
     dataId: identity.dataId,
     createdMs: identity.createdMs,
     snapshotMs: identity.snapshotMs,
+    lineage: identity.lineage,
   };
   return encodeText(JSON.stringify(stored));
 }
