@@ -197,7 +197,9 @@ describe('a store of Keyv', () => {
     const keyv = new Keyv({ store: keyvStore(client), throwOnErrors: true });
     keyv.on('error', () => undefined);
     keyv.namespace = undefined;
-    await assert.rejects(keyv.clear(), { code: 'INVALID_ARGUMENT' });
+    await client.put('not-keyv', 'stays');
+    await keyv.clear();
+    assert.equal(await client.get('not-keyv'), 'stays');
   });
 });
 

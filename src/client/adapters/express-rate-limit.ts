@@ -1,7 +1,19 @@
+import { createHash } from 'node:crypto';
+import { keyBytesMax } from '../../base/limits.ts';
 import { dateAt } from '../../runtime/format-time.ts';
 import type { QuorateClient } from '../typed/quorate-client.ts';
+import { ttlOf } from './lifetime.ts';
+import { type OptionalView, prefixView } from './prefix-view.ts';
 
 /** What `quorate/express-rate-limit` exports: a limit that all processes of a service share. */
+
+interface Hits {
+  totalHits: number;
+  resetTime: ReturnType<typeof dateAt> | undefined;
+}
+
+/** Increments need this level whatever the client's default is. */
+const consistency = 'QUORUM';
 
 /**
  * A store for the counts of express-rate-limit.
@@ -11,28 +23,52 @@ import type { QuorateClient } from '../typed/quorate-client.ts';
  * @param prefix put before each key; limits that count apart need their own.
  */
 export function rateLimitStore(
-  client: Pick<QuorateClient, 'increment' | 'delete'>,
+  client: Pick<QuorateClient, 'increment' | 'delete'> & OptionalView,
   prefix = 'limit:',
 ) {
-  let ttlMs = 60_000;
-  const add = (key: string, by: number) => client.increment(prefix + key, by, { ttlMs });
+  let ttlMs: number | undefined = 60_000;
+  const add = async (key: string, by: number): Promise<Hits> =>
+    hitsOf(await client.increment(counterKey(prefix, key), by, { ttlMs, consistency }));
+  const get = async (key: string): Promise<Hits | undefined> => {
+    const entry = await prefixView(client, '').getEntry(counterKey(prefix, key), { consistency });
+    return entry.value === undefined ? undefined : hitsOf(entry);
+  };
   return {
     prefix,
-    init: ({ windowMs }: { readonly windowMs: number }) => {
-      ttlMs = windowMs;
+    init: ({ windowMs }: { readonly windowMs: number }): void => {
+      ttlMs = ttlOf(Math.max(windowMs, 1));
     },
-    increment: async (key: string) => {
-      const { value: totalHits, expireTimeMs } = await add(key, 1);
-      return {
-        totalHits,
-        resetTime: expireTimeMs === undefined ? undefined : dateAt(expireTimeMs),
-      };
+    get,
+    increment: (key: string): Promise<Hits> => add(key, 1),
+    decrement: async (key: string): Promise<void> => {
+      if (client.view !== undefined && ((await get(key))?.totalHits ?? 0) <= 0) return;
+      // Undoes a decrement that raced with another one or a reset. Unlike a CAS loop, this keeps
+      // the window's expiry time and cannot starve on a busy counter.
+      if ((await add(key, -1)).totalHits < 0) await add(key, 1);
     },
-    decrement: async (key: string) => {
-      await add(key, -1);
+    resetKey: async (key: string): Promise<void> => {
+      await client.delete(counterKey(prefix, key), { consistency });
     },
-    resetKey: async (key: string) => {
-      await client.delete(prefix + key);
+    resetAll: async (): Promise<void> => {
+      await prefixView(client, prefix).clear({ consistency });
     },
+  };
+}
+
+/** Key generators often return request data such as a bearer token, which may not fit in a key. */
+function counterKey(prefix: string, key: string): string {
+  const full = (prefix + key).toWellFormed();
+  if (Buffer.byteLength(full) <= keyBytesMax) return full;
+  return `${prefix}sha256:${createHash('sha256').update(full).digest('hex')}`;
+}
+
+function hitsOf(counter: {
+  readonly value: unknown;
+  readonly expireTimeMs: number | undefined;
+}): Hits {
+  const { value, expireTimeMs } = counter;
+  return {
+    totalHits: Number(value),
+    resetTime: expireTimeMs === undefined ? undefined : dateAt(expireTimeMs),
   };
 }

@@ -1,4 +1,6 @@
-import type { QuorateClient } from '../typed/quorate-client.ts';
+import { SystemClock } from '../../runtime/system-clock.ts';
+import { type OptionalView, prefixView } from './prefix-view.ts';
+import { type Session, type SessionClient, SessionRecords } from './session-records.ts';
 
 /** What `quorate/express-session` exports: a store for the sessions of express-session. */
 
@@ -7,11 +9,6 @@ export interface SessionStoreOptions {
   readonly prefix?: string;
   /** How long sessions live whose cookie has no `maxAge`; a day by default. */
   readonly ttlMs?: number;
-}
-
-/** A session, as far as a store looks into it. */
-interface Session {
-  readonly cookie: { readonly originalMaxAge?: number | null };
 }
 
 type Done<Result = unknown> = (error?: unknown, result?: Result) => void;
@@ -25,38 +22,56 @@ type Done<Result = unknown> = (error?: unknown, result?: Result) => void;
  */
 export function sessionStore<Store extends object>(
   host: { readonly Store: abstract new () => Store },
-  client: Pick<QuorateClient, 'get' | 'getEntry' | 'put' | 'delete'>,
+  client: SessionClient & OptionalView,
   { prefix = 'session:', ttlMs = 86_400_000 }: SessionStoreOptions = {},
 ) {
-  const lifeOf = ({ cookie }: Session) => ({ ttlMs: cookie.originalMaxAge ?? ttlMs });
+  const records = new SessionRecords(client, new SystemClock(), ttlMs);
+  /** The IDs of session objects that were loaded or saved. Saving one again never recreates it. */
+  const storedAs = new WeakMap<object, string | undefined>();
   const get = async (id: string): Promise<unknown> => {
     const found = await client.get<string>(prefix + id);
-    return found === undefined ? null : JSON.parse(found);
+    if (found === undefined) return null;
+    const session: object = JSON.parse(found);
+    storedAs.set(session, id);
+    return session;
   };
-  const set = (id: string, session: Session): Promise<unknown> => {
-    const life = lifeOf(session);
-    // Some programs end a session by the `maxAge` of its cookie.
-    if (life.ttlMs <= 0) return client.delete(prefix + id);
-    return client.put(prefix + id, JSON.stringify(session), life);
+  const set = async (id: string, session: Session): Promise<void> => {
+    if (storedAs.get(session) === id) return records.update(prefix + id, session);
+    await records.put(prefix + id, session);
+    // A login request may save twice. Plain objects passed by the application stay reusable.
+    if ('req' in session) storedAs.set(session, id);
   };
-  // Only if nobody has changed or ended the session meanwhile.
-  const touch = async (id: string, session: Session) => {
-    const { value, version } = await client.getEntry<string>(prefix + id);
-    const options = { ...lifeOf(session), ifVersion: version };
-    if (value !== undefined) await client.put(prefix + id, value, options);
+  const all = async (): Promise<unknown> => {
+    const sessions: Record<string, unknown> = Object.create(null);
+    for await (const { key, value } of prefixView(client, prefix).list())
+      sessions[key] = JSON.parse(value);
+    return sessions;
   };
-  // Its types call the class abstract: a store has the four methods that follow.
+  const length = async (): Promise<number> => {
+    let count = 0;
+    for await (const _ of prefixView(client, prefix).list({ keysOnly: true })) count++;
+    return count;
+  };
+  const clear = async (): Promise<void> => void (await prefixView(client, prefix).clear());
+  const destroy = async (id: string): Promise<void> => void (await client.delete(prefix + id));
+  // express-session aborts the response on an error, but a failed touch only shortens the session.
+  const touch = (id: string, session: Session): Promise<void> =>
+    records.touch(prefix + id, session).catch(() => undefined);
+  // The host's types declare the class abstract.
   const store: Store = Reflect.construct(host.Store, []);
+  Reflect.set(store, 'createSession', (request: object, loaded: object): object => {
+    const session: object = host.Store.prototype.createSession.call(store, request, loaded);
+    storedAs.set(session, storedAs.get(loaded));
+    return session;
+  });
   return Object.assign(store, {
     get: (id: string, done: Done) => tell(get(id), done),
     set: (id: string, session: Session, done?: Done) => tell(set(id, session), done),
-    // For a failure express-session would cut off the answer, and the session only ends a little earlier.
-    touch: (id: string, session: Session, done?: Done) =>
-      tell(
-        touch(id, session).catch(() => undefined),
-        done,
-      ),
-    destroy: (id: string, done?: Done) => tell(client.delete(prefix + id), done),
+    touch: (id: string, session: Session, done?: Done) => tell(touch(id, session), done),
+    destroy: (id: string, done?: Done) => tell(destroy(id), done),
+    all: (done: Done) => tell(all(), done),
+    length: (done: Done<number>) => tell(length(), done),
+    clear: (done?: Done) => tell(clear(), done),
   });
 }
 

@@ -1,39 +1,37 @@
-import { type AnyValue, text } from '../typed/codec.ts';
-import type { QuorateClient } from '../typed/quorate-client.ts';
-
 /** What `quorate/keyv` exports: a store for Keyv. */
+import type { AnyValue } from '../typed/codec.ts';
+import { type KeyvClient, KeyvEntries } from './keyv-entries.ts';
 
 /**
- * A store for Keyv.
+ * Creates a store for one Keyv instance. Keys may have up to 1,024 bytes, namespace included.
  *
  *     const cache = new Keyv({ store: keyvStore(client), namespace: 'cache' });
  */
-export function keyvStore(
-  client: Pick<QuorateClient, 'get' | 'getMany' | 'put' | 'delete' | 'list' | 'view'>,
-) {
-  const remove = async (key: string) => (await client.delete(key, { ifPresent: true })).applied;
-  const prefixOf = (namespace: string | undefined) => (namespace ? `${namespace}:` : '');
-  const store = {
-    /** Keyv sets it. */
-    namespace: undefined as string | undefined,
+export function keyvStore(client: KeyvClient) {
+  const entries = new KeyvEntries(client);
+  const { namespaces } = entries;
+  return {
+    get namespace(): string | undefined {
+      return namespaces.current;
+    },
+    set namespace(namespace: string | undefined) {
+      namespaces.current = namespace;
+    },
     // Keyv iterates only over stores with a name that it knows.
     opts: { dialect: 'etcd', url: '' },
-    get: (key: string) => client.get(key),
-    getMany: (keys: string[]) => client.getMany(keys),
-    has: async (key: string) => (await client.get(key)) !== undefined,
-    set: async (key: string, value: AnyValue, ttlMs?: number) => {
-      await client.put(key, value, { ttlMs });
+    /** The store emits no events, but each Keyv instance subscribes once, which reveals sharing. */
+    on: (): void => namespaces.addInstance(),
+    get: (key: string): Promise<unknown> => entries.get(key),
+    getMany: (keys: string[]): Promise<unknown[]> => entries.getMany(keys),
+    has: async (key: string): Promise<boolean> => (await entries.get(key)) !== undefined,
+    set: async (key: string, value: AnyValue, ttlMs?: number): Promise<boolean> => {
+      await entries.set(key, value, ttlMs);
       return true;
     },
-    delete: remove,
-    deleteMany: async (keys: string[]) => (await Promise.all(keys.map(remove))).some(Boolean),
-    clear: async (): Promise<void> => {
-      await client.view(text, { prefix: prefixOf(store.namespace) }).clear();
-    },
-    async *iterator(namespace?: string): AsyncGenerator<[string, unknown], void> {
-      const listed = client.list({ prefix: prefixOf(namespace) });
-      for await (const { key, value } of listed) yield [key, value];
-    },
+    delete: (key: string): Promise<boolean> => entries.delete(key),
+    deleteMany: (keys: string[]): Promise<boolean> => entries.deleteMany(keys),
+    clear: (): Promise<void> => entries.clear(),
+    iterator: (namespace?: string): AsyncGenerator<[string, unknown], void> =>
+      entries.iterate(namespace),
   };
-  return store;
 }

@@ -1,19 +1,17 @@
-import { decodeText, encodeText } from '../../base/bytes.ts';
+import { types } from 'node:util';
 import { dateAt } from '../../runtime/format-time.ts';
-import { callListener } from '../call-listener.ts';
 import { type AnyValue, text } from '../typed/codec.ts';
 import type { QuorateClient } from '../typed/quorate-client.ts';
-import type { Change } from '../typed/range-options.ts';
+import { ttlOf } from './lifetime.ts';
+import { type OnChange, watchStorage } from './unstorage-watch.ts';
 
 /** What `quorate/unstorage` exports: a driver for unstorage, which Nitro and Nuxt store with. */
 
 /** Options of one write. */
 interface WriteOptions {
-  /** For how long the value is there, in seconds. */
-  readonly ttl?: number;
+  /** Lifetime in seconds; 0 and `null` mean no expiry. */
+  readonly ttl?: number | null;
 }
-
-type OnChange = (event: 'update' | 'remove', key: string) => unknown;
 
 /**
  * A driver for unstorage.
@@ -28,12 +26,14 @@ export function unstorageDriver(
 ) {
   const get = async (key: string) => (await client.get<string>(prefix + key)) ?? null;
   const set = async (key: string, value: AnyValue, { ttl }: WriteOptions = {}) => {
-    await client.put(prefix + key, value, { ttlMs: ttl && ttl * 1_000 });
+    const ttlMs = ttl ? ttlOf(ttl * 1_000) : undefined;
+    if (ttlMs === 0) await client.delete(prefix + key);
+    else await client.put(prefix + key, toStorable(value), { ttlMs });
   };
   const under = (base: string) => client.view(text, { prefix: prefix + base });
   return {
     name: 'quorate',
-    hasItem: async (key: string) => (await get(key)) !== null,
+    hasItem: async (key: string) => (await client.get(prefix + key)) !== undefined,
     getItem: get,
     getItemRaw: (key: string): Promise<unknown> => get(key),
     getItems: async (items: { readonly key: string }[]) => {
@@ -60,31 +60,15 @@ export function unstorageDriver(
     clear: async (base = '') => {
       await under(base).clear();
     },
-    /** Settles once every change from then on is told. */
-    watch: async (onChange: OnChange) => {
-      const ending = new AbortController();
-      // In bytes, since a key of somebody else may not be text.
-      const range = { prefix: encodeText(prefix) };
-      const changes = client.watch(range, { signal: ending.signal })[Symbol.asyncIterator]();
-      await changes.next();
-      const tell = (change: Change<unknown, Uint8Array>) => {
-        if (change.type !== 'put' && change.type !== 'delete') return;
-        const key = decodeText(change.key)?.slice(prefix.length);
-        const event = change.type === 'put' ? 'update' : 'remove';
-        if (key !== undefined) callListener(() => onChange(event, key));
-      };
-      const tellAll = async () => {
-        for (let next = await changes.next(); !next.done; next = await changes.next()) {
-          tell(next.value);
-        }
-      };
-      const telling = tellAll();
-      // Whoever ends the watch learns why it has failed. Until then nobody waits, which would end the process.
-      telling.catch(() => undefined);
-      return async () => {
-        ending.abort();
-        await telling;
-      };
-    },
+    watch: (onChange: OnChange): Promise<() => Promise<void>> =>
+      watchStorage(client, prefix, onChange),
   };
+}
+
+/** Binary data of any kind is stored as bytes and read back as a Buffer. */
+function toStorable(value: AnyValue): AnyValue {
+  if (types.isAnyArrayBuffer(value)) return new Uint8Array(value);
+  return ArrayBuffer.isView(value)
+    ? new Uint8Array(value.buffer, value.byteOffset, value.byteLength)
+    : value;
 }

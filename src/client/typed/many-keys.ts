@@ -9,10 +9,18 @@ export async function getMany<T>(
   keys: readonly Key[],
   options: CallOptions | undefined,
 ): Promise<(T | undefined)[]> {
-  const values: (T | undefined)[] = [];
+  return mapInBatches(keys, (key) => view.get(key, options));
+}
+
+/** Makes one call for each key, with a bounded number in flight. */
+export async function mapInBatches<Given extends Key, Result>(
+  keys: readonly Given[],
+  call: (key: Given) => Promise<Result>,
+): Promise<Result[]> {
+  const values: Result[] = [];
   for (let from = 0; from < keys.length; from += atOnce) {
     const part = keys.slice(from, from + atOnce);
-    values.push(...(await Promise.all(part.map((key) => view.get(key, options)))));
+    values.push(...(await Promise.all(part.map((key) => call(key)))));
   }
   return values;
 }

@@ -1,0 +1,106 @@
+import { QuorateError } from '../../base/quorate-error.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import type { QuorateClient } from '../typed/quorate-client.ts';
+import { ttlOf } from './lifetime.ts';
+
+/** The fields of a session that determine its lifetime. */
+export interface Session {
+  readonly cookie: { readonly originalMaxAge?: number | null; readonly expires?: unknown };
+}
+
+export type SessionClient = Pick<QuorateClient, 'get' | 'getEntry' | 'put' | 'delete'>;
+
+/** Conditional writes need this level whatever the client's default is. */
+const quorum = { consistency: 'QUORUM' } as const;
+const updateAttemptsMax = 50;
+
+/** Writes sessions as JSON text that expires with their cookie. */
+export class SessionRecords {
+  readonly #client: SessionClient;
+  readonly #clock: Clock;
+  readonly #ttlMsDefault: number;
+
+  constructor(client: SessionClient, clock: Clock, ttlMsDefault: number) {
+    this.#client = client;
+    this.#clock = clock;
+    this.#ttlMsDefault = ttlMsDefault;
+  }
+
+  /** Stores a session unconditionally, or deletes it if its cookie has expired. */
+  async put(key: string, session: Session): Promise<void> {
+    const ttlMs = this.#ttlOf(session);
+    if (ttlMs === 0) await this.#client.delete(key);
+    else await this.#client.put(key, JSON.stringify(session), { ttlMs });
+  }
+
+  /** Replaces a session unless it has been destroyed, so that a slow request cannot undo a logout. */
+  async update(key: string, session: Session): Promise<void> {
+    const ttlMs = this.#ttlOf(session);
+    if (ttlMs === 0) return this.put(key, session);
+    const value = JSON.stringify(session);
+    let current = await this.#client.getEntry<string>(key, quorum);
+    for (let attempt = 0; attempt < updateAttemptsMax; attempt++) {
+      // A session that merely expired during the request still has its expiry time.
+      if (current.value === undefined && current.expireTimeMs === undefined) return;
+      const outcome = await this.#client.put(key, value, {
+        ...quorum,
+        ttlMs,
+        ifVersion: current.version,
+      });
+      if (outcome.applied) return;
+      // Of two concurrent saves the last wins, so this one may count as the first. A touch changes
+      // only the cookie and must not discard this save's changes.
+      if (isSuperseded(value, current.value, outcome.current.value)) return;
+      current = outcome.current;
+    }
+    const message = `the session was touched during each of ${updateAttemptsMax} attempts to save it`;
+    throw new QuorateError('WRITE_TIMEOUT', { mayHaveApplied: false }, message);
+  }
+
+  /** Replaces the cookie and the TTL, unless another request changes the session first. */
+  async touch(key: string, session: Session): Promise<void> {
+    const { value, version } = await this.#client.getEntry<string>(key, quorum);
+    if (value === undefined) return;
+    const ttlMs = this.#ttlOf(session);
+    if (ttlMs === 0) return this.put(key, session);
+    await this.#client.put(key, withCookie(value, session.cookie), {
+      ...quorum,
+      ttlMs,
+      ifVersion: version,
+    });
+  }
+
+  #ttlOf({ cookie }: Partial<Session>): number | undefined {
+    const expires = cookie?.expires || undefined;
+    // biome-ignore lint/style/noRestrictedGlobals: parsing does not read the clock
+    const expiresAtMs = typeof expires === 'string' ? Date.parse(expires) : Number(expires);
+    return (
+      ttlOf(expiresAtMs - this.#clock.realtimeMs()) ??
+      ttlOf(cookie?.originalMaxAge) ??
+      ttlOf(this.#ttlMsDefault)
+    );
+  }
+}
+
+function withCookie(stored: string, cookie: unknown): string {
+  return JSON.stringify({ ...JSON.parse(stored), cookie });
+}
+
+/** Whether a conflicting write was another save, or left the data that `saved` would store. */
+function isSuperseded(
+  saved: string,
+  before: string | undefined,
+  after: string | undefined,
+): boolean {
+  if (before === undefined || after === undefined) return false;
+  const data = withCookie(after, undefined);
+  return data !== withCookie(before, undefined) || withoutExpiry(after) === withoutExpiry(saved);
+}
+
+/** Every request moves the expiry time of its cookie. */
+function withoutExpiry(stored: string): string {
+  const { cookie }: Partial<Session> = JSON.parse(stored);
+  // express-session recomputes `originalMaxAge`, which drifts by milliseconds.
+  const originalMaxAge = Math.round(Number(cookie?.originalMaxAge) / 1_000);
+  return withCookie(stored, { ...cookie, originalMaxAge, expires: undefined });
+}

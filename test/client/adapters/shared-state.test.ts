@@ -1,0 +1,110 @@
+/** Adapter behaviour that memory stores cannot show: races, earlier releases' keys and outages. */
+import assert from 'node:assert/strict';
+import { after, before, describe, it } from 'node:test';
+import { promisify } from 'node:util';
+import session from 'express-session';
+import { Keyv } from 'keyv';
+import { rateLimitStore } from '../../../src/client/adapters/express-rate-limit.ts';
+import { sessionStore } from '../../../src/client/adapters/express-session.ts';
+import { keyvStore } from '../../../src/client/adapters/keyv.ts';
+import { watchStorage } from '../../../src/client/adapters/unstorage-watch.ts';
+import type { QuorateClient } from '../../../src/client/typed/index.ts';
+import { TestCluster } from '../../../src/testing/index.ts';
+
+let cluster: TestCluster;
+let client: QuorateClient;
+
+before(async () => {
+  cluster = await TestCluster.start({ nodes: 1 });
+  client = await cluster.connect({ timeoutMs: 10_000 });
+});
+after(() => cluster.stop());
+
+describe('a request that changes its session', () => {
+  const cookie = { originalMaxAge: 60_000 };
+  const userOf = async (id: string): Promise<unknown> =>
+    JSON.parse((await client.get(`session:${id}`)) ?? '{}').user;
+
+  async function begin(id: string) {
+    await client.put(`session:${id}`, JSON.stringify({ cookie, user: 'ada' }));
+    const store: session.Store = sessionStore(session, client);
+    const loaded = (await promisify(store.load).call(store, id)) ?? assert.fail('not loaded');
+    const save = (user: string): Promise<void> =>
+      promisify(store.set)(id, Object.assign(loaded, { user }));
+    return { save, otherProcess: sessionStore(session, client) };
+  }
+
+  it('does not undo a logout in another process', async () => {
+    const { save, otherProcess } = await begin('logout');
+    await Promise.all([save('during'), promisify(otherProcess.destroy)('logout')]);
+    await save('after');
+    assert.equal(await userOf('logout'), undefined);
+  });
+
+  it('saves a session that expired meanwhile', async () => {
+    const { save } = await begin('expired');
+    await client.put('session:expired', '{}', { ttlMs: 1 });
+    while ((await client.get('session:expired')) !== undefined);
+    await save('bob');
+    assert.equal(await userOf('expired'), 'bob');
+  });
+
+  it('succeeds among concurrent touches and saves', async () => {
+    const { save, otherProcess } = await begin('busy');
+    const touch = promisify(otherProcess.touch);
+    await Promise.all([touch('busy', { cookie }), save('bob'), touch('busy', { cookie })]);
+    assert.equal(await userOf('busy'), 'bob');
+    await Promise.all(Array.from({ length: 60 }, () => save('eve')));
+    await Promise.all(Array.from({ length: 60 }, () => save('eve')));
+    assert.equal(await userOf('busy'), 'eve');
+  });
+});
+
+it('a rate limit stops at zero under concurrent decrements and keeps its window', async () => {
+  const store = rateLimitStore(client);
+  const first = await store.increment('a');
+  await Promise.all([1, 2, 3, 4].map(() => store.decrement('a')));
+  assert.deepEqual(await store.increment('a'), first);
+});
+
+describe('Keyv', () => {
+  it('rejects clear() on a store that two namespaces share', async (test) => {
+    const warn = test.mock.method(process, 'emitWarning', () => undefined);
+    const options = { store: keyvStore(client), throwOnErrors: true };
+    const both = ['a', 'b'].map((namespace) => new Keyv({ ...options, namespace }));
+    for (const keyv of both) await keyv.set('k', keyv.namespace);
+    for (const keyv of both) await assert.rejects(keyv.clear(), /once for each Keyv/);
+    for (const keyv of both) assert.equal(await keyv.get('k'), keyv.namespace);
+    assert.equal(warn.mock.callCount(), 2);
+  });
+
+  it('reads, replaces, deletes and clears unprefixed keys of earlier releases', async () => {
+    const open = (): Keyv =>
+      new Keyv({ store: keyvStore(client), namespace: 'old', useKeyPrefix: false });
+    const keys = ['kept', 'replaced', 'deleted'];
+    for (const key of keys) await client.put(key, '{"value":1}');
+    const keyv = open();
+    await keyv.set('replaced', 2);
+    assert.equal(await keyv.delete('deleted'), true);
+    assert.deepEqual(await keyv.getMany(keys), [1, 2, undefined]);
+    await keyv.clear();
+    await open().clear();
+    assert.deepEqual(await open().hasMany(keys), [false, false, false]);
+    await keyv.set('x'.repeat(1_024), 3);
+    assert.equal(await keyv.get('x'.repeat(1_024)), 3);
+  });
+});
+
+it('unstorage reports the changes that a restarted watch missed', async () => {
+  const put = (key: string, version: string) => ({ type: 'put', key: Buffer.from(key), version });
+  async function* watch(): AsyncIterable<object> {
+    yield* [put('s:same', '1'), put('s:changed', '1'), put('s:gone', '1'), { type: 'current' }];
+    yield* [{ type: 'restart' }, put('s:same', '1'), put('s:changed', '2'), { type: 'current' }];
+  }
+  const events: string[] = [];
+  const stop = await watchStorage({ watch } as Pick<QuorateClient, 'watch'>, 's:', (event, key) =>
+    events.push(`${event} ${key}`),
+  );
+  await stop();
+  assert.deepEqual(events, ['update changed', 'remove gone']);
+});
