@@ -85,7 +85,7 @@ function Row({ node, index, isSelf, seesAll }: RowProps) {
         isAlarming={missed !== false}
       />
       <Figure label="disk" value={formatDisk(node)} />
-      <Figure label="uptime" value={formatUptime(node)} />
+      <Figure label={node.downForMs === undefined ? 'uptime' : ''} value={formatUptime(node)} />
     </tr>
   );
 }
