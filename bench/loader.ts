@@ -29,11 +29,11 @@ export class Loader {
     this.#threads = new LoadThreads(options.connections);
   }
 
-  /** Gives every key its value before anything is read. @throws QuorateError */
-  async writeKeys(subject: Subject): Promise<void> {
+  /** Applies the subject's write to every key once. @throws QuorateError */
+  async writeKeys(subject: Subject, what = 'writing the keys'): Promise<void> {
     const fitting = Math.floor(setUpBytesMax / Math.max(subject.valueBytes, 1));
     const inFlight = Math.max(1, Math.min(setUpInFlightMax, fitting));
-    await this.run(subject, { kind: 'once', inFlight }, 'writing the keys');
+    await this.run(subject, { kind: 'once', inFlight }, what);
   }
 
   /**

@@ -1,3 +1,4 @@
+import { QuorateError } from '../src/base/quorate-error.ts';
 import type { Clock } from '../src/runtime/clock.ts';
 import type { Distribution } from './key-choice.ts';
 import { killFiguresOf } from './kill-figures.ts';
@@ -9,6 +10,8 @@ import type { Servers } from './servers.ts';
 
 /** How load is put on clusters started for the benchmark. */
 export interface OwnScope {
+  /** The nodes of a running cluster to measure instead, as `host:port`. */
+  readonly running?: readonly string[] | undefined;
   readonly rounds: number;
   readonly seconds: number;
   readonly connections: number;
@@ -36,11 +39,9 @@ export async function measureOwn(
   const operations = [...new Set(phases.map(({ operation }) => operation))];
   try {
     for (const { addresses } of Object.values(servers.own)) {
-      const actions = [{ action: 'put', part: 1 }] as const;
-      const { valueBytes } = scope;
-      const how = { kind: 'cluster', path: 'pipelined', level: 'QUORUM' } as const;
-      await loader.writeKeys({ ...how, addresses, actions, valueBytes });
+      await loader.writeKeys(bulkSubject('put', addresses, scope));
     }
+    if (scope.running) await loader.writeKeys(bulkSubject('put', scope.running, scope));
     for (const operation of operations) {
       const pace = { kind: 'closed', ...scope.warmUp } as const;
       await loader.run(own.subjectOf(operation), pace, `warming up ${operation.name}`);
@@ -52,7 +53,30 @@ export async function measureOwn(
     });
   } finally {
     await loader.close();
+    await deleteKeys(clock, scope).catch((error: unknown) =>
+      say(`bench: the keys could not be deleted: ${QuorateError.from(error).message}`),
+    );
   }
+}
+
+/** Removes the benchmark's keys from a running cluster, also after an interruption. */
+async function deleteKeys(clock: Clock, scope: OwnScope): Promise<void> {
+  if (scope.running === undefined) return;
+  const loader = new Loader(clock, { ...scope, signal: new AbortController().signal });
+  try {
+    await loader.writeKeys(bulkSubject('delete', scope.running, scope), 'deleting the keys');
+  } finally {
+    await loader.close();
+  }
+}
+
+function bulkSubject(
+  action: 'put' | 'delete',
+  addresses: readonly string[],
+  { valueBytes }: OwnScope,
+): Subject {
+  const actions = [{ action, part: 1 }];
+  return { kind: 'cluster', path: 'pipelined', level: 'QUORUM', addresses, actions, valueBytes };
 }
 
 class OwnLoads {
@@ -102,7 +126,7 @@ class OwnLoads {
       return { kind: 'echo', address: this.#servers.echo?.address ?? '', valueBytes };
     }
     const { level, readShare } = operation;
-    const addresses = this.#clusterOf(operation)?.addresses ?? [];
+    const addresses = this.#clusterOf(operation)?.addresses ?? this.#scope.running ?? [];
     const shares = [
       { action: 'get', part: readShare },
       { action: 'put', part: 1 - readShare },
@@ -115,6 +139,7 @@ class OwnLoads {
   }
 
   #clusterOf(operation: Operation) {
-    return operation.kind === 'echo' ? undefined : this.#servers.own[operation.place];
+    if (operation.kind === 'echo' || operation.place === 'running') return undefined;
+    return this.#servers.own[operation.place];
   }
 }

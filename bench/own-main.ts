@@ -1,8 +1,11 @@
 /** The command line of `npm run bench`; see {@link help}. */
+import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import { type Column, formatErrors, layOut } from '../src/cli/bench/columns.ts';
+import { usageError } from '../src/cli/exit-code.ts';
 import { readNumber, readWhole } from '../src/cli/readers.ts';
 import { formatTable } from '../src/cli/table.ts';
+import { readZookeeperTarget } from '../src/cli/target.ts';
 import { say } from '../src/cli/terminal.ts';
 import { consistencyLevels, parseMode } from '../src/model/choices.ts';
 import { SystemClock } from '../src/runtime/system-clock.ts';
@@ -12,10 +15,13 @@ import { paths } from './load-clients.ts';
 import { runMain } from './main.ts';
 import { measureOwn, type OwnScope } from './own-clusters.ts';
 import { type OwnResult, operationsOf, planOwn, resultsOf } from './own-plan.ts';
+import { discoverNodes } from './running-cluster.ts';
 import { places, withServers } from './servers.ts';
 
 const help = `npm run bench -- [options]: measures gets and puts on its own clusters, next to a bare gRPC call
 
+  -s, --server A      measure the running cluster at host:port instead; its benchmark keys are deleted afterwards
+  --zookeeper A       find that cluster through ZooKeeper
   --storage A,B       where the clusters keep their data: memory,disk
   --nodes N           how many nodes each cluster has; 4
   --mode MODE         what heals stale copies; BOTH
@@ -33,9 +39,7 @@ const help = `npm run bench -- [options]: measures gets and puts on its own clus
   --keys N            how many keys to use, spread over the ring; 1000
   --distribution A    how keys are chosen: uniform, or zipf, which favours some of them; uniform
   --value-bytes N     how long the values are; 100
-  --json              print the result as JSON
-
-To measure a cluster that is already running, use \`quorate bench\`.
+  --json, -o json     print the result as JSON
 `;
 
 /** Half of a phase must last well beyond the 2 s after a node was killed. */
@@ -44,6 +48,9 @@ const warmUpMs = 1_000;
 
 const { values } = parseArgs({
   options: {
+    server: { type: 'string', short: 's' },
+    zookeeper: { type: 'string' },
+    output: { type: 'string', short: 'o', default: 'table' },
     storage: { type: 'string', default: 'memory,disk' },
     nodes: { type: 'string', default: '4' },
     mode: { type: 'string', default: 'BOTH' },
@@ -51,6 +58,7 @@ const { values } = parseArgs({
     rounds: { type: 'string', default: '3' },
     levels: { type: 'string', default: 'ONE,QUORUM' },
     'read-share': { type: 'string' },
+    echo: { type: 'boolean' },
     'no-echo': { type: 'boolean', default: false },
     'kill-node': { type: 'boolean', default: false },
     'in-flight': { type: 'string' },
@@ -61,6 +69,7 @@ const { values } = parseArgs({
     keys: { type: 'string', default: '1000' },
     distribution: { type: 'string', default: 'uniform' },
     'value-bytes': { type: 'string', default: '100' },
+    'value-size': { type: 'string' },
     json: { type: 'boolean', default: false },
     help: { type: 'boolean', default: false },
   },
@@ -100,6 +109,12 @@ const columns: readonly Column<OwnResult>[] = [
 await runMain(values.help ? help : undefined, async (signal) => {
   const killNode = values['kill-node'];
   const seconds = readNumber(values.seconds, '--seconds', killNode ? killSecondsMin : 0.1, 600);
+  const output = readChoice(values.output, ['table', 'json', 'raw'], '--output');
+  const target = readZookeeperTarget(values.zookeeper) ?? values.server;
+  if (killNode && target !== undefined)
+    throw usageError(
+      '--kill-node applies only to temporary clusters: omit --server and --zookeeper',
+    );
   const scope: OwnScope = {
     rounds: readWhole(values.rounds, '--rounds', 1, 20),
     seconds,
@@ -108,19 +123,25 @@ await runMain(values.help ? help : undefined, async (signal) => {
     coordinators: readChoice(values.coordinators, ['one', 'all'], '--coordinators'),
     keys: readWhole(values.keys, '--keys', 1, 10_000_000),
     distribution: readChoice(values.distribution, distributions, '--distribution'),
-    valueBytes: readWhole(values['value-bytes'], '--value-bytes', 0, 1024 * 1024),
+    valueBytes: readWhole(
+      values['value-size'] ?? values['value-bytes'],
+      '--value-bytes',
+      0,
+      1024 * 1024,
+    ),
     killNode,
     warmUp: { inFlight: 64, durationMs: Math.min(1, seconds) * warmUpMs },
   };
   const servers = {
-    places: readChoices(values.storage, places, '--storage'),
+    places: target === undefined ? readChoices(values.storage, places, '--storage') : [],
     mode: parseMode(values.mode),
     nodes: readWhole(values.nodes, '--nodes', 3, 16),
     echo: !values['no-echo'],
   };
   const share = values['read-share'];
   const operations = operationsOf({
-    ...servers,
+    echo: servers.echo,
+    places: target === undefined ? servers.places : ['running'],
     levels: readChoices(values.levels, consistencyLevels, '--levels'),
     readShare: share === undefined ? undefined : readNumber(share, '--read-share', 0, 1),
   });
@@ -129,13 +150,21 @@ await runMain(values.help ? help : undefined, async (signal) => {
   const clock = new SystemClock();
   const { valueBytes } = scope;
   const options = { ...servers, valueBytes, isKilling: killNode, say, signal };
-  say(`bench: starting ${servers.nodes} nodes (${servers.places.join(', ')})`);
+  const running = target === undefined ? undefined : await discoverNodes(clock, target);
+  if (running === undefined)
+    say(`bench: starting ${servers.nodes} nodes (${servers.places.join(', ')})`);
   const rows = await withServers(clock, options, (started) =>
-    measureOwn(clock, phases, scope, started, { signal, say }),
+    measureOwn(clock, phases, { ...scope, running }, started, { signal, say }),
   );
   const results = resultsOf(rows ?? []);
-  if (values.json)
-    return JSON.stringify({ ...scope, ...servers, nodeVersion: process.version, results });
+  if (values.json || output === 'json') {
+    const measured =
+      running === undefined
+        ? { server: 'own clusters', storage: servers.places, ...servers }
+        : { server: running[0] };
+    const machine = { nodeVersion: process.version, processors: availableParallelism() };
+    return JSON.stringify({ ...scope, ...measured, ...machine, results });
+  }
   const { head, rows: cells } = layOut(columns, results);
   return formatTable(head, cells);
 });

@@ -20,14 +20,14 @@ export type Operation =
       readonly level: ConsistencyLevel;
       /** The share of calls that read; the others write. */
       readonly readShare: number;
-      readonly place: Place;
+      readonly place: Place | 'running';
     };
 
 interface Scope {
   readonly levels: readonly ConsistencyLevel[];
   /** The share of gets when they are mixed with puts; `undefined` measures both separately. */
   readonly readShare: number | undefined;
-  readonly places: readonly Place[];
+  readonly places: readonly (Place | 'running')[];
   /** Whether the bare echo is measured too. */
   readonly echo: boolean;
 }

@@ -35,6 +35,34 @@ describe('quorate bench', () => {
     await noKeyIsLeft();
   });
 
+  it('runs the full benchmark for its typed flags, but not for settings', async () => {
+    const brief = [
+      'bench',
+      '--seconds=0.1',
+      '--in-flight=2',
+      '--keys=20',
+      '-s',
+      cluster.address('replica1'),
+    ];
+    const full = await runCli([...brief, '--json', '--rounds=1', '--levels=ALL', '--no-echo'], {
+      cwd: '.',
+    });
+    assert.equal(full.code, 0, full.stderr);
+    const { server, results } = JSON.parse(full.stdout);
+    assert.equal(server, cluster.address('replica1'));
+    assert.deepEqual(
+      results.map(({ operation, errors }: Record<string, unknown>) => [operation, errors]),
+      [
+        ['get ALL', 0],
+        ['put ALL', 0],
+      ],
+    );
+    await noKeyIsLeft();
+
+    const plain = await runCli([...brief, '-o', 'json'], { env: { QUORATE_MODE: 'BOTH' } });
+    assert.deepEqual(JSON.parse(plain.stdout).results[0].errors, {});
+  });
+
   it('takes its keys away on Ctrl-C too', async () => {
     const server = cluster.address('replica1');
     const bench = new CliProcess(['bench', '--seconds', '600', '-s', server]);

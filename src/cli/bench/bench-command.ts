@@ -1,6 +1,7 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import { credentialsOf } from '../../client/credentials.ts';
 import { QuorateClient } from '../../client/typed/index.ts';
+import { parseLevel } from '../../model/choices.ts';
 import { zookeeperScheme } from '../../model/target.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { SystemRandom } from '../../runtime/system-random.ts';
@@ -10,10 +11,11 @@ import { askFlags, consistencyFlag, optional, preset } from '../flags.ts';
 import { readNumber, readWhole } from '../readers.ts';
 import type { Session } from '../session.ts';
 import { printRows } from '../table.ts';
-import { targetOf } from '../target.ts';
+import { givenTarget, targetOf } from '../target.ts';
 import { say } from '../terminal.ts';
 import { ClusterBench, figuresOf, keyCallsOf } from './cluster-bench.ts';
 import { type Column, formatErrors, layOut } from './columns.ts';
+import { fullBenchmarkFlags, runFullBenchmark, selectsFullBenchmark } from './full-benchmark.ts';
 
 const inFlightDefault = [1, 32, 512];
 const inFlightMax = 16_384;
@@ -25,12 +27,13 @@ const warmUpMs = 1_000;
 /** All values are bounded, so that every benchmark ends by itself. */
 const benchFlags = {
   ...askFlags,
-  consistency: consistencyFlag,
+  // The full benchmark has other defaults for --consistency and --seconds.
+  consistency: { ...consistencyFlag, ...optional(consistencyFlag.describe, parseLevel) },
   inFlight: optional(
     `how many calls are in flight at once, one number or several [default: ${inFlightDefault}]`,
     (given) => given.split(',').map((part) => readWhole(part, '--in-flight', 1, inFlightMax)),
   ),
-  seconds: preset('3', 'how long to measure each line of the result', (given) =>
+  seconds: optional('how long to measure each line of the result [default: 3]', (given) =>
     readNumber(given, '--seconds', 0.1, 600),
   ),
   keys: preset('1000', 'how many keys to use, spread over the ring', (given) =>
@@ -39,6 +42,7 @@ const benchFlags = {
   valueBytes: preset('100', 'the length of the values', (given) =>
     readWhole(given, '--value-bytes', 0, 1024 * 1024),
   ),
+  ...fullBenchmarkFlags,
 };
 
 /**
@@ -56,12 +60,19 @@ export const benchCommand = defineCommand({
     ['$0 bench -c ONE --in-flight 16,64', 'at ONE, with increasing load'],
   ],
   notes:
-    'The keys have ":bench:" after their first byte, and are deleted at the end. A single process makes all the calls, so the cluster may be able to do more than this shows.',
+    'The keys have ":bench:" after their first byte, and are deleted at the end. A single process makes all the calls, so the cluster may be able to do more than this shows. A flag marked "full benchmark" selects a longer benchmark with its own report, which starts temporary clusters unless --server or --zookeeper is given.',
   run: runBench,
 });
 
 async function runBench(args: ValuesOf<typeof benchFlags>, session: Session): Promise<ExitCode> {
-  const { keys, valueBytes, seconds, consistency, inFlight = inFlightDefault } = args;
+  if (selectsFullBenchmark(args)) return runFullBenchmark(args, givenTarget(args));
+  const {
+    keys,
+    valueBytes,
+    seconds = 3,
+    consistency = 'QUORUM',
+    inFlight = inFlightDefault,
+  } = args;
   const target = targetOf(args);
   const client = await QuorateClient.connect(
     target.startsWith(zookeeperScheme) ? target : `quorate://${target}`,
