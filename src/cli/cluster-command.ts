@@ -25,6 +25,7 @@ import { preset, toggle } from './flags.ts';
 import { modeHelp, nodeFlags, zookeeperHelp } from './node-flags.ts';
 import { countOf } from './progress-line.ts';
 import { readReplicas } from './readers.ts';
+import { requireServerPlatform } from './server-platform.ts';
 import { type Colour, paintFor, print, say } from './terminal.ts';
 
 const clusterFlags = {
@@ -63,6 +64,7 @@ export const clusterCommand = defineCommand({
 type ClusterArgs = ValuesOf<typeof clusterFlags>;
 
 async function runCluster(args: ClusterArgs): Promise<ExitCode> {
+  requireServerPlatform();
   const layout = chooseLayout(args);
   const listed = readReplicas(layout.path);
   const replicas = args.inMemory ? listed : nodesOnDisk(args.dataDir ?? rootDefault, listed);

@@ -13,6 +13,7 @@ import {
   replicaArguments,
   replicaFlags,
 } from './replica-flags.ts';
+import { requireServerPlatform } from './server-platform.ts';
 import { nodeClock } from './test-clock.ts';
 
 /** `quorate replica`: one node, in the foreground, until a signal stops it. */
@@ -34,6 +35,7 @@ export const replicaCommand = defineCommand({
 });
 
 async function runReplica(args: ReplicaArgs): Promise<ExitCode> {
+  requireServerPlatform();
   const { name, port = '' } = args;
   requireOpenFiles();
   const directory = directoryOf(args, args.name, args);
