@@ -104,7 +104,7 @@ describe('the package', () => {
 
   it('passes publint, and its types are found as its code is', async () => {
     await tool('publint', ['--strict', library]);
-    await tool('attw', [tarball, '--profile', 'esm-only']);
+    await tool('attw', [tarball]);
   });
 
   it('has nothing of a node behind quorate/client', () => {
