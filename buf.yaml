@@ -12,4 +12,4 @@ lint:
     ENUM_VALUE_PREFIX: [proto/quorate/v1/key_value.proto]
     ENUM_ZERO_VALUE_SUFFIX: [proto/quorate/v1/key_value.proto]
 breaking:
-  use: [WIRE_JSON]
+  use: [FILE]

@@ -18,10 +18,6 @@ const checks = [
   { name: 'unused code', run: () => captureTool('knip', ['--no-progress']) },
   { name: 'proto lint', run: () => captureTool('buf', ['lint']) },
   { name: 'proto format', run: () => captureTool('buf', ['format', '--diff', '--exit-code']) },
-  {
-    name: 'proto breaking',
-    run: () => captureTool('buf', ['breaking', '--against', 'proto/baseline.binpb']),
-  },
 ];
 
 /**

@@ -1,0 +1,36 @@
+import assert from 'node:assert/strict';
+import { before, describe, it } from 'node:test';
+import { checkout } from '../support/installation.ts';
+import { runCli } from '../support/processes.ts';
+import { observeBehaviour } from './observe-behaviour.ts';
+import { assertCompatible, recordedFacts, releases } from './releases.ts';
+
+/** Recognizes an alias that the help omits: the parser complains about the first unknown flag. */
+async function isAcceptedFlag(fact: string): Promise<boolean> {
+  const [kind, command = '', flag] = fact.split(' ');
+  if (kind !== 'flag') return false;
+  const { stderr } = await runCli([command, `${flag}=1`, '--unknown-flag']);
+  return stderr.includes('--unknown-flag');
+}
+
+describe('commands, flags, JSON output, routes and metrics', () => {
+  let observed: ReadonlySet<string>;
+  before(async () => {
+    observed = new Set(await observeBehaviour(checkout, runCli));
+  });
+
+  for (const release of releases) {
+    it(`include those of ${release}`, async () => {
+      const missing: string[] = [];
+      for (const fact of recordedFacts(release)) {
+        if (!observed.has(fact) && !(await isAcceptedFlag(fact))) missing.push(fact);
+      }
+      assertCompatible(release, missing);
+    });
+  }
+
+  it('do not include a flag that the parser rejects', async () => {
+    assert.equal(await isAcceptedFlag('flag put --ttl'), true);
+    assert.equal(await isAcceptedFlag('flag put --removed'), false);
+  });
+});

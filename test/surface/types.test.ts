@@ -1,0 +1,52 @@
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { describe, it } from 'node:test';
+import { gunzipSync } from 'node:zlib';
+import { checkout } from '../support/installation.ts';
+import { compareTypes } from './compare-types.ts';
+import { type Declarations, readDeclarations } from './declarations.ts';
+import { assertCompatible, recordedPath, releases } from './releases.ts';
+
+describe('exported types', () => {
+  for (const release of releases) {
+    it(`are compatible with ${release}`, async () => {
+      const recorded = gunzipSync(readFileSync(recordedPath(release, 'declarations.json.gz')));
+      assertCompatible(
+        release,
+        await compareTypes(JSON.parse(String(recorded)), readDeclarations(checkout)),
+      );
+    });
+  }
+
+  it('differ by removals, narrowed inputs and widened results, but not by additions', async () => {
+    const declare = (...lines: string[]): Declarations => ({
+      entries: { '.': 'index.d.ts' },
+      files: { 'index.d.ts': lines.map((line) => `export ${line}`).join('\n') },
+    });
+    const differences = await compareTypes(
+      declare(
+        'interface PutOptions { ttlMs?: number }',
+        'type Key = string | number;',
+        'declare class Client { get(): string; close(): void }',
+        'interface Entry { version: string }',
+        'declare function json(): void;',
+      ),
+      declare(
+        'interface PutOptions { ttl?: number }',
+        'type Key = string;',
+        'declare class Client { get(): unknown; close(force?: boolean): void }',
+        'interface Entry { version: string; size: number }',
+      ),
+    );
+    const report = differences.join('\n');
+    for (const expected of [
+      /PutOptions removed ttlMs/,
+      /Key narrowed/,
+      /Client changed get/,
+      /json removed/,
+    ]) {
+      assert.match(report, expected);
+    }
+    assert.doesNotMatch(report, /Entry|close/);
+  });
+});
