@@ -454,6 +454,8 @@ export interface ListEntriesRequest {
   limit: number;
   /** Where to go on: the next_page_token of an earlier answer; empty to begin at the first key. */
   pageToken: Buffer;
+  /** Sends the keys "0" to "255" as `key` instead of `text_key`, as the first release did. */
+  numberKeys?: boolean | undefined;
 }
 
 /** A slice of what the node holds. */
@@ -469,7 +471,7 @@ export interface Entry {
   /** The key: text if it is valid UTF-8, else raw bytes. */
   keyForm:
     | //
-    /** Never sent. In an import it stands for its decimal text. */
+    /** Sent only for `number_keys`. In an import it stands for its decimal text. */
     { $case: "key"; value: number }
     | //
     /** A key that is valid UTF-8. */
@@ -2607,7 +2609,7 @@ export const LocateKeyResponse: MessageFns<LocateKeyResponse> = {
 };
 
 function createBaseListEntriesRequest(): ListEntriesRequest {
-  return { limit: 0, pageToken: Buffer.alloc(0) };
+  return { limit: 0, pageToken: Buffer.alloc(0), numberKeys: undefined };
 }
 
 export const ListEntriesRequest: MessageFns<ListEntriesRequest> = {
@@ -2617,6 +2619,9 @@ export const ListEntriesRequest: MessageFns<ListEntriesRequest> = {
     }
     if (message.pageToken.length !== 0) {
       writer.uint32(18).bytes(message.pageToken);
+    }
+    if (message.numberKeys !== undefined) {
+      writer.uint32(24).bool(message.numberKeys);
     }
     return writer;
   },
@@ -2650,6 +2655,14 @@ export const ListEntriesRequest: MessageFns<ListEntriesRequest> = {
             message.pageToken = Buffer.from(reader.bytes());
             continue;
           }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.numberKeys = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2669,6 +2682,7 @@ export const ListEntriesRequest: MessageFns<ListEntriesRequest> = {
     const message = createBaseListEntriesRequest();
     message.limit = object.limit ?? 0;
     message.pageToken = object.pageToken ?? Buffer.alloc(0);
+    message.numberKeys = object.numberKeys ?? undefined;
     return message;
   },
 };

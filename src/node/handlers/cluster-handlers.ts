@@ -34,7 +34,7 @@ import type { Storage } from '../../storage/storage.ts';
 import { entryToWire, firstMessageOf } from '../../wire/entry-form.ts';
 import { enumWords } from '../../wire/enum-words.ts';
 import { roundMs } from '../../wire/explanation-form.ts';
-import { keyFromWire } from '../../wire/key-form.ts';
+import { keyFromWire, withNumberKey } from '../../wire/key-form.ts';
 import { durationToWire, timestampToWire } from '../../wire/version-form.ts';
 import type { AddressBook } from '../address-book.ts';
 import type { HealthMonitor } from '../health-monitor.ts';
@@ -220,7 +220,8 @@ function* listEntries(
     const last = slice.at(-1);
     const next = last && firstKeyFrom(storage, keyAfter(last.key));
     const nextPageToken = Buffer.from(next ?? []);
-    yield { entries: slice.map((keyed) => entryToWire(keyed, ring.current)), nextPageToken };
+    const entries = slice.map((keyed) => entryToWire(keyed, ring.current));
+    yield { entries: request.numberKeys ? entries.map(withNumberKey) : entries, nextPageToken };
     if (next === undefined) return;
     start = next;
     left -= slice.length;
