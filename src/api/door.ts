@@ -1,5 +1,6 @@
 import { renewalDueOf } from '../certificates/expiry.ts';
 import { endOf } from '../certificates/identity.ts';
+import type { Proof } from '../certificates/proof.ts';
 import { parseUsers } from '../model/users-file.ts';
 import type { Clock } from '../runtime/clock.ts';
 import { FollowedFile } from '../runtime/followed-file.ts';
@@ -48,7 +49,7 @@ export class Door {
     const guard = new Guard({
       users: users && followUsers({ clock, logger }, users, audit),
       audit,
-      proofOf: (peer) => this.#front.proofOf(peer) ?? this.#doors?.proofOf(peer),
+      proofOf: (peer) => this.proofOf(peer),
     });
     const handlers = guard.guarded(given.engine.handlers);
     const metrics = new Metrics(given.clock, given.engine, handlers, () => ({
@@ -100,6 +101,16 @@ export class Door {
     const bound = await this.#front.listen(host, port, 'choose another port');
     await this.#doors?.begun();
     return bound;
+  }
+
+  /** Serves another gRPC service on the client port. Its handlers must authorize their callers. */
+  addService(...service: Parameters<GrpcServer['server']['addService']>): void {
+    this.#grpc.server.addService(...service);
+  }
+
+  /** What the certificate of the TLS connection from `address:port` proves. */
+  proofOf(peer: string): Proof | undefined {
+    return this.#front.proofOf(peer) ?? this.#doors?.proofOf(peer);
   }
 
   /** Stops listening and ends all connections, as the death of the process would. */

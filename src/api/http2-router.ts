@@ -38,6 +38,10 @@ type StreamListener = (
   ...rest: unknown[]
 ) => void;
 
+const requestStreamPaths: readonly string[] = [
+  methods.pipeline.path,
+  '/quorate.internal.v1.PeerService/Connect',
+];
 const headerBytesMax = 64 * 1024;
 
 /**
@@ -62,7 +66,7 @@ export function routeHttp2Streams(components: Http2RouterComponents): void {
     if (passages !== undefined) return passages.takeStream(stream, headers);
     if (!isGrpc(headers)) return void servePlain?.call(server, stream, headers, ...rest);
     serveGrpc?.call(server, stream, headers, ...rest);
-    const isStreamed = headers[':path'] === methods.pipeline.path;
+    const isStreamed = requestStreamPaths.includes(headers[':path'] ?? '');
     // gRPC clients report this code as RESOURCE_EXHAUSTED.
     inbox?.watch(stream, isStreamed, () => stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM));
   };

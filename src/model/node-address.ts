@@ -15,9 +15,14 @@ export const peerPortOffset = 10_000;
 /** Hosts that stand for all addresses of a machine. */
 export const everyHost: readonly string[] = ['0.0.0.0', '::'];
 
-/** Where the other nodes reach a node. */
-export function peerPortOf({ port, peerPort }: NodeAddress): number {
-  return peerPort ?? port + peerPortOffset;
+/** The port for peers. The offset is subtracted where adding it would exceed the highest port. */
+export function peerPortOf({
+  port,
+  peerPort,
+}: Partial<NodeAddress> & Pick<NodeAddress, 'port'>): number {
+  return (
+    peerPort ?? (port + peerPortOffset <= portMax ? port + peerPortOffset : port - peerPortOffset)
+  );
 }
 
 /** Formats an address, for people and for connecting: `host:port`, IPv6 in brackets. */

@@ -41,11 +41,11 @@ export function parseReplicas(text: string, path: string): readonly NodeAddress[
     const place = row.source;
     const replica = parseRow(row);
     const peers = formatHostPort({ host: replica.host, port: peerPortOf(replica) });
-    for (const taken of [
+    for (const taken of new Set([
       `name ${replica.name}`,
       `address ${formatHostPort(replica)}`,
       `address ${peers}`,
-    ]) {
+    ])) {
       const first = lineOf.get(taken);
       if (first !== undefined) {
         throw refused(place, `the ${taken} is on line ${first} already; give each node its own`);
@@ -84,12 +84,7 @@ function parseRow({ text: line, cells, source: place }: ReplicaRow): NodeAddress
       `${quote(host)} is not a host; use a name or an address, the port after it`,
     );
   }
-  const address = { name, host: bare, port, ...(peerPort !== undefined && { peerPort }) };
-  if (peerPortOf(address) <= portMax) return address;
-  throw refused(
-    place,
-    `the port for peers would be ${peerPortOf(address)}, and ports end at ${portMax}; write another one after ${port}`,
-  );
+  return { name, host: bare, port, ...(peerPort !== undefined && { peerPort }) };
 }
 
 function readPort(text: string, place: SourceLine): number {

@@ -1,4 +1,4 @@
-import { connect, createServer, type Server, type Socket } from 'node:net';
+import { connect, createServer, isIP, type Server, type Socket } from 'node:net';
 import type { JoinRequest } from '../../generated/quorate/internal/v1/peer.ts';
 import { QuorateError } from '../base/quorate-error.ts';
 import type { SecureCredentials } from '../certificates/secure-credentials.ts';
@@ -10,8 +10,6 @@ import {
   parseHost,
   parseHostPort,
   peerPortOf,
-  peerPortOffset,
-  portMax,
 } from '../model/node-address.ts';
 import type { Ring } from '../model/ring.ts';
 import { parseRing } from '../model/ring-text.ts';
@@ -41,6 +39,7 @@ export interface JoinedCluster {
   readonly clusterId: string;
 }
 
+const lookupMsMax = 15_000;
 const connectMsMax = 3_000;
 /** The nodes decide on the new ring in this time. */
 const answerMsMax = 15_000;
@@ -74,8 +73,11 @@ export async function joinCluster(
       sign,
       isRebuilding,
     };
-    const peer = { host: target.host, port: target.port + peerPortOffset };
-    const deadline = clock.realtimeMs() + answerMsMax;
+    const peer = { host: target.host, port: peerPortOf(target) };
+    const deadline =
+      clock.realtimeMs() +
+      answerMsMax +
+      (isIP(target.host) === 0 || isIP(host) === 0 ? lookupMsMax : 0);
     const answer = await askToJoin(formatHostPort(peer), { request, deadline }, credentials);
     const ring = parseRing(answer.ring);
     if (answer.refusal !== '' || ring === undefined) throw refused(answer.refusal);
@@ -112,11 +114,6 @@ function localHostTowards(
 /** Answers everybody with the sign, at the port for peers. */
 function showSign(host: string, address: NodeAddress, sign: string): Promise<Server> {
   const port = peerPortOf(address);
-  if (port > portMax) {
-    throw refused(
-      `the port for peers would be ${port}: give the node one below ${portMax - peerPortOffset + 1}`,
-    );
-  }
   return new Promise((resolve, reject) => {
     const server = createServer((socket) => {
       socket.on('error', () => undefined);
@@ -143,7 +140,16 @@ export function dial(
   limitMs: number,
 ): Socket {
   const socket = connect(target);
-  const limit = clock.schedule(limitMs, () => socket.destroy(new Error('it does not answer')));
+  const failAfter = (delayMs: number, reason: string) =>
+    clock.schedule(delayMs, () => socket.destroy(new Error(reason)));
+  // The limit starts after the DNS lookup, which takes 5 s for each dead name server.
+  let limit = failAfter(lookupMsMax, `DNS lookup of ${target.host} timed out`);
+  const startLimit = (): void => {
+    limit.cancel();
+    if (!socket.destroyed) limit = failAfter(limitMs, 'it does not answer');
+  };
+  if (isIP(target.host) === 0) socket.once('lookup', startLimit);
+  else startLimit();
   return socket.on('close', () => limit.cancel());
 }
 

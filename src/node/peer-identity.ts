@@ -22,7 +22,8 @@ export class PeerIdentity {
   }
 
   /** The node that has proved to be at the other end; `undefined` for everybody else. */
-  nodeIn({ name }: Proof): string | undefined {
+  nodeIn(proof: Proof | undefined): string | undefined {
+    const name = proof?.name;
     return name?.kind === 'node' && name.cluster === this.#cluster ? name.name : undefined;
   }
 

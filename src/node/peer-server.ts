@@ -1,7 +1,9 @@
 import type { RequestListener } from 'node:http';
 import { Audit } from '../api/access/audit.ts';
 import { createServer } from '../api/create-server.ts';
+import type { Door } from '../api/door.ts';
 import { Front } from '../api/front.ts';
+import type { Proof } from '../certificates/proof.ts';
 import type { LinkSet } from '../cluster/link-set.ts';
 import { formatCertificateName } from '../model/certificate-name.ts';
 import type { Clock } from '../runtime/clock.ts';
@@ -10,25 +12,54 @@ import type { Admission } from './admission.ts';
 import type { PeerIdentity } from './peer-identity.ts';
 import { peerHandlers, peerService } from './peer-stream.ts';
 
-/** The port for the other nodes, with nothing on it that is for clients. */
+interface PeerComponents {
+  readonly admission: Admission;
+  readonly links: LinkSet;
+  readonly logger: Logger;
+  readonly transportClock: Clock;
+  /** Without it, every caller that reaches the port is trusted to be a node. */
+  readonly identity: PeerIdentity | undefined;
+}
+
+/** Serves peers on the client port, where each call must be authorized instead of each connection. */
+export function servePeersOnClientPort(
+  components: PeerComponents,
+  api: Pick<Door, 'addService' | 'proofOf'>,
+): void {
+  const { identity } = components;
+  const isNode = nodeCheck(components);
+  const admits = (peer: string): boolean => {
+    const proof = api.proofOf(peer);
+    return proof === undefined ? identity?.tls.isRequired !== true : isNode(proof, peer);
+  };
+  const provenNode = (peer: string) => identity?.nodeIn(api.proofOf(peer));
+  api.addService(peerService, peerHandlers({ ...components, provenNode, admits }));
+}
+
+/** Returns a check for node certificates that records rejections in the audit log. */
+function nodeCheck({
+  transportClock: clock,
+  logger,
+  identity,
+}: PeerComponents): (proof: Proof, peer: string) => boolean {
+  const audit = new Audit({ clock, logger });
+  return (proof, peer) => {
+    if (identity?.nodeIn(proof) !== undefined) return true;
+    const user = proof.name && formatCertificateName(proof.name);
+    const reason = proof.name === undefined ? proof.problem : 'this port is for the nodes';
+    audit.refused({ user, peer, method: 'Connect' }, reason);
+    return false;
+  };
+}
+
+/** The dedicated peer port, which serves nothing to clients. */
 export class PeerServer {
   readonly #front: Front;
 
-  constructor(components: {
-    readonly admission: Admission;
-    readonly links: LinkSet;
-    readonly logger: Logger;
-    readonly transportClock: Clock;
-    /** Without it, whoever reaches the port is believed to be a node. */
-    readonly identity: PeerIdentity | undefined;
-  }) {
+  constructor(components: PeerComponents) {
     const server = createServer({});
-    const audit = new Audit({ clock: components.transportClock, logger: components.logger });
     const { logger, transportClock: clock, identity } = components;
-    const provenNode = (peer: string) => {
-      const proof = this.#front.proofOf(peer);
-      return proof && identity?.nodeIn(proof);
-    };
+    const provenNode = (peer: string) => identity?.nodeIn(this.#front.proofOf(peer));
     server.addService(peerService, peerHandlers({ ...components, provenNode }));
     this.#front = new Front({
       clock,
@@ -36,13 +67,7 @@ export class PeerServer {
       server,
       onRequest: sendAway,
       tls: identity?.tls,
-      admits: (proof, peer) => {
-        if (identity?.nodeIn(proof) !== undefined) return true;
-        const user = proof.name && formatCertificateName(proof.name);
-        const reason = proof.name === undefined ? proof.problem : 'this port is for the nodes';
-        audit.refused({ user, peer, method: 'Connect' }, reason);
-        return false;
-      },
+      admits: nodeCheck(components),
     });
   }
 

@@ -7,6 +7,7 @@ import {
   type ServiceDefinition,
   type ServiceError,
   type sendUnaryData,
+  status,
   type UntypedServiceImplementation,
 } from '@grpc/grpc-js';
 import {
@@ -56,16 +57,25 @@ export function peerHandlers(components: {
   readonly logger: Logger;
   /** The node that has proved to be at an `address:port`; `undefined` where no proof is asked for. */
   readonly provenNode: (peer: string) => string | undefined;
+  /** Whether `address:port` may call the service; by default the listener has already decided. */
+  readonly admits?: (peer: string) => boolean;
 }): UntypedServiceImplementation {
+  const { admits = () => true } = components;
+  const denied = {
+    code: status.PERMISSION_DENIED,
+    details: 'this service requires a node certificate',
+  };
   return {
     join: (
       call: ServerUnaryCall<JoinRequest, JoinResponse>,
       respond: sendUnaryData<JoinResponse>,
     ) => {
+      if (!admits(call.getPeer())) return respond(denied);
       const proven = components.provenNode(call.getPeer());
       void components.admission.admit(call.request, proven).then((answer) => respond(null, answer));
     },
     connect: (call: ServerDuplexStream<RequestFrame, ResponseFrame>) => {
+      if (!admits(call.getPeer())) return void call.emit('error', denied);
       const proven = components.provenNode(call.getPeer());
       const session = components.links.accept({
         send: (frame) => !call.writable || call.write(frame),

@@ -24,7 +24,7 @@ import { NodeEngineService } from './engine-service.ts';
 import type { NodeStatus } from './handlers/cluster-handlers.ts';
 import { type HomeOptions, openHome } from './home.ts';
 import { PeerIdentity } from './peer-identity.ts';
-import { PeerServer } from './peer-server.ts';
+import { PeerServer, servePeersOnClientPort } from './peer-server.ts';
 import { GrpcDialer } from './peer-stream.ts';
 import { publicClusterId } from './public-cluster-id.ts';
 import { Warnings } from './warnings.ts';
@@ -118,7 +118,8 @@ export class QuorateNode {
   readonly #restore: ClusterRestore;
   readonly #service: NodeEngineService;
   readonly #door: Door;
-  readonly #peerServer: PeerServer;
+  /** `undefined` if peers use the client port. */
+  readonly #peerServer: PeerServer | undefined;
   readonly #zookeeper: ZookeeperMembership | undefined;
   readonly #warnings: Warnings;
   #status: NodeStatus = 'initializing';
@@ -227,9 +228,11 @@ export class QuorateNode {
     const { usersFile: path } = options;
     const users = path === undefined ? undefined : { path, clusterName };
     const hosts = [...addresses.all.map(({ host }) => host), ...(options.allowedHosts ?? [])];
+    // Heartbeats must not queue behind client traffic in a worker process.
+    const sharesPort = this.#own.port !== 0 && this.#own.port === this.#own.peerPort;
     this.#door = new Door(
       { ...transport, engine: this.#service },
-      { hosts, tls: identity?.tls, users, processes: options.doors },
+      { hosts, tls: identity?.tls, users, processes: sharesPort ? 0 : options.doors },
     );
     const { links, ringChanges } = this.#engine;
     const admission = new Admission({
@@ -242,8 +245,14 @@ export class QuorateNode {
       ownData: disk.ownData,
       ringChanges,
     });
-    this.#peerServer = new PeerServer({ ...transport, links, identity, admission });
+    const peers = { ...transport, links, identity, admission };
+    if (sharesPort) servePeersOnClientPort(peers, this.#door);
+    else this.#peerServer = new PeerServer(peers);
     this.#engine.links.onDataRefused((refusal) => this.#onDataRefused(refusal, onOutdated));
+    this.#reportMembership();
+  }
+
+  #reportMembership(): void {
     // Without ZooKeeper the replicas file says who takes part, and that is never out of date.
     if (this.#zookeeper === undefined) this.#service.report({ isMembershipCurrent: true });
     this.#zookeeper?.onState((state) =>
@@ -264,10 +273,8 @@ export class QuorateNode {
   async #listen(): Promise<NodePorts> {
     const own = this.#own;
     const { host = own.host, port = own.port, peerPort = peerPortOf(own) } = this.#options;
-    return {
-      port: await this.#door.listen(host, port),
-      peerPort: await this.#peerServer.listen(host, peerPort),
-    };
+    const bound = await this.#door.listen(host, port);
+    return { port: bound, peerPort: (await this.#peerServer?.listen(host, peerPort)) ?? bound };
   }
 
   /**
@@ -350,7 +357,7 @@ export class QuorateNode {
   kill(): Promise<void> {
     this.#status = 'draining';
     this.#door.kill();
-    this.#peerServer.kill();
+    this.#peerServer?.kill();
     this.#stopping ??= this.#die();
     return this.#stopping;
   }
@@ -375,7 +382,7 @@ export class QuorateNode {
     // What was asked before still needs the disk.
     await this.#door.stop();
     await this.#engine.stop();
-    await this.#peerServer.stop();
+    await this.#peerServer?.stop();
   }
 
   /** One peer is enough, or two nodes that lost their disks would make a quorum of nothing. */
