@@ -138,7 +138,7 @@ export class CasScheduler {
           },
           onStored: this.#host.onWriteEnd,
           onKept: (ballot) => this.#kept.set(mapKey, { shownAt, ...ballot }),
-          onOutvoted: () => this.#turns.noteOther(request.key),
+          onOutvoted: (ballot) => this.#turns.noteOther(request.key, ballot),
           onHeldUp,
         },
       );

@@ -81,6 +81,13 @@ function fitsInt64(number: bigint): boolean {
   return BigInt.asIntN(64, number) === number;
 }
 
+/** The error message for an increment that cannot be applied to a value. */
+export function incrementProblem(value: Value | undefined): string {
+  return value !== undefined && numberIn(value) !== undefined
+    ? 'the sum would not fit into 64 bits'
+    : 'the key holds something else than a whole number of 64 bits';
+}
+
 const numberLengthMax = 20;
 
 /** A number as a value of text, or of the kind that it had. */

@@ -17,7 +17,8 @@ import { expectsOlderVersion, raiseRecord } from '../model/version-baseline.ts';
 import { abridged, madeAt, type VersionedValue } from '../model/versioned-value.ts';
 import { Acceptance, promisedIn } from './acceptance.ts';
 import { attemptOf, recordOfAttempt } from './attempts.ts';
-import { applyChange, numberIn, type Outcome } from './change.ts';
+import { CasBackoff } from './cas-backoff.ts';
+import { applyChange, incrementProblem, type Outcome } from './change.ts';
 import type { OperationContext } from './context.ts';
 import {
   correctedExpireTime,
@@ -65,20 +66,13 @@ export interface ConditionalListener {
   /** The next write of the key may use this ballot. */
   readonly onKept: (kept: KeptBallot) => void;
   /** A replica has promised a greater ballot: the key is also written through another node. */
-  readonly onOutvoted: () => void;
+  readonly onOutvoted: (ballot: Version) => void;
   /** Only a replica that is silent can tell what became of it: the next write of the key need not wait. */
   readonly onHeldUp: () => void;
 }
 
 /** How much longer than for a read a replica may take to accept: it has to flush. */
 const flushedTimes = 2;
-/** How long a ballot that somebody refuses waits for the others, at first. */
-const patienceMs = 50;
-const patienceDoublings = 4;
-/** Rests grow up to this try. */
-const triesCounted = 6;
-/** How long a write that is held up rests: to ask sooner would only outvote those who write the key now. */
-const heldUpMs = 100;
 
 type WriteOutcome = Extract<Outcome, { readonly kind: 'write' }>;
 
@@ -102,7 +96,7 @@ export class ConditionalOperation {
   /** That of the ring whose replicas have promised the present ballot. */
   #epoch = 0;
   #isInsisting: boolean;
-  #tries = 0;
+  readonly #backoff: CasBackoff;
   #isAlone = false;
 
   /** @param deadlineMs monotonic; the request may have waited in line. */
@@ -119,6 +113,7 @@ export class ConditionalOperation {
     this.#voters = new Voters(context, plan, deadlineMs, () => this.#fail('WRITE_TIMEOUT'));
     this.#isInsisting = request.isInsisting ?? false;
     this.#listener = listener;
+    this.#backoff = new CasBackoff(context);
   }
 
   /**
@@ -169,7 +164,7 @@ export class ConditionalOperation {
     }
     this.#epoch = this.#plan.ringEpoch;
     this.#greaterBallot = this.#proposer?.greaterBallot ?? this.#greaterBallot;
-    if (this.#greaterBallot !== undefined) this.#listener.onOutvoted();
+    if (this.#greaterBallot !== undefined) this.#listener.onOutvoted(this.#greaterBallot);
     const clock = nextPaxosClock(this.#context, this.#greaterBallot?.clock);
     if (clock === undefined) return this.#again();
     const ballot = { clock, node: this.#context.node };
@@ -429,17 +424,12 @@ export class ConditionalOperation {
     const base = { version: record?.version, record, isWhole: true };
     if (applyChange(change, base, 0, undefined).kind !== 'unmet') return this.#prepare();
     if (change.kind === 'write') return this.#end({ isApplied: false, current });
-    const isNumber = record?.value !== undefined && numberIn(record.value) !== undefined;
-    const sentence = isNumber
-      ? 'the sum would not fit into 64 bits'
-      : 'the key holds something else than a whole number of 64 bits';
-    this.#fail('NOT_A_NUMBER', {}, sentence);
+    this.#fail('NOT_A_NUMBER', {}, incrementProblem(record?.value));
   }
 
   /** Waits for more answers, but not for long where a replica has refused. */
   #watch(proposer: Proposer<Proposal>): void {
-    const delayMs = patienceMs * 2 ** Math.min(this.#tries, patienceDoublings);
-    this.#voters.wakeIn(delayMs, () => {
+    this.#voters.wakeIn(this.#backoff.patienceMs(this.#voters.nodes), () => {
       // If nobody objects, the answers are only slow, and another ballot would not be faster.
       if (proposer.isOpposed || this.#isHopeless()) this.#again();
       else this.#watch(proposer);
@@ -448,14 +438,12 @@ export class ConditionalOperation {
 
   /** Tries again with a greater ballot, after a while: somebody else may be writing the key. */
   #again(): void {
-    const { random, readPatience } = this.#context;
-    const isStuck = this.#tries++ >= triesCounted;
+    const { isStuck } = this.#backoff;
     const isHeldUp = isStuck && this.#ownBallots.fate() === 'open';
     if (this.#isHopeless(isStuck && !isHeldUp)) return this.#fail('REPLICA_FAILURE');
     this.#voters.begin();
-    const restMs = random.fraction() * Math.min(this.#tries, triesCounted) * readPatience.ms;
     if (isHeldUp) this.#listener.onHeldUp();
-    this.#voters.wakeIn(isHeldUp ? heldUpMs : restMs, () => this.#prepare());
+    this.#voters.wakeIn(this.#backoff.nextDelayMs(isHeldUp), () => this.#prepare());
   }
 
   /** Whether the client may have more luck with another node, and just the time for it. */
@@ -486,6 +474,7 @@ export class ConditionalOperation {
 
   #fail(code: QuorateErrorCode, details: QuorateErrorDetails = {}, sentence?: string): void {
     const own = this.#own;
+    const silence = code === 'WRITE_TIMEOUT' ? 'timed-out' : 'pending';
     const answered = this.#prepared?.answers().map(([node]) => node) ?? [];
     const { change, requestId } = this.#request;
     const known = own && attemptOf(own, change, requestId, this.#triedSince(own));
@@ -495,7 +484,7 @@ export class ConditionalOperation {
       received: answered.length,
       replicas: describeReplicas(this.#plan, (node) => {
         if (!this.#voters.nodes.includes(node)) return 'down';
-        return answered.includes(node) ? 'answered' : 'timed-out';
+        return answered.includes(node) ? 'answered' : silence;
       }),
       ...others,
       mayHaveApplied: own !== undefined,

@@ -1,5 +1,6 @@
 import { bytesToMapKey } from '../base/bytes.ts';
 import { RecentMap } from '../base/recent-map.ts';
+import { clockToMs, type Version } from '../model/version.ts';
 import type { OperationContext } from './context.ts';
 import type { ReplicaClient } from './ports.ts';
 
@@ -21,9 +22,11 @@ export class KeyTurns {
     this.#context = context;
   }
 
-  /** A write through another node was in the way. */
-  noteOther(key: Uint8Array): void {
-    this.#contended.set(bytesToMapKey(key), this.#context.clock.monotonicMs() + contendedMs);
+  /** Records a ballot that preempted a write. Only a recent one indicates contention. */
+  noteOther(key: Uint8Array, ballot: Version): void {
+    const { clock } = this.#context;
+    if (clockToMs(ballot.clock) < clock.realtimeMs() - contendedMs) return;
+    this.#contended.set(bytesToMapKey(key), clock.monotonicMs() + contendedMs);
   }
 
   /** Whether writes through other nodes were in the way lately. */

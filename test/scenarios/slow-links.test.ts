@@ -1,0 +1,24 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { SimulatedCluster } from '../support/simulated-cluster.ts';
+
+const add = { kind: 'add', by: 1n } as const;
+
+describe('a conditional write over a link with a round trip of 300 ms', () => {
+  it('needs three round trips although a nearby replica rejects every ballot', async () => {
+    const cluster = await SimulatedCluster.start({ nodes: 3, isDurable: true });
+    cluster.network.delayMs = (...ends) => (ends.includes('replica2') ? 150 : 1);
+    cluster.host('replica1').skewMs = -3_600_000;
+    await cluster.time.advance(3_000);
+    assert.ok((await cluster.writeIf('replica0', 7, add, { timeoutMs: 1_000 })).isApplied);
+  });
+
+  it('does not treat a ballot from a minute ago as contention', async () => {
+    const cluster = await SimulatedCluster.start({ nodes: 3, isDurable: true });
+    cluster.network.delayMs = () => 150;
+    for (const node of ['replica1', 'replica2']) await cluster.writeIf(node, 7, add);
+    await cluster.time.advance(60_000);
+    await cluster.writeIf('replica1', 7, add);
+    assert.ok((await cluster.writeIf('replica1', 7, add, { timeoutMs: 400 })).isApplied);
+  });
+});
