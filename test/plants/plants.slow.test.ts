@@ -6,11 +6,9 @@ import { describe, it } from 'node:test';
 import { Worker } from 'node:worker_threads';
 import type { Profile } from '../simulation/profile.ts';
 import type { SeedReport, SeedTask } from '../simulation/seed-worker.ts';
+import { scenarioMutants, simulatorMutants } from './all-mutants.ts';
 import { brokenCopy, removeCopy } from './broken-copy.ts';
-import { listPlants, listScenarioPlants } from './list-plants.ts';
-import { blindness, type Edit, type Plant, plants, scenarioPlants, votePlants } from './plants.ts';
-import { ringPlants } from './ring-plants.ts';
-import { watchPlants, watchScenarioPlants } from './watch-plants.ts';
+import { blindness, type Edit, type Plant, plants } from './plants.ts';
 
 /** A bug has to show within so many operations of its scenario. */
 const operationsMax = 100_000;
@@ -27,7 +25,11 @@ async function hunt(
   name: string,
   edits: readonly Edit[],
   profile: Partial<Profile>,
-  { firstSeed = 0, limit = operationsMax } = {},
+  {
+    firstSeed = 0,
+    limit = operationsMax,
+    mode,
+  }: Pick<Plant, 'firstSeed' | 'mode'> & { limit?: number } = {},
 ): Promise<Hunt> {
   const folder = brokenCopy(name, edits);
   const worker = new Worker(join(folder, 'test', 'simulation', 'seed-worker.js'), {
@@ -36,7 +38,7 @@ async function hunt(
   try {
     let operations = 0;
     for (let seed = firstSeed; operations < limit; seed++) {
-      const task = { seed, isTwice: false, isShrunk: false, profile } satisfies SeedTask;
+      const task = { mode, seed, isTwice: false, isShrunk: false, profile } satisfies SeedTask;
       worker.postMessage(task);
       const [report]: SeedReport[] = await once(worker, 'message');
       assert(report !== undefined);
@@ -58,14 +60,9 @@ function shorten(problem: string): string {
 }
 
 describe('the simulator finds a cluster that', { concurrency: 2 }, () => {
-  for (const { name, edits, profile, firstSeed } of [
-    ...plants,
-    ...votePlants,
-    ...watchPlants,
-    ...listPlants,
-  ]) {
+  for (const { name, edits, profile, firstSeed, mode } of simulatorMutants) {
     it(name, async (context) => {
-      const { operations, seed, problem } = await hunt(name, edits, profile, { firstSeed });
+      const { operations, seed, problem } = await hunt(name, edits, profile, { firstSeed, mode });
       assert.notEqual(seed, undefined, `not found in ${operations} operations`);
       assert.doesNotMatch(problem, /broke off/, 'an edit that cannot run shows nothing');
       context.diagnostic(`seed ${seed}, ${operations} operations: ${shorten(problem)}`);
@@ -74,12 +71,7 @@ describe('the simulator finds a cluster that', { concurrency: 2 }, () => {
 });
 
 describe('a scenario finds a cluster that', () => {
-  for (const { name, edits, test } of [
-    ...scenarioPlants,
-    ...watchScenarioPlants,
-    ...ringPlants,
-    ...listScenarioPlants,
-  ]) {
+  for (const { name, edits, test } of scenarioMutants) {
     const [file, words] = test;
     it(name, () => {
       const folder = brokenCopy(name, edits);

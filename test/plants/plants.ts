@@ -1,3 +1,4 @@
+import type { Mode } from '../simulation/modes.ts';
 import type { Profile } from '../simulation/profile.ts';
 
 /**
@@ -8,6 +9,8 @@ export interface Plant {
   /** What the broken cluster does. */
   readonly name: string;
   readonly edits: readonly Edit[];
+  /** `safety` by default. */
+  readonly mode?: Mode | undefined;
   /** The scenario in which it shows. */
   readonly profile: Partial<Profile>;
   /** Where the search begins: the seed that showed it last, for those that few seeds show. */

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../src/base/quorate-error.ts';
+import { type Release, unannouncedRelease } from '../../src/model/capabilities.ts';
 import { compareVersions, floorVersion, type Version } from '../../src/model/version.ts';
 import { SimulatedCluster, textOf, textValue } from '../support/simulated-cluster.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
@@ -15,12 +16,13 @@ interface Created {
 }
 
 /** A cluster that has floors, and tombstones that let the next round begin soon. */
-async function startWithFloors(flushMsMax = 1): Promise<SimulatedCluster> {
+async function startWithFloors(flushMsMax = 1, release?: Release): Promise<SimulatedCluster> {
   const random = new SeededRandom(1);
   const cluster = await SimulatedCluster.start({
     flushMs: () => 1 + random.below(flushMsMax),
     mode: 'HINTED-HANDOFF',
     isDurable: true,
+    release,
     tombstoneAgeMs: 1_000,
   });
   await cluster.delete('replica0', 7);
@@ -82,11 +84,16 @@ describe('a round that raises floors, while new keys are created all the time', 
     }
   });
 
-  for (const victim of ['replica0', 'replica1'] as const) {
-    it(`refuses creates for some seconds at most when ${victim} dies in it`, async () => {
+  for (const [victim, release] of [
+    ['replica0'],
+    ['replica1'],
+    ['replica0', unannouncedRelease],
+    ['replica1', unannouncedRelease],
+  ] as const) {
+    it(`refuses creates for some seconds at most when ${victim} dies in it, ${release ? 'without' : 'with'} a vote`, async () => {
       let interrupted = 0;
       for (let delayMs = 0; delayMs < 12; delayMs += 3) {
-        const cluster = await startWithFloors();
+        const cluster = await startWithFloors(1, release);
         const { floors } = cluster.engine('replica2');
         const before = floors.sealOf(7);
         await cluster.time.until(() => floors.sealOf(7) > before);

@@ -78,6 +78,13 @@ describe('nodes whose disks were lost, one after the other', () => {
     await rebuild(cluster, 'replica1');
     cluster.kill('replica2');
     await time.settle(cluster.join('replica4', 'replica0'));
+    await time.settle(
+      cluster.carryOut('replica0', (ring) => planReplace(ring, 'replica2', 'replica4'), [
+        'replica2',
+      ]),
+    );
+    await checkKeys(cluster);
+    assert.deepEqual(cluster.ring.nodes, ['replica0', 'replica1', 'replica4']);
   });
 
   it('decide on changes of the ring as before', async () => {

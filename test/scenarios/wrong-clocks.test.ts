@@ -14,6 +14,7 @@ describe('one wrong clock', () => {
     await cluster.time.advance(30_000);
     assert.equal(cluster.held('replica0', 7), undefined);
     await cluster.put('replica1', 7, 'b');
+    assert.equal(await cluster.get('replica0', 7, 'ALL'), 'b');
   });
 
   it('freezes no key when the node that was judged apart loses sight of the others', async () => {
@@ -24,15 +25,6 @@ describe('one wrong clock', () => {
     cluster.network.isolate('replica0');
     await cluster.time.advance(2_000);
     await assert.rejects(cluster.put('replica0', 7, 'a', 'ONE'), { code: 'CLOCK_SKEW' });
-  });
-
-  it('freezes no key (the same, seen from outside)', async () => {
-    const cluster = await SimulatedCluster.start({ nodes: 4 });
-    cluster.host('replica0').skewMs = hourMs;
-    await cluster.time.advance(3_000);
-    cluster.network.isolate('replica0');
-    await cluster.time.advance(2_000);
-    await cluster.put('replica0', 7, 'a', 'ONE').catch(() => undefined);
     cluster.network.heal();
     cluster.host('replica0').skewMs = 0;
     await cluster.time.advance(30_000);

@@ -20,7 +20,7 @@ import { Clients, keysOf } from './clients.ts';
 import { type Fault, Faults, isDiskFault, planFaults } from './faults.ts';
 import { keyOnToken } from './key-on-token.ts';
 import { type LivenessProfile, livenessProfileOf } from './liveness-profile.ts';
-import { permanentFaults, pickUnhealthy } from './permanent-faults.ts';
+import { intermittentFaults, permanentFaults, pickUnhealthy } from './permanent-faults.ts';
 import { Prober } from './prober.ts';
 import { clusterOf, type RunOptions, type RunOutcome } from './run-seed.ts';
 import { statusProblems } from './status-checks.ts';
@@ -80,7 +80,8 @@ class LivenessRun {
     if (problems.length === 0) {
       if (this.#profile.outageMs > 0) time.skip(this.#profile.outageMs, reconnectMs);
       await time.advance(reconnectMs);
-      await time.settle(this.#probeSteadyState(healthy), phaseMsMax);
+      const stable = cluster.names.filter((node) => !intermittentFaults.has(unhealthy.get(node)));
+      await time.settle(this.#probeSteadyState(healthy(), stable), phaseMsMax);
     }
     const { calls } = this.#clients.recorder;
     problems.push(
@@ -135,8 +136,12 @@ class LivenessRun {
     const { time, network } = cluster;
     const { durationMs, endsInGcRound, roundTripMs } = this.#profile;
     const tokens = await this.#makeGcDue(keysOf(this.#profile));
-    network.delayMs = (from, to) =>
-      (roundTripMs / 2) * (1 - this.#random.fraction() / 4) + this.#faults.slownessMs(from, to);
+    // Links within a site are fast.
+    const sites = new Map(cluster.names.map((node) => [node, this.#random.below(3)]));
+    network.delayMs = (from, to) => {
+      const oneWayMs = sites.get(from) === sites.get(to) ? 1 : roundTripMs / 2;
+      return oneWayMs * (1 - this.#random.fraction() / 4) + this.#faults.slownessMs(from, to);
+    };
     await time.advance(1_000);
     this.#faults.schedule(faults);
     const load = this.#clients.run();
@@ -177,13 +182,13 @@ class LivenessRun {
     await client.close();
   }
 
-  async #probeSteadyState(healthy: () => readonly string[]): Promise<void> {
+  async #probeSteadyState(healthy: readonly string[], stable: readonly string[]): Promise<void> {
     const cluster = this.#cluster;
-    const coordinator = this.#random.pick(this.#serving(healthy()));
+    const coordinator = this.#random.pick(this.#serving(healthy));
     const client = await connectClient(cluster, { coordinator });
     await this.#prober.probeAll(`steady state via ${coordinator}`, client, ['old', 'new']);
     await client.close();
-    const reports = this.#serving(cluster.names).map((node) => statusProblems(cluster, node));
+    const reports = this.#serving(stable).map((node) => statusProblems(cluster, node));
     this.#prober.problems.push(...(await Promise.all(reports)).flat());
   }
 

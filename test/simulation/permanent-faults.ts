@@ -14,6 +14,13 @@ export const permanentFaults = {
     const peer = [cluster.random.pick(cluster.names.filter((other) => other !== node))];
     cutLinks(cluster, node, peer, peer);
   },
+  'behind a congested link': ({ network, random }, node) => {
+    const { delayMs } = network;
+    const extraMs = random.pick([300, 700, 2_000]);
+    network.delayMs = (from, to) =>
+      delayMs(from, to) + (from === node || to === node ? extraMs : 0);
+  },
+  'in a crash loop': crashRepeatedly,
   'out of disk space': (cluster, node) => {
     cluster.disk(node).tables.isFull = true;
   },
@@ -23,6 +30,20 @@ export const permanentFaults = {
 } satisfies Record<string, (cluster: SimulatedCluster, node: string) => void>;
 
 export type PermanentFault = keyof typeof permanentFaults;
+
+/** Faults under which a node serves some requests and fails others, whatever its status says. */
+export const intermittentFaults: ReadonlySet<PermanentFault | undefined> = new Set([
+  'behind a congested link',
+  'in a crash loop',
+]);
+
+function crashRepeatedly(cluster: SimulatedCluster, node: string): void {
+  const { random, time } = cluster;
+  // The node may also fail to start.
+  if (cluster.host(node).isDead) cluster.boot(node).catch(() => undefined);
+  else cluster.kill(node);
+  time.at(time.nowMs + 200 + random.below(3_000), () => crashRepeatedly(cluster, node));
+}
 
 function cutLinks(
   { network }: SimulatedCluster,

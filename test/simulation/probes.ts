@@ -42,7 +42,10 @@ export const probes: Readonly<Record<string, Probe>> = {
 
   async increment({ client, key }) {
     const { value } = await client.increment(key);
-    const sums = await Promise.all([1, 1, 1].map((by) => client.increment(key, by)));
+    // Writes of one key queue up, so the last gets the default timeout of all three.
+    const sums = await Promise.all(
+      [1, 1, 1].map((by) => client.increment(key, by, { timeoutMs: 6_000 })),
+    );
     assert.deepEqual(new Set(sums.map((sum) => sum.value - value)), new Set([1, 2, 3]));
   },
 

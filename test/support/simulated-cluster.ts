@@ -1,4 +1,5 @@
 import { type Membership, StaticMembership } from '../../src/cluster/membership.ts';
+import type { Release } from '../../src/model/capabilities.ts';
 import type { ConsistencyLevel } from '../../src/model/consistency-level.ts';
 import { everything } from '../../src/model/key-range.ts';
 import type { NodeAddress } from '../../src/model/node-address.ts';
@@ -47,6 +48,8 @@ export interface SimulatedClusterOptions {
   readonly flushMs?: FlushMs;
   /** Who tells a node which others came back; they meet on their links without it. */
   readonly membershipOf?: (ring: RingView, clock: Clock) => Membership;
+  /** What every node announces to its peers; this release by default. */
+  readonly release?: Release | undefined;
   readonly scrubPassMs?: number;
   readonly tombstoneAgeMs?: number;
   readonly onOutdated?: (node: string) => void;
@@ -145,6 +148,7 @@ export class SimulatedCluster {
       },
       {
         clusterName: 'simulated',
+        ...(this.#options.release && { release: this.#options.release }),
         incarnation: this.random.uint64(),
         mode: this.#options.mode ?? 'BOTH',
         ...(this.#options.tombstoneAgeMs !== undefined && {
