@@ -45,11 +45,15 @@ function quoteAfterDashes(words: readonly Word[]): readonly Word[] {
   );
 }
 
-/** Accepts `--json` for `-o json`, and `--prefix` before, after or joined to its argument. */
+/** Accepts `--json` for `-o json`, and `--wait` and `--prefix` joined to their argument by `=`. */
 function expandShorthand(word: Word, { flags, positionals }: Command): readonly Word[] {
   if (word.isQuoted) return [word];
   if (word.text === '--json' && 'output' in flags && !('json' in flags)) {
     return [{ text: '--output=json', isQuoted: false }];
+  }
+  const [, duration] = /^--wait=(.*\d.*\D)$/.exec(word.text) ?? [];
+  if (duration !== undefined && 'duration' in positionals) {
+    return ['--wait', duration].map((text) => ({ text, isQuoted: false }));
   }
   const [match, value] = /^--prefix(?:=(.*))?$/s.exec(word.text) ?? [];
   if (match === undefined) return [word];

@@ -2,7 +2,8 @@
  * Splits a replicas file into rows of `name host port [peer-port]`, whichever way it was typed or saved:
  * separated by spaces, tabs, commas or semicolons, with quoted cells, `host:port` and a header row.
  */
-import type { SourceLine } from './source-line.ts';
+import { quote } from '../base/quote.ts';
+import { errorAt, type SourceLine } from './source-line.ts';
 
 /** One node's line. */
 export interface ReplicaRow {
@@ -31,14 +32,15 @@ export function* replicaRows(file: string, path: string): Generator<ReplicaRow> 
     const text = line.replace(/#.*/s, '').trim();
     const cells = cellsOf(text);
     if (cells.length === 0 || /^sep=.?$/.test(text)) continue;
-    const header = count === 0 ? parseHeader(cells) : undefined;
+    const source = { path, line: index + 1 };
+    const header = count === 0 ? parseHeader(cells, source) : undefined;
     if (header !== undefined) {
       columns = header;
       continue;
     }
     const ordered =
       columns?.length === cells.length ? columns.map((column) => cells[column] ?? '') : cells;
-    yield { source: { path, line: index + 1 }, text, cells: splitAddress(ordered, count++) };
+    yield { source, text, cells: splitAddress(ordered, count++) };
   }
 }
 
@@ -50,13 +52,17 @@ function cellsOf(text: string): readonly string[] {
   return cells.slice(0, cells.findLastIndex((cell) => cell !== '') + 1);
 }
 
-/** The positions of the standard columns, or `undefined` unless every cell is a column title. */
-function parseHeader(cells: readonly string[]): readonly number[] | undefined {
+/** The positions of the standard columns, or `undefined` if the row is not a header. */
+function parseHeader(cells: readonly string[], source: SourceLine): readonly number[] | undefined {
   const words = cells.map((cell) => cell.toLowerCase().replace(/[-_:\s]/g, ''));
   const columns = titles
     .map((title) => words.findIndex((word) => title.test(word)))
     .filter((column) => column !== -1);
-  return columns.length === cells.length ? columns : undefined;
+  const unknown = cells.find((_cell, column) => !columns.includes(column));
+  if (unknown === undefined) return columns;
+  if (columns.length < 3) return undefined;
+  // The column could be a misspelled peer port, so it is not skipped.
+  throw errorAt(source, `unknown column ${quote(unknown)}; use name, host, port and peer-port.`);
 }
 
 function splitAddress(cells: readonly string[], position: number): readonly string[] {

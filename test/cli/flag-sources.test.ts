@@ -140,6 +140,7 @@ describe('settings', () => {
 
 describe('command syntax', () => {
   it('accepts ordinary spellings', async () => {
+    await parses('status --wait=5m', { wait: true, duration: 300_000 });
     await parses('increment c -1 -c all', { by: -1n, consistency: 'ALL' });
     await parses('get k --json -s localhost', { output: 'json', server: 'localhost:9090' });
     await parses('get k -s http://a:1/', { server: 'a:1' });

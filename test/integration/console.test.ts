@@ -65,9 +65,9 @@ describe('the console in a pipe', () => {
   });
 
   it('takes none of its lines for a value', async () => {
-    const { code, stderr } = await runConsole(['put 301 -', 'get 301']);
-    assert.equal(code, 2);
-    assert.match(stderr, /reads its commands from standard input: give the value itself/);
+    const { code, stdout } = await runConsole(['put 301 -', 'get 301']);
+    assert.equal(code, 0);
+    assert.match(stdout, /^stored at .*\n-\n$/);
   });
 
   it('survives bytes of any kind', async () => {

@@ -78,6 +78,7 @@ describe('the replicas file', () => {
     ],
     ['an empty cell', 'a,host,,2', /^nodes\.txt:1: /],
     ['a long line, quoting only its start', 'x'.repeat(100_000), /^nodes\.txt:1: "x{80}…"/],
+    ['an unknown column', 'name,host,port,rack\na,h,1,2', /:1: unknown column "rack"/],
     ['a port of 0', 'a host 0', /^nodes\.txt:1: "0" is not a port/],
     ['a port above 65535', 'a host 65536', /is not a port/],
     ['a port that is no number', 'a host 1x', /is not a port/],
