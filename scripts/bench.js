@@ -8,7 +8,7 @@ import { prepare } from './prepare.js';
 import { fail } from './process.js';
 
 const [name] = process.argv.splice(2, 1);
-if (!['own', 'compare', 'growth', 'join', 'locks', 'watch'].includes(name))
-  fail('say own, compare, growth, join, locks or watch.', 2);
+if (!['own', 'backup', 'compare', 'growth', 'join', 'locks', 'watch'].includes(name))
+  fail('say own, backup, compare, growth, join, locks or watch.', 2);
 if (!(await prepare())) fail('not started: the sources do not compile, see above.');
 await import(`../dist/bench/${name}-main.js`);

@@ -50,6 +50,8 @@ const packageHomes: Record<string, readonly string[]> = {
   'node-zookeeper-client': ['cluster/zookeeper'],
   pino: ['runtime/'],
   yargs: ['cli/command-parser'],
+  'csv-parse': ['cli/backup/formats/csv'],
+  dotenv: ['cli/backup/formats/env'],
   'cli-table3': ['cli/table'],
 };
 

@@ -1,3 +1,4 @@
+import { valueBytesMax } from '../base/limits.ts';
 import type { EntryAnswer, ImportedEntry, PlainValue } from '../client/answers.ts';
 import { formatHexKey, formatKey, parseKey } from '../model/key-spelling.ts';
 import { parseVersion } from '../model/version.ts';
@@ -15,13 +16,18 @@ import { jsonOf } from './key-value-output.ts';
  * The prefix of some text keys in exports from the time when the number 7 and the text `7` were
  * different keys. It is still understood, so no key may be written in a way that looks like it.
  */
-const formerTextPrefix = /^text:(?=text:|hex:|\d{1,3}$)/;
+export const formerTextPrefix = /^text:(?=text:|hex:|\d{1,3}$)/;
 
 /** Writes an entry. */
 export function formatEntryLine(entry: EntryAnswer): string {
+  return JSON.stringify(entryFields(entry));
+}
+
+/** The fields of an entry's line. */
+export function entryFields(entry: EntryAnswer): Fields {
   const { value, version, token, writeTimeMs, expireTimeMs } = entry;
   const key = formatKey(entry.key);
-  return JSON.stringify({
+  return {
     key: formerTextPrefix.test(key) ? formatHexKey(key) : key,
     token,
     tombstone: value === undefined,
@@ -29,13 +35,11 @@ export function formatEntryLine(entry: EntryAnswer): string {
     version,
     ...(writeTimeMs !== undefined && { writeTime: formatTime(writeTimeMs) }),
     ...(expireTimeMs !== undefined && { expireTime: formatTime(expireTimeMs) }),
-  });
+  };
 }
 
 /** Reads an entry, or returns a few words that say why the line is not a complete entry. */
-export function parseEntryLine(line: string): ImportedEntry | string {
-  const fields = parseObject(line);
-  if (fields === undefined) return 'it is not a JSON object';
+export function entryFromFields(fields: Fields): ImportedEntry | string {
   const key = readKey(fields['key']);
   if (key === undefined) return 'it names no key';
   const { version } = fields;
@@ -51,16 +55,7 @@ export function parseEntryLine(line: string): ImportedEntry | string {
   return { key, value, version, writeTimeMs, expireTimeMs };
 }
 
-type Fields = Readonly<Record<string, unknown>>;
-
-function parseObject(line: string): Fields | undefined {
-  try {
-    const parsed: unknown = JSON.parse(line);
-    return typeof parsed === 'object' && parsed !== null ? (parsed as Fields) : undefined;
-  } catch {
-    return undefined;
-  }
-}
+export type Fields = Readonly<Record<string, unknown>>;
 
 function readKey(spelling: unknown) {
   try {
@@ -80,10 +75,30 @@ function readValue(fields: Fields): PlainValue | undefined | string {
     return isBare ? undefined : 'it is a tombstone with a value';
   }
   if (tombstone !== false || value === undefined) return 'it has neither a value nor a tombstone';
-  if (kind === 'json') return { kind, json: value, ...(typeof text === 'string' && { text }) };
-  if (typeof value !== 'string') return `its value is not ${String(kind)}`;
+  if (typeof kind !== 'string') return 'it has no kind';
+  if (kind === 'json') return readJson(value, text);
+  if (typeof value !== 'string') return `its value is not ${kind}`;
   if (kind === 'text') return { kind, text: value };
-  if (kind !== 'bytes') return `it has the unknown kind ${String(kind)}`;
-  const bytes = Buffer.from(value, 'base64');
-  return bytes.toString('base64') === value ? { kind, bytes } : 'its value is not base64';
+  if (kind !== 'bytes') return `it has the unknown kind ${kind}`;
+  const bytes = parseBase64(value);
+  return bytes === undefined ? 'its value is not base64' : { kind, bytes };
+}
+
+/** `text` is what gets stored, so an edit of `value` alone would be lost. */
+function readJson(json: unknown, text: unknown): PlainValue | string {
+  try {
+    const canonical = JSON.stringify(json);
+    if (typeof text !== 'string') return { kind: 'json', json, text: canonical };
+    if (text.length > valueBytesMax) return `its text exceeds the limit of ${valueBytesMax} bytes`;
+    if (JSON.stringify(JSON.parse(text)) === canonical) return { kind: 'json', json, text };
+    return 'its value and text differ (remove text after editing value)';
+  } catch {
+    return 'its JSON is invalid or nested too deeply';
+  }
+}
+
+/** Decodes padded base64; `undefined` for anything else. */
+export function parseBase64(text: unknown): Buffer | undefined {
+  const bytes = typeof text === 'string' ? Buffer.from(text, 'base64') : undefined;
+  return bytes?.toString('base64') === text ? bytes : undefined;
 }

@@ -1,60 +1,91 @@
+import { once } from 'node:events';
+import { rmSync } from 'node:fs';
 import { credentialsOf } from '../client/credentials.ts';
 import { NodeClient } from '../client/node-client.ts';
 import { formatHostPort } from '../model/replicas-file.ts';
+import { replaceFile } from '../runtime/replace-file.ts';
 import { SystemClock } from '../runtime/system-clock.ts';
 import { ExportFile, partialOf } from './backup/export-file.ts';
+import { exportLines } from './backup/export-format.ts';
 import { defineCommand } from './command.ts';
-import { formatEntryLine } from './entry-line.ts';
 import { exitCodes } from './exit-code.ts';
 import { optional, targetFlags, toggle } from './flags.ts';
 import { countOf, ProgressLine } from './progress-line.ts';
-import type { AskArgs } from './session.ts';
+import type { AskArgs, Session } from './session.ts';
 
 /**
  * `quorate export`: the newest record of every key of the cluster in key order, one line of JSON
- * each, as `entries -o json` prints them.
+ * each. See `export-format.ts`.
  */
 export const exportCommand = defineCommand({
   names: ['export'],
   describe: 'Write all keys as lines of JSON, including deletions',
-  positionals: { file: optional('the file to write [default: stdout]', String) },
+  positionals: { file: optional('the file to write, or - for stdout [default: stdout]', String) },
   flags: {
     ...targetFlags,
     resume: toggle('continue an interrupted export after its last complete line'),
+    discardPartial: toggle('delete the partial file if the export fails, for scheduled backups'),
+    metricsFile: optional('record a successful export in this Prometheus text file', String),
   },
   examples: [
     ['$0 export cluster.ndjson', 'the whole cluster, through any node'],
     ['$0 export cluster.ndjson --resume', 'after an interruption'],
+    ['$0 export - | gzip > cluster.ndjson.gz', 'compressed'],
   ],
   notes:
     'The export contains everything that a quorum had acknowledged before it began. Until it is complete, the file is called <file>.partial. If too few replicas of some keys can be reached it fails, and --resume continues it later.',
-  run: (args, session) =>
-    session.askOne(args, async (client) => {
-      const { file, resume } = args;
-      if (file === undefined) {
-        await session.list(exportedLines(client));
-        return exitCodes.ok;
-      }
-      const output = await ExportFile.open(file, resume);
-      try {
-        const { interruption } = session;
-        const total = await countKeys(client.target, args);
-        await exportTo(output, client, total, interruption);
-        output.finish();
-        session.say(`quorate: exported ${countOf(output.lines, 'key')} to ${file}`);
-        return exitCodes.ok;
-      } catch (error: unknown) {
-        const kept = `${partialOf(file)} has ${countOf(output.lines, 'key')}`;
-        session.say(`quorate: ${kept}; add --resume to the same command to continue there`);
-        throw error;
-      } finally {
-        output.close();
-      }
-    }),
+  run: async (args, session) => {
+    const { file = '-', metricsFile, resume } = args;
+    if (resume && file !== '-' && (await ExportFile.isComplete(file))) {
+      session.say(`quorate: ${file} is already complete; nothing was exported`);
+      return exitCodes.ok;
+    }
+    await session.askOne(args, async (client) => {
+      if (file === '-') await session.list(paced(exportLines(client.exportEntries())));
+      else await exportToFile(client, { ...args, file }, session);
+    });
+    if (metricsFile !== undefined) recordSuccess(metricsFile);
+    return exitCodes.ok;
+  },
 });
 
-async function* exportedLines(client: NodeClient): AsyncIterable<string> {
-  for await (const entries of client.exportEntries()) yield* entries.map(formatEntryLine);
+/** Applies the backpressure of stdout, so that a slow reader does not fill the heap. */
+async function* paced(lines: AsyncIterable<string>): AsyncIterable<string> {
+  for await (const line of lines) {
+    if (process.stdout.writableNeedDrain) await once(process.stdout, 'drain');
+    yield line;
+  }
+}
+
+interface FileArgs extends AskArgs {
+  readonly file: string;
+  readonly resume: boolean;
+  readonly discardPartial: boolean;
+}
+
+async function exportToFile(client: NodeClient, args: FileArgs, session: Session): Promise<void> {
+  const { file, resume, discardPartial } = args;
+  const output = await ExportFile.open(file, resume);
+  try {
+    await exportTo(output, client, await countKeys(client.target, args), session.interruption);
+    output.finish();
+    session.say(`quorate: exported ${countOf(output.lines, 'key')} to ${file}`);
+  } catch (error: unknown) {
+    const kept = `${partialOf(file)} has ${countOf(output.lines, 'key')}`;
+    if (discardPartial) rmSync(partialOf(file), { force: true });
+    else session.say(`quorate: ${kept}; add --resume to the same command to continue there`);
+    throw error;
+  } finally {
+    output.close();
+  }
+}
+
+/** An alert on the age of this metric also catches backups that were killed or never started. */
+function recordSuccess(path: string): void {
+  const name = 'quorate_backup_last_success_timestamp_seconds';
+  const seconds = Math.floor(new SystemClock().realtimeMs() / 1_000);
+  const help = `# HELP ${name} Time of the last successful export.`;
+  replaceFile(path, `${help}\n# TYPE ${name} gauge\n${name} ${seconds}\n`, 0o644);
 }
 
 async function exportTo(

@@ -1,131 +1,125 @@
-import { statSync } from 'node:fs';
-import { parseKey } from '../model/key-spelling.ts';
+import type { Clock } from '../runtime/clock.ts';
 import { SystemClock } from '../runtime/system-clock.ts';
-import { Importer, keyBytes } from './backup/importer.ts';
+import { inputFlags } from './backup/import-flags.ts';
+import { ImportReport } from './backup/import-report.ts';
+import type { ImportSource } from './backup/import-source.ts';
+import { Importer } from './backup/importer.ts';
 import { defineCommand } from './command.ts';
-import { type ExitCode, exitCodes, usageError } from './exit-code.ts';
-import { askFlags, optional, preset, required, toggle } from './flags.ts';
+import { usageError } from './exit-code.ts';
+import { askFlags, required, toggle } from './flags.ts';
 import { ProgressLine } from './progress-line.ts';
-import { readWhole } from './readers.ts';
+import type { Session } from './session.ts';
 import { printRows, type Rows } from './table.ts';
 
-const lineMax = 999_999_999;
-
 /**
- * `quorate import`: stores what `export` wrote, under the original versions or, with `--as-new`,
- * under new ones. `-o json`: `{stored, kept, aheadOfClock, olderThanDeletes, damaged}`, with
- * `--as-new` `{written, kept, gone, damaged}`, in lines.
+ * `quorate import`: restores an export under its original versions, or loads other data as new
+ * writes. ImportReport defines the output.
  */
 export const importCommand = defineCommand({
   names: ['import'],
-  describe: 'Store what export wrote, or bring back deleted keys',
-  positionals: { file: required('a file written by export', String) },
+  describe: 'Load an export, CSV, JSON, .env, or an etcd or Consul dump',
+  positionals: { file: required('the file, which may be gzipped; - for stdin', String) },
   flags: {
     ...askFlags,
-    asNew: toggle('write the values anew, even if they were deleted after the export'),
-    overwrite: toggle('with --as-new: replace existing values too; without it they stay'),
-    dryRun: toggle('with --as-new: only count, without writing anything'),
-    prefix: optional('import only the keys that begin with this', (text) =>
-      keyBytes(parseKey(text)),
-    ),
-    fromLine: preset(
-      '1',
-      'skip the lines before this one, which an earlier import has stored',
-      (text) => readWhole(text, '--from-line', 1, lineMax),
-    ),
+    asNew: toggle("ignore an export's versions, to restore deleted keys or load edited records"),
+    overwrite: toggle('for new writes: also replace existing values'),
+    dryRun: toggle('for new writes: only count, without writing anything'),
+    verify: toggle('only check the file; needs no cluster'),
+    ...inputFlags,
   },
   examples: [
     ['$0 import cluster.ndjson', 'only what is newer than in the cluster'],
     ['$0 import cluster.ndjson --as-new', 'also what was deleted since the export'],
+    ['$0 import cluster.ndjson --verify', 'check a backup for edits and truncation'],
+    ['$0 import settings.csv --overwrite', 'a spreadsheet with key and value columns'],
   ],
   notes:
-    'Newer records and deletes stay, so an import may be run again, for example after an interruption. Damaged lines, records more than 500 ms ahead of the clock and records older than the deletes that the cluster has forgotten are listed instead of stored; the exit code is then 4, or 3 if the clock is the only reason. With --as-new, values are written as put writes them, and still expire when they would have.',
-  run: (args, session) => {
-    const { asNew, overwrite, dryRun, file, prefix = new Uint8Array() } = args;
-    if (!asNew && (overwrite || dryRun)) {
-      const flag = overwrite ? '--overwrite' : '--dry-run';
-      const message = `${flag} needs --as-new: a plain import never replaces anything newer`;
-      throw usageError(message);
+    'An export keeps its versions and never replaces newer records, so it is safe to import again. Records without versions are new writes, as with --as-new. Invalid records are skipped and reported by line. The exit code is 4 if records were skipped or the file is incomplete, or 3 if records are only ahead of the clock.',
+  run: async (args, session) => {
+    if (args.file === '-' && session.isConsole) {
+      throw usageError('the console reads its commands from stdin: name a file to import');
     }
-    const total = sizeOf(file);
-    const { interruption } = session;
+    // Loaded on demand, so that other commands start without the parsers.
+    const { ImportSource } = await import('./backup/import-source.ts');
+    const clock = new SystemClock();
+    const say = (line: string): void => session.say(line);
+    const report = new ImportReport(say);
+    const source = new ImportSource(args.file, { ...args, nowMs: clock.realtimeMs() }, report);
+    const job = { clock, session, source };
+    if (args.verify) {
+      printRows(session, args.output, await verify(job, report));
+      return report.exitCode;
+    }
     return session.askOne(args, async (client) => {
-      const clock = new SystemClock();
-      const progress = new ProgressLine({ clock, stream: process.stderr }, 'import');
-      const importer = new Importer(
-        { clock, client, say: (line) => session.say(line) },
-        { asNew, overwrite, dryRun, prefix },
-        (lines, bytes) => {
-          interruption.throwIfAborted();
-          progress.show(lines, 'lines', bytes / total);
-        },
+      const importer = new Importer({ clock, client, report, say }, args);
+      await store(job, importer);
+      const isNew = args.asNew || report.isUnversioned;
+      printRows(
+        session,
+        args.output,
+        isNew ? report.writtenRows(args.dryRun) : report.restoredRows(),
       );
-      const sayInterrupted = () => {
-        progress.close();
-        session.say(`quorate: interrupted; ${importer.nextStep}`);
-      };
-      const onInterrupt = () => {
-        sayInterrupted();
-        process.exit(130);
-      };
-      process.once('SIGINT', onInterrupt);
-      interruption.addEventListener('abort', sayInterrupted);
-      try {
-        await importer.run(file, args.fromLine);
-      } finally {
-        interruption.removeEventListener('abort', sayInterrupted);
-        process.off('SIGINT', onInterrupt);
-        progress.close();
-      }
-      printRows(session, args.output, asNew ? newRows(importer, dryRun) : sameRows(importer));
-      if (!asNew && importer.counts.kept > 0) {
-        session.say(
-          'quorate: some keys have something newer, perhaps a deletion, which stays; --as-new brings back deleted values',
-        );
-      }
-      return exitCodeOf(importer);
+      if (!args.asNew && report.counts.kept > 0) say(isNew ? existingKept : newerKept);
+      return importer.problem ?? report.exitCode;
     });
   },
 });
 
-function sameRows({ counts, damaged }: Importer): Rows {
-  const { 'ahead-of-clock': aheadOfClock, 'older-than-deletes': olderThanDeletes } = counts;
-  const { stored, kept } = counts;
+const existingKept = 'quorate: some keys already have a value; --overwrite replaces it';
+const newerKept =
+  'quorate: some keys have something newer, perhaps a deletion, which stays; --as-new brings back deleted values';
+
+interface Job {
+  readonly clock: Clock;
+  readonly session: Session;
+  readonly source: ImportSource;
+}
+
+async function verify({ clock, session, source }: Job, report: ImportReport): Promise<Rows> {
+  const progress = new ProgressLine({ clock, stream: process.stderr }, 'verify');
+  let records = 0;
+  try {
+    for await (const item of source.items()) {
+      session.interruption.throwIfAborted();
+      if ('problem' in item) report.reject(item.line, item.problem);
+      else if (!item.isAlias) records++;
+      progress.show(records, 'records', source.progress);
+    }
+  } finally {
+    progress.close();
+  }
+  const { format = 'unknown', isComplete } = source;
+  const { damaged } = report;
+  const verdict = isComplete ? 'yes' : 'no';
   return {
-    json: { stored, kept, aheadOfClock, olderThanDeletes, damaged },
-    head: [
-      'stored',
-      'already newer',
-      'ahead of the clock',
-      'older than forgotten deletes',
-      'damaged',
-    ],
-    rows: [[stored, kept, aheadOfClock, olderThanDeletes, damaged]],
+    json: { format, records, damaged, complete: isComplete ?? null },
+    head: ['format', 'records', 'damaged', 'complete'],
+    rows: [[format, records, damaged, isComplete === undefined ? 'unknown' : verdict]],
   };
 }
 
-function newRows({ counts, damaged }: Importer, isDryRun: boolean): Rows {
-  const { stored: written, kept, gone } = counts;
-  return {
-    json: { written, kept, gone, damaged },
-    head: [
-      isDryRun ? 'would be written' : 'written',
-      'already there',
-      'deleted or expired',
-      'damaged',
-    ],
-    rows: [[written, kept, gone, damaged]],
+async function store({ clock, session, source }: Job, importer: Importer): Promise<void> {
+  const { interruption } = session;
+  const progress = new ProgressLine({ clock, stream: process.stderr }, 'import');
+  const sayInterrupted = (): void => {
+    progress.close();
+    session.say(`quorate: interrupted; ${importer.nextStep}`);
   };
-}
-
-function exitCodeOf({ counts, damaged, problem }: Importer): ExitCode {
-  if (problem !== undefined) return problem;
-  if (damaged + counts['older-than-deletes'] > 0) return exitCodes.refused;
-  return counts['ahead-of-clock'] > 0 ? exitCodes.retryable : exitCodes.ok;
-}
-
-function sizeOf(path: string): number {
-  const status = statSync(path, { throwIfNoEntry: false });
-  if (status?.isFile() === true) return Math.max(status.size, 1);
-  throw usageError(`there is no file ${path}: name a file written by export`);
+  const onInterrupt = (): void => {
+    sayInterrupted();
+    process.exit(130);
+  };
+  process.once('SIGINT', onInterrupt);
+  interruption.addEventListener('abort', sayInterrupted);
+  let records = 0;
+  try {
+    await importer.run(source.items(), () => {
+      interruption.throwIfAborted();
+      progress.show(++records, 'records', source.progress);
+    });
+  } finally {
+    interruption.removeEventListener('abort', sayInterrupted);
+    process.off('SIGINT', onInterrupt);
+    progress.close();
+  }
 }

@@ -4,7 +4,8 @@ import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import { Entry } from '../../generated/quorate/v1/cluster.ts';
 import { encodeText } from '../../src/base/bytes.ts';
-import { formatEntryLine, parseEntryLine } from '../../src/cli/entry-line.ts';
+import { parseRecord } from '../../src/cli/backup/formats/json-record.ts';
+import { entryFromFields, formatEntryLine } from '../../src/cli/entry-line.ts';
 import { entryAnswer, importedEntry } from '../../src/client/answers.ts';
 import { byteOrderedPartitioner } from '../../src/model/partitioner.ts';
 import { evenOwners, Ring } from '../../src/model/ring.ts';
@@ -12,6 +13,11 @@ import { expiringValue, type Value } from '../../src/model/versioned-value.ts';
 import { entryFromWire, entryToWire } from '../../src/wire/entry-form.ts';
 import { valueFromJsonText, valueFromWire } from '../../src/wire/value-form.ts';
 import { arbitraryKey, arbitraryVersion } from '../model/samples.ts';
+
+function parseEntryLine(line: string) {
+  const fields = parseRecord(Buffer.from(line));
+  return typeof fields === 'string' ? fields : entryFromFields(fields);
+}
 
 const ring = new Ring({
   epoch: 1,
@@ -98,7 +104,7 @@ describe('a line of an export', () => {
   const damaged: readonly (readonly [string, string, RegExp])[] = [
     ['cut short', JSON.stringify(good).slice(0, -3), /not a JSON object/],
     ['no object', '7', /not a JSON object/],
-    ['an array', '[]', /names no key/],
+    ['an array', '[]', /not a JSON object/],
     ['without a key', JSON.stringify({ ...good, key: '' }), /names no key/],
     ['with another key', JSON.stringify({ ...good, key: 'hex:0' }), /names no key/],
     ['without a version', JSON.stringify({ ...good, version: undefined }), /no version/],

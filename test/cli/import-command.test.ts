@@ -35,7 +35,7 @@ it('quorate import says where to go on when somebody interrupts it in a console'
   await assert.rejects(runWords(words, init));
   folder.remove();
   assert.match(
-    said.join('\n'),
+    said.at(-1) ?? '',
     /^quorate: interrupted; lines up to 1024 are done: .* --from-line 1025 /,
   );
 });

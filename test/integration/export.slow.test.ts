@@ -20,7 +20,7 @@ function lineOf(key: string, fields: object): string {
 
 /** An export without the versions of conditional writes, among them those of --as-new: an import makes new ones. */
 function withoutNumbered(lines: string): string {
-  return lines.replaceAll(/"version":"[^"]+![^"]+","writeTime":"[^"]+"/g, '');
+  return lines.replaceAll(/"version":"[^"]+(!|-imported)[^"]+"|"checksum":"\w+"/g, '');
 }
 
 describe('export and import', () => {
@@ -81,6 +81,7 @@ describe('export and import', () => {
       kept: 0,
       aheadOfClock: 0,
       olderThanDeletes: 0,
+      belowFloor: 0,
       damaged: 0,
     });
     // Every key, value, version, time of expiry and tombstone is as it was, byte by byte.
@@ -108,6 +109,7 @@ describe('export and import', () => {
       kept: 1,
       aheadOfClock: 1,
       olderThanDeletes: 0,
+      belowFloor: 0,
       damaged: 1,
     });
     assert.match(stderr, /line 2 is ahead of the clock/);
@@ -169,6 +171,7 @@ describe('export and import', () => {
     // If it was done before it was killed, it is cut short here.
     const written = existsSync(path) ? path : partial;
     truncateSync(written, Math.min(statSync(written).size, Math.floor(whole.length / 2)) - 5);
+    assert.equal(await exportTo(path, '--resume'), whole);
     assert.equal(await exportTo(path, '--resume'), whole);
     const again = await run('export', path);
     assert.equal(again.code, 2);

@@ -74,10 +74,11 @@ describe('a key', () => {
       ['97', 'the letter a'],
       ['256', 'the text 256'],
       ['hex:00', 'a text that looks like bytes'],
-      // Two keys have become one: the newer value stays, and the import says so.
-      [200, 'the text 200, newer'],
+      ['a', 'the letter a'],
+      [200, 'the number 200'],
+      ['text:200', 'the text 200, newer'],
     ];
     for (const [key, value] of former) assert.equal(await client.get(key), value);
-    assert.match(stderr, /line 14 repeats the key 200/);
+    assert.match(stderr, /line 3: the text key 200 collides .* imported as text:200/);
   });
 });

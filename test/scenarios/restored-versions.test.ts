@@ -117,6 +117,29 @@ describe('versions after an import into a new cluster', () => {
     }
   });
 
+  it('can be issued after the GC threshold has passed the baseline', async () => {
+    const old = await SimulatedCluster.start();
+    await old.put('replica0', 1, '1');
+    const cluster = await successorOf(old, { isDurable: true, tombstoneAgeMs: minuteMs });
+    await restore(cluster, await backUp(old));
+    const neighbour = { key: Uint8Array.of(1, 0), value: undefined, level: 'ALL' } as const;
+    const { coordinator } = cluster.engine('replica0');
+    await cluster.time.settle(
+      coordinator.write({ ...neighbour, isExplained: false, timeoutMs: 2_000 }),
+    );
+    for (
+      let minutes = 0;
+      cluster.floorOf('replica0', 1) <= cluster.ring.versionBaseline;
+      minutes++
+    ) {
+      assert.ok(minutes < 60, 'the GC threshold advances');
+      await cluster.time.advance(minuteMs);
+    }
+    assert.equal((await increment(cluster, 1)).clock, cluster.ring.versionBaseline);
+    await increment(cluster, 1);
+    assert.equal(await cluster.get('replica2', 1), '3');
+  });
+
   it('are unaffected by an import into the same cluster', async () => {
     const cluster = await SimulatedCluster.start();
     await cluster.put('replica0', 1, '1');

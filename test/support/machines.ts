@@ -50,6 +50,7 @@ case $1 in stop | restart)
 esac
 [ "$1" = stop ] && exit
 state=/var/lib/$(of StateDirectory); mkdir -p $state; chown "$(of User)" $state
+cache=/var/cache/$(of CacheDirectory); mkdir -p $cache; chown "$(of User)" $cache
 [ "$(of Type)" = oneshot ] && { (begin); exit; }
 while [ -f $run.stopped ] && [ -n "$(cat $run.keeper 2>&-)" ] && [ -d /proc/$(cat $run.keeper) ]; do sleep 0.1; done
 rm -f $run.stopped $run.pid
@@ -139,10 +140,11 @@ export class Machines {
     const own = join(path, name);
     const begin = `
       hostname ${name}
-      mkdir -p ${own}/lib/program/quorate ${own}/lib/home ${own}/run
+      mkdir -p ${own}/lib/program/quorate ${own}/lib/home ${own}/run ${own}/cache
       cp -a /etc ${own}/etc
       mount --bind ${own}/etc /etc
       mount --bind ${own}/lib /var/lib
+      mount --bind ${own}/cache /var/cache
       mount --bind ${own}/run /run
       mount --bind ${path}/bin /usr/local/bin
       mount --bind ${root} /var/lib/program/quorate

@@ -1,92 +1,103 @@
 import {
   closeSync,
+  createReadStream,
   existsSync,
   fstatSync,
   fsyncSync,
   ftruncateSync,
   openSync,
   renameSync,
-  statSync,
   writeSync,
 } from 'node:fs';
 import { QuorateError } from '../../base/quorate-error.ts';
-import type { EntryAnswer } from '../../client/answers.ts';
+import type { EntryAnswer, ImportedEntry } from '../../client/answers.ts';
 import type { KeySpelling } from '../../model/key-spelling.ts';
-import { formatEntryLine, parseEntryLine } from '../entry-line.ts';
+import { entryFromFields, type Fields } from '../entry-line.ts';
 import { usageError } from '../exit-code.ts';
-import { linesOf } from './lines.ts';
+import { ExportTotals, isEdited } from './export-format.ts';
+import { parseRecord } from './formats/json-record.ts';
+import { isBlank, linesOf } from './lines.ts';
+
+/** The complete records of an unfinished export. */
+interface Written {
+  readonly totals: ExportTotals;
+  lines: number;
+  bytes: number;
+  lastLine?: string | undefined;
+  lastKey?: KeySpelling;
+}
 
 /**
- * The file of an export. It is written as `<file>.partial` and gets its real name once it is
- * complete and durable, so that nobody mistakes an interrupted export for a complete one.
+ * The file of an export. It is written as `<file>.partial` and renamed once it is complete and
+ * durable, so an interrupted export is never mistaken for a complete one.
  */
 export class ExportFile {
   readonly #path: string;
   readonly #descriptor: number;
-  /** How long the file is if nobody else writes to it. */
-  #length: number;
-  /** The number of lines so far. */
-  lines: number;
-  /** The key of the last line, after which a resumed export continues. */
-  readonly lastKey: KeySpelling | undefined;
+  readonly #written: Written;
 
-  private constructor(path: string, descriptor: number, found: LastLine) {
+  private constructor(path: string, descriptor: number, written: Written) {
     this.#path = path;
     this.#descriptor = descriptor;
-    this.#length = found.bytes;
-    this.lines = found.lines;
-    this.lastKey = found.lastKey;
+    this.#written = written;
   }
 
   /**
    * Opens the file.
    *
-   * @param isResumed whether to continue what an earlier export left, instead of replacing it.
-   * @throws QuorateError CONFIGURATION if there is a complete file already, or nothing to resume.
+   * @param isResumed whether to continue an earlier export instead of replacing its partial file.
+   * @throws QuorateError CONFIGURATION if the file exists already, or cannot be resumed.
    */
   static async open(path: string, isResumed: boolean): Promise<ExportFile> {
     const partial = partialOf(path);
     try {
       if (!isResumed) {
         if (existsSync(path)) throw refused(path, 'exists: name another file, or remove it');
-        return new ExportFile(path, openSync(partial, 'w'), { lines: 0, bytes: 0 });
+        return new ExportFile(path, openSync(partial, 'w'), nothingWritten());
       }
       // An export that was truncated elsewhere still has its final name.
-      if (!existsSync(partial) && existsSync(path)) {
-        const { bytes } = await lastLineOf(path);
-        if (bytes === statSync(path).size)
-          throw refused(path, 'is complete: name another file, or remove it');
-        renameSync(path, partial);
-      }
-      if (!existsSync(partial)) throw refused(path, 'has nothing to resume: leave --resume out');
-      const found = await lastLineOf(partial);
-      const descriptor = openSync(partial, 'a');
-      ftruncateSync(descriptor, found.bytes);
-      return new ExportFile(path, descriptor, found);
+      const existing = [partial, path].find((each) => existsSync(each));
+      if (existing === undefined) throw refused(path, 'has nothing to resume: leave --resume out');
+      const { written } = await scan(existing);
+      renameSync(existing, partial);
+      const descriptor = openSync(partial, 'r+');
+      ftruncateSync(descriptor, written.bytes);
+      return new ExportFile(path, descriptor, written);
     } catch (error: unknown) {
       if (error instanceof QuorateError) throw error;
       throw unwritable(path, error);
     }
   }
 
-  /** @throws QuorateError CONFIGURATION if there is no room, or another export writes to the file. */
-  append(entries: readonly EntryAnswer[]): void {
-    this.#requireAlone();
-    const bytes = Buffer.from(entries.map((entry) => `${formatEntryLine(entry)}\n`).join(''));
-    try {
-      for (let offset = 0; offset < bytes.length; ) {
-        offset += writeSync(this.#descriptor, bytes, offset);
-      }
-    } catch (error: unknown) {
-      throw unwritable(this.#path, error);
-    }
-    this.#length += bytes.length;
-    this.lines += entries.length;
+  /** Whether an export has finished. @throws QuorateError CONFIGURATION if the file is corrupt. */
+  static async isComplete(path: string): Promise<boolean> {
+    return existsSync(path) && !existsSync(partialOf(path)) && (await scan(path)).isComplete;
   }
 
-  /** Gives the complete file its name. */
+  /** The number of records so far. */
+  get lines(): number {
+    return this.#written.lines;
+  }
+
+  /** The key after which a resumed export continues. */
+  get lastKey(): KeySpelling | undefined {
+    return this.#written.lastKey;
+  }
+
+  /** @throws QuorateError CONFIGURATION if the disk is full, or another export writes to the file. */
+  append(entries: readonly EntryAnswer[]): void {
+    const written = this.#written;
+    const lines = entries.map((entry) => `${written.totals.formatLine(entry)}\n`);
+    this.#write(lines.join(''), written.bytes);
+    written.lines += lines.length;
+    written.lastLine = lines.at(-1) ?? written.lastLine;
+  }
+
+  /** Adds the total to the last record and renames the file. */
   finish(): void {
-    this.#requireAlone();
+    const { bytes, lastLine, totals } = this.#written;
+    this.#write(`${totals.formatLastLine(lastLine)}\n`, bytes - Buffer.byteLength(lastLine ?? ''));
+    ftruncateSync(this.#descriptor, this.#written.bytes);
     fsyncSync(this.#descriptor);
     renameSync(partialOf(this.#path), this.#path);
   }
@@ -95,9 +106,19 @@ export class ExportFile {
     closeSync(this.#descriptor);
   }
 
-  #requireAlone(): void {
-    if (fstatSync(this.#descriptor).size === this.#length) return;
-    throw refused(this.#path, 'is being written by another export: name another file');
+  #write(text: string, position: number): void {
+    if (fstatSync(this.#descriptor).size !== this.#written.bytes) {
+      throw refused(this.#path, 'is being written by another export: name another file');
+    }
+    const bytes = Buffer.from(text);
+    try {
+      for (let done = 0; done < bytes.length; ) {
+        done += writeSync(this.#descriptor, bytes, done, bytes.length - done, position + done);
+      }
+    } catch (error: unknown) {
+      throw unwritable(this.#path, error);
+    }
+    this.#written.bytes = position + bytes.length;
   }
 }
 
@@ -106,35 +127,45 @@ export function partialOf(path: string): string {
   return `${path}.partial`;
 }
 
-interface LastLine {
-  readonly lines: number;
-  /** The length of all complete lines. */
-  readonly bytes: number;
-  readonly lastKey?: KeySpelling;
+function nothingWritten(): Written {
+  return { totals: new ExportTotals(), lines: 0, bytes: 0 };
 }
 
-async function lastLineOf(path: string): Promise<LastLine> {
-  let lines = 0;
-  let bytes = 0;
-  let last: Buffer | undefined;
-  for await (const line of linesOf(path)) {
-    // This line was being written when the export ended.
-    if (!line.isComplete) break;
-    lines = line.number;
-    bytes = line.nextOffset;
-    last = line.bytes;
+/** Reads and verifies an export. `written` excludes a torn line and the line with the total. */
+async function scan(path: string): Promise<{ written: Written; isComplete: boolean }> {
+  const written = nothingWritten();
+  const all = new ExportTotals();
+  const corrupt = (reason: string) => refused(path, `cannot be resumed, because ${reason}`);
+  let hasTotal = false;
+  for await (const { bytes, isComplete, nextOffset, number } of linesOf(createReadStream(path))) {
+    if (!isComplete) return { written, isComplete };
+    if (isBlank(bytes)) continue;
+    const fields = parseRecord(bytes);
+    if (typeof fields === 'string') throw corrupt(`line ${number} is damaged: ${fields}`);
+    all.add(fields);
+    hasTotal ||= 'total' in fields;
+    if (hasTotal) continue;
+    const entry = verifiedEntry(fields);
+    if (typeof entry === 'string') throw corrupt(`line ${number} is damaged: ${entry}`);
+    written.totals.add(fields);
+    written.lines++;
+    written.bytes = nextOffset;
+    written.lastLine = `${bytes}\n`;
+    written.lastKey = entry.key;
   }
-  if (last === undefined) return { lines, bytes };
-  const entry = parseEntryLine(last.toString());
-  if (typeof entry === 'string')
-    throw refused(path, `cannot be resumed, because line ${lines} is damaged: ${entry}`);
-  return { lines, bytes, lastKey: entry.key };
+  if (hasTotal && all.problem !== undefined) throw corrupt(all.problem);
+  // Exports of earlier releases have no total.
+  return { written, isComplete: hasTotal || (written.lines > 0 && !all.isVerifiable) };
+}
+
+function verifiedEntry(fields: Fields): ImportedEntry | string {
+  return isEdited(fields) ? 'its checksum does not match' : entryFromFields(fields);
 }
 
 function unwritable(path: string, error: unknown): QuorateError {
   return refused(path, `cannot be written (${String(error)})`);
 }
 
-function refused(path: string, sentence: string): QuorateError {
-  return usageError(`${path} ${sentence}`);
+function refused(path: string, reason: string): QuorateError {
+  return usageError(`${path} ${reason}`);
 }

@@ -1,41 +1,57 @@
-import { createReadStream } from 'node:fs';
-
-/** A line of a file, without its end. */
+/** One line of input, without its line feed. */
 export interface FileLine {
   /** Counted from 1. */
   readonly number: number;
-  readonly bytes: Buffer;
+  /** `undefined` if the line is longer than {@link recordBytesMax}. */
+  readonly bytes: Buffer | undefined;
   /** The offset of the next line. */
   readonly nextOffset: number;
-  /** Whether the line ends with a line feed; only the last one may lack it. */
+  /** Whether the line ends with a line feed; only the last line may not. */
   readonly isComplete: boolean;
 }
 
-const lineFeed = 0x0a;
+/** The longest record in any input. JSON escapes can make a 1 MiB value six times longer. */
+export const recordBytesMax = 8 * 1024 * 1024;
+
+export const lineFeed = 0x0a;
 
 /**
- * The lines of a file. Only a line feed ends a line, whereas Node's readline also splits at
- * characters that JSON does not escape.
+ * Splits a stream into lines in bounded memory. Only a line feed ends a line, whereas Node's
+ * readline also splits at characters that JSON does not escape.
  */
-export async function* linesOf(path: string): AsyncIterable<FileLine> {
+export async function* linesOf(chunks: AsyncIterable<Buffer>): AsyncIterable<FileLine> {
   let parts: Buffer[] = [];
+  let length = 0;
   let number = 0;
   let nextOffset = 0;
-  const lineWith = (last: Buffer, isComplete: boolean): FileLine => {
-    const bytes = Buffer.concat([...parts, last]);
-    parts = [];
-    number++;
-    nextOffset += bytes.length + (isComplete ? 1 : 0);
-    return { number, bytes, nextOffset, isComplete };
+  const add = (part: Buffer): void => {
+    length += part.length;
+    if (length <= recordBytesMax) parts.push(part);
   };
-  for await (const read of createReadStream(path, { highWaterMark: 1024 * 1024 })) {
-    const chunk = read as Buffer;
+  const take = (isComplete: boolean): FileLine => {
+    const bytes = length <= recordBytesMax ? Buffer.concat(parts) : undefined;
+    nextOffset += length + (isComplete ? 1 : 0);
+    parts = [];
+    length = 0;
+    return { number: ++number, bytes, nextOffset, isComplete };
+  };
+  for await (const chunk of chunks) {
     let start = 0;
     for (let end = chunk.indexOf(lineFeed); end !== -1; end = chunk.indexOf(lineFeed, start)) {
-      yield lineWith(chunk.subarray(start, end), true);
+      add(chunk.subarray(start, end));
+      yield take(true);
       start = end + 1;
     }
-    if (start < chunk.length) parts.push(chunk.subarray(start));
+    add(chunk.subarray(start));
   }
-  if (parts.length > 0) yield lineWith(Buffer.alloc(0), false);
+  if (length > 0) yield take(false);
+}
+
+/** Whether a line has only whitespace. */
+export function isBlank(bytes: Buffer | undefined): boolean {
+  return bytes?.every(isWhitespace) === true;
+}
+
+export function isWhitespace(byte: number | undefined): boolean {
+  return byte === 0x20 || byte === 0x09 || byte === 0x0d || byte === lineFeed;
 }

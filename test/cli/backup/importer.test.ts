@@ -11,7 +11,9 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, it } from 'node:test';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { ExportFile, partialOf } from '../../../src/cli/backup/export-file.ts';
-import { Importer, type ImporterOptions } from '../../../src/cli/backup/importer.ts';
+import { ImportReport } from '../../../src/cli/backup/import-report.ts';
+import { ImportSource, type SourceOptions } from '../../../src/cli/backup/import-source.ts';
+import { Importer } from '../../../src/cli/backup/importer.ts';
 import type { EntryAnswer, ImportedEntry } from '../../../src/client/answers.ts';
 import type { ImportMode, ImportOutcome } from '../../../src/client/node-client.ts';
 import { temporaryFolder } from '../../support/processes.ts';
@@ -73,13 +75,13 @@ describe('the file of an export', () => {
     );
   });
 
-  it('does not go on with a complete file: the backup of yesterday would pass for a new one', async () => {
+  it('is complete only while it has its last line', async () => {
     const file = await write(['a']);
     file.finish();
     file.close();
-    await assert.rejects(ExportFile.open(path, true), /is complete: name another file/);
-    assert.equal(existsSync(path), true);
+    assert.equal(await ExportFile.isComplete(path), true);
     truncateSync(path, readFileSync(path).length - 5);
+    assert.equal(await ExportFile.isComplete(path), false);
     const resumed = await ExportFile.open(path, true);
     assert.equal(resumed.lines, 0);
     resumed.close();
@@ -136,26 +138,31 @@ describe('an import', () => {
     answer = async (entries) => entries.map(() => 'stored');
   });
 
-  async function run(fromLine = 1, options: Partial<ImporterOptions> = {}): Promise<Importer> {
+  async function run(fromLine = 1, options: Partial<SourceOptions & ImportMode> = {}) {
     const importEntries = (entries: readonly ImportedEntry[], mode: ImportMode) => {
       modes.push(mode);
       sent.push(...entries);
       return answer(entries);
     };
     const clock = new SimulatedHost(time);
-    const components = { clock, client: { importEntries }, say: (text: string) => said.push(text) };
-    const importer = new Importer(components, { ...asTheyWere, ...options }, () => undefined);
+    const say = (text: string) => said.push(text);
+    const report = new ImportReport(say);
+    const all = { ...asTheyWere, ...options, fromLine, nowMs: 0 };
+    const source = new ImportSource(path, all, report);
+    const importer = new Importer({ clock, client: { importEntries }, report, say }, all);
     // Reading a file takes real time.
     let isOver = false;
-    const running = importer.run(path, fromLine).finally(() => {
-      isOver = true;
-    });
+    const running = importer
+      .run(source.items(), () => undefined)
+      .finally(() => {
+        isOver = true;
+      });
     while (!isOver) {
       await new Promise((resolve) => setImmediate(resolve));
       await time.advance(50);
     }
     await running;
-    return importer;
+    return { ...report, problem: importer.problem };
   }
 
   async function exported(count: number): Promise<readonly string[]> {
@@ -185,7 +192,7 @@ describe('an import', () => {
     assert.deepEqual([counts.stored, damaged], [2, 3]);
     assert.deepEqual(said, [
       'quorate: line 3 is damaged: it is not a JSON object, and is not stored',
-      'quorate: line 4 is damaged: it is not UTF-8, and is not stored',
+      'quorate: line 4 is damaged: it is not UTF-8 (name its encoding, as in --encoding windows-1252), and is not stored',
       'quorate: line 5 is damaged: it is not a JSON object, and is not stored',
     ]);
   });

@@ -1,0 +1,52 @@
+/** The optional expiry of a CSV row or a `{"key", "value"}` record. */
+import { ttlMsMax } from '../../../base/limits.ts';
+import { QuorateError } from '../../../base/quorate-error.ts';
+import { quote } from '../../../base/quote.ts';
+import { parseDuration } from '../../../model/duration.ts';
+import { momentOf } from '../../../runtime/format-time.ts';
+
+/** The unit that each TTL field implies. */
+const ttlUnits: Readonly<Record<string, string>> = { ttl: '', ttlms: 'ms', ttlseconds: 's' };
+
+/** Normalized names of the fields that set an expiry. */
+export const expiryFields: readonly string[] = [
+  ...Object.keys(ttlUnits),
+  'expiretime',
+  'expiresat',
+];
+
+/** A field or column name without case, spaces and punctuation. */
+export function normalizeName(name: string): string {
+  return name.toLowerCase().replace(/[\s_()-]/g, '');
+}
+
+/** The expiry time in milliseconds, `undefined` if there is none, or the reason why it is invalid. */
+export function readExpiry(
+  fieldOf: (name: string) => string | undefined,
+  nowMs: number,
+): number | undefined | string {
+  for (const name of expiryFields) {
+    const text = fieldOf(name)?.trim();
+    if (!text) continue;
+    const unit = ttlUnits[name];
+    return unit === undefined ? readTime(text) : readTtl(`${text}${unit}`, nowMs);
+  }
+  return undefined;
+}
+
+function readTtl(text: string, nowMs: number): number | string {
+  try {
+    const ttlMs = parseDuration(text);
+    if (ttlMs > 0 && ttlMs <= ttlMsMax) return Math.ceil(nowMs + ttlMs);
+    return `its TTL ${quote(text)} is not between 1 ms and ten years`;
+  } catch (error: unknown) {
+    return `its TTL is invalid (${QuorateError.from(error).message})`;
+  }
+}
+
+function readTime(text: string): number | string {
+  const hasZone = /^\d{4}-\d\d-\d\d[T ][\d:.]+(Z|[+-]\d\d:?\d\d)$/.test(text);
+  const timeMs = momentOf(text);
+  if (hasZone && !Number.isNaN(timeMs)) return timeMs;
+  return `its expiry ${quote(text)} is not a time with a zone, such as 2030-01-31T12:00:00Z`;
+}

@@ -1,0 +1,26 @@
+import type { ImportInput } from '../import-input.ts';
+import { type ImportItem, itemOf, type ReadContext, tooLong } from '../import-item.ts';
+import { isBlank, linesOf } from '../lines.ts';
+import { parseRecord, readRecord } from './json-record.ts';
+import { type LegacyOptions, legacyMapperFor } from './legacy-export.ts';
+
+/** Reads one JSON record from each line. */
+export async function* readJsonLines(
+  input: ImportInput,
+  options: LegacyOptions,
+  context: ReadContext,
+): AsyncIterable<ImportItem> {
+  const mapLegacy = await legacyMapperFor(input, options, context);
+  const read = (bytes: Buffer, line: number): readonly ImportItem[] => {
+    const fields = parseRecord(bytes);
+    if (typeof fields === 'string') return [{ line, problem: fields }];
+    const entry = readRecord(fields, { bytes, line }, context);
+    if (entry === undefined) return [];
+    if (typeof entry === 'string' || mapLegacy === undefined) return [itemOf(line, entry)];
+    return mapLegacy(fields, { line, entry });
+  };
+  for await (const { bytes, number: line } of linesOf(input.chunks())) {
+    if (bytes === undefined) yield { line, problem: tooLong };
+    else if (!isBlank(bytes)) yield* read(bytes, line);
+  }
+}

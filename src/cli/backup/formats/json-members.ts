@@ -1,0 +1,113 @@
+/**
+ * Finds the members of a JSON object or array without parsing them. Each member goes to JSON.parse
+ * separately, which bounds the heap, gives errors a line number, and keeps long numbers exact.
+ */
+import { decodeText } from '../../../base/bytes.ts';
+import { notUtf8, UnreadableInput } from '../import-item.ts';
+import { isWhitespace, lineFeed, recordBytesMax } from '../lines.ts';
+
+/** The text of a JSON value, and the line on which it starts. */
+export interface JsonText {
+  readonly bytes: Buffer;
+  readonly line: number;
+}
+
+export interface JsonMember extends JsonText {
+  /** Empty for an array element. */
+  readonly name: string;
+}
+
+/** @throws UnreadableInput naming the line, if the text is not one object or array. */
+export function* membersOf(text: JsonText): Generator<JsonMember> {
+  const scanner = new Scanner(text);
+  const isArray = scanner.accept('[');
+  if (!isArray) scanner.expect('{');
+  const close = isArray ? ']' : '}';
+  while (!scanner.accept(close)) {
+    const name = isArray ? '' : scanner.name();
+    yield { name, ...scanner.value() };
+    if (scanner.peek() !== close) scanner.expect(',');
+  }
+  if (scanner.peek() !== '') throw scanner.error('the end of the document');
+}
+
+/** The first character of a JSON text, which tells its type. */
+export function firstCharacter(text: JsonText): string {
+  return new Scanner(text).peek();
+}
+
+const quote = 0x22;
+const backslash = 0x5c;
+
+class Scanner {
+  readonly #bytes: Buffer;
+  #line: number;
+  #at = 0;
+
+  constructor({ bytes, line }: JsonText) {
+    this.#bytes = bytes;
+    this.#line = line;
+  }
+
+  /** Skips whitespace and returns the next character; empty at the end. */
+  peek(): string {
+    while (isWhitespace(this.#bytes[this.#at]))
+      if (this.#bytes[this.#at++] === lineFeed) this.#line++;
+    const byte = this.#bytes[this.#at];
+    return byte === undefined ? '' : String.fromCharCode(byte);
+  }
+
+  accept(character: string): boolean {
+    const isNext = this.peek() === character;
+    if (isNext) this.#at++;
+    return isNext;
+  }
+
+  expect(character: string): void {
+    if (!this.accept(character)) throw this.error(`"${character}"`);
+  }
+
+  name(): string {
+    if (this.peek() !== '"') throw this.error('a name in double quotes');
+    const text = decodeText(this.value().bytes.subarray(0, recordBytesMax));
+    if (text === undefined) throw new UnreadableInput(`line ${this.#line}: ${notUtf8}`);
+    this.expect(':');
+    try {
+      return JSON.parse(text) as string;
+    } catch {
+      throw this.error('a valid name');
+    }
+  }
+
+  value(): JsonText {
+    if (',]}'.includes(this.peek())) throw this.error('a value');
+    const [start, line] = [this.#at, this.#line];
+    let depth = 0;
+    do {
+      const character = this.peek();
+      if (character === '') throw this.error('a closing bracket');
+      this.#at++;
+      if (character === '"') this.#skipString();
+      else if (character === '{' || character === '[') depth++;
+      else if (character === '}' || character === ']') depth--;
+      else if (depth === 0) this.#skipLiteral();
+    } while (depth > 0);
+    return { bytes: this.#bytes.subarray(start, this.#at), line };
+  }
+
+  error(expected: string): UnreadableInput {
+    const cause = this.#at < this.#bytes.length ? 'invalid' : 'truncated';
+    return new UnreadableInput(`line ${this.#line}: ${cause} JSON, expected ${expected}`);
+  }
+
+  #skipString(): void {
+    for (let byte = this.#bytes[this.#at++]; byte !== quote; byte = this.#bytes[this.#at++]) {
+      if (byte === undefined || byte === lineFeed) throw this.error('a closing quote');
+      if (byte === backslash) this.#at++;
+    }
+  }
+
+  #skipLiteral(): void {
+    while (/[\w.+-]/.test(String.fromCharCode(this.#bytes[this.#at] ?? 0))) this.#at++;
+  }
+}

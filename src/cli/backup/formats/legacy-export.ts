@@ -1,0 +1,141 @@
+/**
+ * Maps the keys of exports from data format 1, which stored the number n as the byte n.
+ *
+ * These exports have the same fields as later ones without checksums. A first pass tells the two
+ * apart by the spelling, token and order of their keys, and finds the keys that would collide.
+ */
+import { bytesToMapKey, compareBytes } from '../../../base/bytes.ts';
+import type { ImportedEntry } from '../../../client/answers.ts';
+import { formatKey } from '../../../model/key-spelling.ts';
+import { mapLegacyKey } from '../../../model/legacy-keys.ts';
+import { murmur3 } from '../../../model/murmur3.ts';
+import { byteOrderedPartitioner, hashPartitioner } from '../../../model/partitioner.ts';
+import { entryFromFields, type Fields, formerTextPrefix } from '../../entry-line.ts';
+import { hasChecksum } from '../export-format.ts';
+import type { ImportInput } from '../import-input.ts';
+import { type ImportRecord, keyBytes, type ReadContext } from '../import-item.ts';
+import { linesOf } from '../lines.ts';
+import { parseRecord } from './json-record.ts';
+
+export interface LegacyOptions {
+  /** Whether the export is from data format 1; detected by default. */
+  readonly legacyKeys?: boolean | undefined;
+  /** Prefixes under which the application used number keys. Implies `legacyKeys`. */
+  readonly numberPrefix?: readonly Uint8Array[] | undefined;
+}
+
+type LegacyMapper = (fields: Fields, record: ImportRecord) => readonly ImportRecord[];
+
+/** Returns the key mapping for an input, or `undefined` if it needs none. */
+export async function legacyMapperFor(
+  input: ImportInput,
+  { numberPrefix: numberPrefixes, legacyKeys = numberPrefixes && true }: LegacyOptions,
+  { warn }: ReadContext,
+): Promise<LegacyMapper | undefined> {
+  if (legacyKeys === false || !mayBeLegacy(input.head)) return undefined;
+  const survey = await surveyKeys(input, numberPrefixes ?? []);
+  const isLegacy = legacyKeys ?? survey.isLegacy;
+  if (isLegacy === undefined) {
+    warn(
+      'if this export is from the first release, which stored number keys as bytes, import it with --legacy-keys yes, and --number-prefix for views with number keys',
+    );
+  }
+  if (!isLegacy) return undefined;
+  warn(
+    'this export stores number keys as bytes: 97 is imported as both "97" and "a"; number keys under a prefix are converted only with --number-prefix',
+  );
+  const isLive = (key: Uint8Array): boolean => survey.liveKeys.has(bytesToMapKey(key));
+  return (fields, { line, entry }) => {
+    if (hasChecksum(fields)) return [{ line, entry }];
+    const options = { isLive, numberPrefixes: numberPrefixes ?? [] };
+    const { keys, isDisplaced } = mapLegacyKey(legacyKeyOf(fields, entry), options);
+    if (isDisplaced) {
+      warn(
+        `line ${line}: the text key ${formatKey(entry.key)} collides with a number key and is imported as ${keys.map(formatKey).join()}`,
+      );
+    }
+    return keys.map((key, index) => ({ line, entry: { ...entry, key }, isAlias: index > 0 }));
+  };
+}
+
+function mayBeLegacy(head: string): boolean {
+  const first = parseRecord(Buffer.from(head.trimStart().split('\n', 1).join()));
+  return head.includes('"token"') && (typeof first === 'string' || !hasChecksum(first));
+}
+
+async function surveyKeys(input: ImportInput, prefixes: readonly Uint8Array[]): Promise<KeySurvey> {
+  await input.allowRereading();
+  const survey = new KeySurvey(prefixes);
+  for await (const { bytes } of linesOf(input.chunks())) {
+    const fields = parseRecord(bytes);
+    if (typeof fields === 'string') continue;
+    const entry = entryFromFields(fields);
+    if (typeof entry !== 'string') survey.add(fields, entry);
+  }
+  return survey;
+}
+
+function legacyKeyOf({ key }: Fields, entry: ImportedEntry): Uint8Array {
+  const isNumber = /^(0|[1-9]\d{0,2})$/.test(String(key)) && Number(key) <= 255;
+  return isNumber ? Uint8Array.of(Number(key)) : keyBytes(entry.key);
+}
+
+class KeySurvey {
+  /** The live keys that can take part in a collision: a few hundred for each prefix. */
+  readonly liveKeys = new Set<string>();
+  readonly #prefixes: readonly string[];
+  readonly #legacy = new Hypothesis([(key) => key[0] ?? 0, (key) => murmur3(key) >>> 24]);
+  readonly #current = new Hypothesis([byteOrderedPartitioner.tokenOf, hashPartitioner.tokenOf]);
+  #hasLegacySpelling = false;
+  #hasLaterFeature = false;
+
+  constructor(prefixes: readonly Uint8Array[]) {
+    this.#prefixes = ['', ...prefixes.map(bytesToMapKey)];
+  }
+
+  /** `undefined` if either release could have written the file. */
+  get isLegacy(): boolean | undefined {
+    if (this.#hasLegacySpelling) return true;
+    if (this.#hasLaterFeature || !this.#legacy.fitsTokens) return false;
+    if (!this.#current.fitsTokens) return true;
+    return this.#legacy.isSorted === this.#current.isSorted ? undefined : this.#legacy.isSorted;
+  }
+
+  add(fields: Fields, entry: ImportedEntry): void {
+    const legacyKey = legacyKeyOf(fields, entry);
+    const spelling = String(fields['key']);
+    this.#legacy.add(legacyKey, fields['token']);
+    this.#current.add(keyBytes(entry.key), fields['token']);
+    this.#hasLegacySpelling ||= formerTextPrefix.test(spelling);
+    const isByteAsText = legacyKey.length === 1 && /\D/.test(spelling);
+    this.#hasLaterFeature ||= isByteAsText || entry.version.includes('!') || hasChecksum(fields);
+    const id = bytesToMapKey(legacyKey);
+    const mayCollide = this.#prefixes.some(
+      (prefix) => id.startsWith(prefix) && /^(.|(text:)*\d{2,3})$/s.test(id.slice(prefix.length)),
+    );
+    if (mayCollide && entry.value !== undefined) this.liveKeys.add(id);
+  }
+}
+
+type TokenFunction = (key: Uint8Array) => number;
+
+/** Whether one reading of the keys agrees with their order and with one partitioner's tokens. */
+class Hypothesis {
+  isSorted = true;
+  #partitioners: readonly TokenFunction[];
+  #lastKey: Uint8Array = new Uint8Array();
+
+  constructor(partitioners: readonly TokenFunction[]) {
+    this.#partitioners = partitioners;
+  }
+
+  get fitsTokens(): boolean {
+    return this.#partitioners.length > 0;
+  }
+
+  add(key: Uint8Array, token: unknown): void {
+    this.#partitioners = this.#partitioners.filter((tokenOf) => tokenOf(key) === token);
+    this.isSorted &&= compareBytes(this.#lastKey, key) < 0;
+    this.#lastKey = key;
+  }
+}

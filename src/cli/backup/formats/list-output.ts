@@ -1,0 +1,43 @@
+/**
+ * Reads the table and raw forms of `quorate list`. Both drop a value's kind and expiry, and alter
+ * some values irreversibly. Those values are rejected.
+ */
+import { decodeText } from '../../../base/bytes.ts';
+import type { ImportedEntry } from '../../../client/answers.ts';
+import {
+  type ImportItem,
+  itemOf,
+  newEntry,
+  notUtf8,
+  type ReadContext,
+  tooLong,
+} from '../import-item.ts';
+import { isBlank, linesOf } from '../lines.ts';
+
+/** A table row: a key padded to 24 characters, two spaces, and the value. */
+export const tableRow = /^(\S.{23,}?) {2}(.*)$/s;
+
+/** An escaped control character, bytes in hexadecimal, or a shortened value. */
+export const alteredValue =
+  /\\[ntr]|\\x[0-9a-f]{2}|(^|\t)hex:[0-9a-f]*(\t|$)|… \(\d+ characters\)$/m;
+
+export async function* readListOutput(
+  chunks: AsyncIterable<Buffer>,
+  { warn }: ReadContext,
+): AsyncIterable<ImportItem> {
+  warn('every value is imported as text without expiry; list -o json preserves both');
+  for await (const { bytes, number } of linesOf(chunks)) {
+    if (!isBlank(bytes)) yield itemOf(number, bytes === undefined ? tooLong : readRow(bytes));
+  }
+}
+
+function readRow(bytes: Buffer): ImportedEntry | string {
+  const row = decodeText(bytes)?.replace(/\r$/, '');
+  if (row === undefined) return notUtf8;
+  const raw = /^([^\t]+)\t([^\t]*)$/.exec(row);
+  const [, padded, text] = raw ?? tableRow.exec(row) ?? [];
+  if (padded === undefined || text === undefined) return 'it is not a key and a value';
+  const key = raw === null ? padded.trimEnd() : padded;
+  if (!alteredValue.test(`${key}\t${text}`)) return newEntry(key, { kind: 'text', text });
+  return 'list may have escaped or shortened it (use list -o json, or --format tsv to import it literally)';
+}

@@ -1,0 +1,116 @@
+import type { ImportOutcome } from '../../client/node-client.ts';
+import { type ExitCode, exitCodes } from '../exit-code.ts';
+import type { Rows } from '../table.ts';
+import { visible } from '../terminal.ts';
+import { type ImportRecord, noVersion } from './import-item.ts';
+
+const namedLinesMax = 20;
+const warningsMax = 300;
+const messageLengthMax = 400;
+
+/** Counts the outcomes of an import and reports the lines that were not stored. */
+export class ImportReport {
+  readonly counts: Record<ImportOutcome, number> = {
+    stored: 0,
+    'ahead-of-clock': 0,
+    'older-than-deletes': 0,
+    kept: 0,
+    gone: 0,
+  };
+  damaged = 0;
+  /** Whether the input is incomplete, or could not be read to its end. */
+  hasInputFailed = false;
+  readonly #say: (line: string) => void;
+  readonly #topics = new Set<string>();
+  #namedLines = 0;
+  #hasVersioned = false;
+  #hasUnversioned = false;
+
+  constructor(say: (line: string) => void) {
+    this.#say = say;
+  }
+
+  /** Whether there were records, and none had a version. */
+  get isUnversioned(): boolean {
+    return this.#hasUnversioned && !this.#hasVersioned;
+  }
+
+  get exitCode(): ExitCode {
+    const rejected = this.damaged + this.counts['older-than-deletes'];
+    if (this.hasInputFailed || rejected > 0) return exitCodes.refused;
+    return this.counts['ahead-of-clock'] > 0 ? exitCodes.retryable : exitCodes.ok;
+  }
+
+  count({ line, entry: { version }, isAlias }: ImportRecord, outcome: ImportOutcome): void {
+    if (version === noVersion) this.#hasUnversioned = true;
+    else this.#hasVersioned = true;
+    if (outcome === 'older-than-deletes') {
+      this.#nameLine(`line ${line} is older than forgotten deletes: version ${version}`);
+    } else if (outcome === 'ahead-of-clock') {
+      this.#nameLine(`line ${line} is ahead of the clock: version ${version}`);
+    } else if (isAlias) return;
+    this.counts[outcome]++;
+  }
+
+  reject(line: number, problem: string): void {
+    this.damaged++;
+    this.#nameLine(`line ${line} is damaged: ${problem.slice(0, messageLengthMax)}`);
+  }
+
+  failInput(message: string): void {
+    this.hasInputFailed = true;
+    this.#print(message);
+  }
+
+  /** Prints a warning, once for each topic. */
+  warn(message: string, topic: string = message): void {
+    if (this.#topics.has(topic) || this.#topics.size === warningsMax) return;
+    this.#topics.add(topic);
+    this.#print(`warning: ${message}`);
+  }
+
+  /** The result of an import under the original versions. Scripts read `-o raw` by position: only append columns. */
+  restoredRows(): Rows {
+    const { 'ahead-of-clock': aheadOfClock, 'older-than-deletes': olderThanDeletes } = this.counts;
+    const { stored, kept } = this.counts;
+    const { damaged } = this;
+    return {
+      // `belowFloor` is the first release's name for `olderThanDeletes`.
+      json: { stored, kept, aheadOfClock, olderThanDeletes, damaged, belowFloor: olderThanDeletes },
+      head: [
+        'stored',
+        'already newer',
+        'ahead of the clock',
+        'older than forgotten deletes',
+        'damaged',
+      ],
+      rows: [[stored, kept, aheadOfClock, olderThanDeletes, damaged]],
+    };
+  }
+
+  /** The result of an import under new versions. */
+  writtenRows(isDryRun: boolean): Rows {
+    const { stored: written, kept, gone } = this.counts;
+    const { damaged } = this;
+    return {
+      json: { written, kept, gone, damaged },
+      head: [
+        isDryRun ? 'would be written' : 'written',
+        'already there',
+        'deleted or expired',
+        'damaged',
+      ],
+      rows: [[written, kept, gone, damaged]],
+    };
+  }
+
+  #nameLine(message: string): void {
+    this.#namedLines++;
+    if (this.#namedLines <= namedLinesMax) this.#print(`${message}, and is not stored`);
+    if (this.#namedLines === namedLinesMax) this.#print('any others are only counted');
+  }
+
+  #print(message: string): void {
+    this.#say(`quorate: ${visible(message)}`);
+  }
+}

@@ -1,0 +1,138 @@
+import { compareBytes } from '../../base/bytes.ts';
+import { checkEntry } from '../../client/check-entry.ts';
+import { ExportTotals } from './export-format.ts';
+import { readCsv } from './formats/csv.ts';
+import { type ColumnOptions, findLayout } from './formats/csv-layout.ts';
+import { detectFormat } from './formats/detect-format.ts';
+import { readEnv } from './formats/env.ts';
+import { readConsul, readEtcd, readJson } from './formats/json-document.ts';
+import { readJsonLines } from './formats/json-lines.ts';
+import type { LegacyOptions } from './formats/legacy-export.ts';
+import { readListOutput } from './formats/list-output.ts';
+import type { ImportFormat } from './import-flags.ts';
+import { ImportInput } from './import-input.ts';
+import {
+  type ImportItem,
+  keyBytes,
+  noVersion,
+  type ReadContext,
+  UnreadableInput,
+} from './import-item.ts';
+import type { ImportReport } from './import-report.ts';
+
+/** How to read an input; see `import-flags.ts`. */
+export interface SourceOptions extends ColumnOptions, LegacyOptions {
+  readonly format?: ImportFormat | undefined;
+  readonly encoding?: string | undefined;
+  readonly prefix?: Uint8Array | undefined;
+  readonly fromLine?: number;
+  readonly allowIncomplete?: boolean;
+  readonly asNew?: boolean;
+  /** The time from which TTLs count, in milliseconds since 1970. */
+  readonly nowMs: number;
+}
+
+const documentMebibytesMax = 256;
+const envMebibytesMax = 4;
+
+/** The validated records of an input in any format. It needs no cluster. */
+export class ImportSource {
+  /** Known once reading has begun. */
+  format: ImportFormat | undefined;
+  readonly #input: ImportInput;
+  readonly #options: SourceOptions;
+  readonly #report: ImportReport;
+  readonly #context: ReadContext;
+
+  /** @throws QuorateError CONFIGURATION if there is no such file. */
+  constructor(path: string, options: SourceOptions, report: ImportReport) {
+    this.#input = new ImportInput(path, options.encoding);
+    this.#options = options;
+    this.#report = report;
+    this.#context = {
+      totals: new ExportTotals(),
+      acceptsEdits: options.asNew === true,
+      nowMs: options.nowMs,
+      warn: (message, topic) => report.warn(message, topic),
+    };
+  }
+
+  /** The fraction of the input that has been read, if known. */
+  get progress(): number | undefined {
+    const isStreamed = ['jsonl', 'csv', 'tsv', 'list'].some((format) => format === this.format);
+    return isStreamed ? this.#input.progress : undefined;
+  }
+
+  /** After reading: whether no record is missing; `undefined` if the input has no checksums. */
+  get isComplete(): boolean | undefined {
+    const { isVerifiable, problem } = this.#context.totals;
+    if (this.#report.hasInputFailed) return false;
+    return isVerifiable ? problem === undefined : undefined;
+  }
+
+  /** Reads the input once. Problems with the input as a whole go to the report. */
+  async *items(): AsyncIterable<ImportItem> {
+    const input = this.#input;
+    try {
+      await input.open();
+      if (input.isBlank) return this.#reportIncomplete('it is empty');
+      for await (const item of await this.#read()) {
+        if (this.#isSelected(item)) yield validate(item);
+      }
+      this.#reportIncomplete(this.#context.totals.problem);
+    } catch (error: unknown) {
+      if (!(error instanceof UnreadableInput)) throw error;
+      this.#report.failInput(`cannot read ${input.name}: ${error.message}`);
+    } finally {
+      await input.close();
+    }
+  }
+
+  async #read(): Promise<AsyncIterable<ImportItem> | Iterable<ImportItem>> {
+    const [input, options, context] = [this.#input, this.#options, this.#context];
+    const format: ImportFormat = options.format ?? detectFormat(input.head, input.name, options);
+    this.format = format;
+    switch (format) {
+      case 'jsonl':
+        return readJsonLines(input, options, context);
+      case 'json':
+        return readJson(await input.readAll(documentMebibytesMax), !options.format, context);
+      case 'etcd':
+        return readEtcd(await input.readAll(documentMebibytesMax), context);
+      case 'consul':
+        return readConsul(await input.readAll(documentMebibytesMax), context);
+      case 'env':
+        return readEnv(await input.readAll(envMebibytesMax), context);
+      case 'list':
+        return readListOutput(input.chunks(), context);
+      case 'csv':
+      case 'tsv': {
+        const layout = findLayout(input.head, options, format === 'tsv' ? '\t' : undefined);
+        if (layout !== undefined) return readCsv(input.chunks(), layout, context);
+        throw new UnreadableInput(
+          'line 1: no key and value columns found; name their headers with --key-column and --value-column',
+        );
+      }
+    }
+  }
+
+  #isSelected(item: ImportItem): boolean {
+    const { fromLine = 1, prefix } = this.#options;
+    if (item.line < fromLine) return false;
+    if (prefix === undefined || 'problem' in item) return true;
+    return compareBytes(keyBytes(item.entry.key).subarray(0, prefix.length), prefix) === 0;
+  }
+
+  #reportIncomplete(reason: string | undefined): void {
+    if (reason === undefined) return;
+    const message = `${this.#input.name} is incomplete: ${reason}`;
+    if (this.#options.allowIncomplete) this.#report.warn(message);
+    else this.#report.failInput(`${message} (--allow-incomplete accepts this)`);
+  }
+}
+
+function validate(item: ImportItem): ImportItem {
+  if ('problem' in item) return item;
+  const problem = checkEntry(item.entry, item.entry.version === noVersion);
+  return problem === undefined ? item : { line: item.line, problem };
+}

@@ -1,0 +1,151 @@
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, describe, it } from 'node:test';
+import { gzipSync } from 'node:zlib';
+import type { SourceOptions } from '../../../src/cli/backup/import-source.ts';
+import { murmur3 } from '../../../src/model/murmur3.ts';
+import { temporaryFolder } from '../../support/processes.ts';
+import { readImport } from '../../support/read-import.ts';
+
+const folder = temporaryFolder();
+after(() => folder.remove());
+const read = (content: string | Uint8Array, options?: Partial<SourceOptions>) =>
+  readImport(join(folder.path, 'input'), content, options);
+
+describe('import formats', () => {
+  const expected = { city: '(à Zürich), "CH"', zip: '007' };
+  const pairs = Object.entries(expected).map(([key, value]) => ({ key, value }));
+  const lines = (records: readonly object[]) =>
+    records.map((record) => `${JSON.stringify(record)}\n`).join('');
+  const cell = '"(à Zürich), ""CH"""';
+  const samples = {
+    CSV: `key,value\ncity,${cell}\nzip,007\n`,
+    'CSV without a header': `city,${cell}\nzip,007\n`,
+    'padded CSV': `key, value\ncity, ${cell}\nzip, 007\n`,
+    'a spreadsheet': `sep=;\nSettings;;;\n;;;\nNote;Value;Key;\nx;${cell};city;\n;;;\n;007;zip;\n`,
+    TSV: `city\t${expected.city}\nzip\t007\n`,
+    'a JSON object': JSON.stringify(expected),
+    'an indented JSON object': JSON.stringify(expected, undefined, 2),
+    'a JSON array': JSON.stringify(pairs, undefined, 2),
+    'an array of pairs': JSON.stringify(Object.entries(expected)),
+    'JSON lines': lines(pairs),
+    'list -o json': lines(pairs.map((pair) => ({ ...pair, found: true, kind: 'text' }))),
+    'a list table': pairs.map(({ key, value }) => `${key.padEnd(24)}  ${value}\n`).join(''),
+    '.env': `# settings\nzip=1\nexport city='${expected.city}'\n\nzip = 007 # note\n`,
+    Consul: JSON.stringify(
+      pairs.map(({ key, value }) => ({
+        key,
+        flags: 0,
+        value: Buffer.from(value).toString('base64'),
+      })),
+      undefined,
+      '\t',
+    ),
+  };
+  for (const [name, text] of Object.entries(samples)) {
+    it(`reads ${name} however it was saved`, async () => {
+      const windows = `\ufeff${text.replaceAll('\n', '\r\n')}\r\n`;
+      const utf16 = Buffer.from(windows, 'utf16le');
+      for (const content of [text, text.trimEnd(), windows, utf16, gzipSync(utf16)]) {
+        const { values, code, messages } = await read(content);
+        assert.deepEqual([values, code], [expected, 0], messages);
+      }
+    });
+  }
+
+  it('reads the output of a real etcdctl', async () => {
+    const path = new URL('../../../../test/fixtures/import/etcdctl-get.txt', import.meta.url);
+    const { values, messages } = await read(readFileSync(path));
+    assert.deepEqual(values, {
+      '/app/city': 'Zürich',
+      '/app/empty': '',
+      '/app/json': '{"n": 1}',
+      '/app/leased': 'x',
+      '/app/raw': 'hex:ff0001',
+    });
+    assert.match(messages, /leased keys will not expire/);
+  });
+
+  it('keeps long numbers, special names and leading punctuation exact', async () => {
+    const long = '12345678901234567890';
+    const { values } = await read(`{"__proto__": {"id": ${long}, "a b": null}}`);
+    assert.deepEqual(Object.entries(values), [['__proto__', `{"id":${long},"a b":null}`]]);
+    assert.deepEqual((await read(`{"key":${long},"value":${long}}`)).values, { [long]: long });
+    assert.deepEqual((await read('key, value\n/a, (b)\n_c, à')).values, { '/a': '(b)', _c: 'à' });
+  });
+
+  it('takes named columns, TTLs and other encodings', async () => {
+    const content = Buffer.from('Artikel;Preis;TTL\nT\xfcr;5,10 \x80;1m\n', 'latin1');
+    const { values, entries } = await read(content, {
+      encoding: 'windows-1252',
+      keyColumn: 'artikel',
+      valueColumn: 'Preis',
+    });
+    assert.deepEqual([values, entries[0]?.expireTimeMs], [{ Tür: '5,10 €' }, 61_000]);
+  });
+
+  const invalid: readonly (readonly [string | Buffer, RegExp])[] = [
+    ['key,value\r\na,"1\r\n2"\r\n\r\nb,1,5\r\n', /line 5 .* too many columns/],
+    ['key,value\na,1\nb,"open\nc,3\n', /line 3: a quote is not closed/],
+    [Buffer.from('key,value\na,\xfc\n', 'latin1'), /line 2 .* not UTF-8/],
+    ['key,value,ttl\na,1,soon\n', /line 2 .* TTL is invalid/],
+    ['a,b,c\n1,2,3\n', /format is not recognized/],
+    ['A="1\n2"\n\nnonsense\n', /line 4 .* not NAME=value/],
+    ['PASSWORD=a#b\n', /line 1 .*quote the value/],
+    ['A="open\nB=2\n', /line 1 .* quote is not closed/],
+    ['a\tone\\ntwo\n', /line 1 .*use list -o json/],
+    ['{\n"a": 1\n"b": 2}', /line 3: invalid JSON/],
+    ['[{"key":"a","value":1},\n{"key":', /line 2: truncated JSON/],
+    ['{"key":"a","value":"\\ud800"}', /line 1 .* unpaired surrogate/],
+    ['{"key":"a","tombstone":true,"format":3}', /needs a newer release/],
+    [`{"key":"a","value":${'['.repeat(1e5)}${']'.repeat(1e5)}}`, /line 1 .* nested deeper/],
+    [`{"key":"a","value":[${'{},'.repeat(2e6)}1]}`, /line 1 .* limit of 1048576 bytes/],
+    [`{"key":"a","value":"${'x'.repeat(9e6)}"}`, /line 1 .* limit of 8 MiB/],
+    [gzipSync('A=1\n').subarray(0, -3), /gzip data is truncated/],
+  ];
+  for (const [content, message] of invalid) {
+    it(`reports ${message.source}`, async () => {
+      const { code, messages } = await read(content);
+      assert.match(messages, message);
+      assert.equal(code, 4);
+    });
+  }
+});
+
+describe('an export without checksums', () => {
+  const version = '01a2831266d10000-replica0';
+  const line = (key: string, token: number, value?: string) =>
+    `${JSON.stringify({ key, token, tombstone: !value, kind: value && 'text', value, version })}\n`;
+
+  it('keeps every value if its number keys were bytes', async () => {
+    const text =
+      line('text:100', 49, 'text') +
+      line('text:102', 49) +
+      line('100', 100, 'number') +
+      line('102', 102, 'live') +
+      line('user:1', 117, 'Bob') +
+      line('250', 250, 'byte');
+    const { values } = await read(text, { numberPrefix: [Buffer.from('user:')] });
+    assert.deepEqual(values, {
+      'text:100': 'text',
+      100: 'number',
+      d: 'number',
+      102: 'live',
+      f: 'live',
+      'user:49': 'Bob',
+      250: 'byte',
+      'hex:fa': 'byte',
+    });
+  });
+
+  it('is dated by the tokens and the order of its keys', async () => {
+    const hasAlias = async (text: string) => 'a' in (await read(text)).values;
+    const [number, later] = [line('97', 97, 'x'), line('200', 200, 'x')];
+    assert.equal(await hasAlias(line('97', murmur3(Uint8Array.of(97)) >>> 24, 'x')), true);
+    assert.equal(await hasAlias(number + later), true);
+    assert.equal(await hasAlias(later + number), false);
+    assert.equal(await hasAlias(number), false);
+    assert.match((await read(number)).messages, /--legacy-keys yes/);
+  });
+});
