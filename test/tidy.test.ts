@@ -41,7 +41,13 @@ const mayImport: Record<string, readonly string[]> = {
 /** Where each package from npm is wrapped: paths in src/ that begin like this, and no others. */
 const packageHomes: Record<string, readonly string[]> = {
   '@bufbuild/protobuf': ['wire/'],
-  '@grpc/grpc-js': ['api/', 'certificates/secure-credentials', 'client/', 'node/peer-stream'],
+  '@grpc/grpc-js': [
+    'api/',
+    'certificates/secure-credentials',
+    'client/',
+    'node/peer-stream',
+    'runtime/grpc-resolver',
+  ],
   '@grpc/reflection': ['api/'],
   'grpc-health-check': ['api/'],
   '@node-rs/crc32': ['storage/'],

@@ -7,12 +7,15 @@ import {
   type ServiceError,
   type StatusObject,
 } from '@grpc/grpc-js';
+import { timerMsMax } from '../base/limits.ts';
 import { QuorateError } from '../base/quorate-error.ts';
+import { resolvedTarget } from '../runtime/grpc-resolver.ts';
 import { SystemClock } from '../runtime/system-clock.ts';
 import { errorFromWire, statusDetailsKey } from '../wire/error-status.ts';
 import { type Method, methods } from '../wire/methods.ts';
 import { connectionProblem, isRefusedStream } from '../wire/transport-failure.ts';
 import { type Credentials, callMetadata, channelCredentials } from './credentials.ts';
+import { resolveAddress } from './resolve-address.ts';
 import { type HalfClosableStream, RotatingPipeline } from './rotating-pipeline.ts';
 
 /**
@@ -26,6 +29,8 @@ export const channelOptions: ChannelOptions = {
   'grpc.use_local_subchannel_pool': 1,
   'grpc.initial_reconnect_backoff_ms': 100,
   'grpc.max_reconnect_backoff_ms': 1_000,
+  // Idle mode would discard the resolved addresses.
+  'grpc.client_idle_timeout_ms': timerMsMax,
   'grpc.keepalive_time_ms': 10_000,
   'grpc.keepalive_timeout_ms': 3_000,
 };
@@ -66,6 +71,7 @@ export class Channel {
   readonly #client: Client;
   readonly #metadata: Metadata;
   readonly #isSingleUse: boolean;
+  #resolved: Promise<void> | undefined;
   /** Why the last connection was given up, if there was one. */
   #problem: string | undefined;
   /** Whether a response came through a proxy. Nodes send neither a `server` nor a `via` header. */
@@ -79,7 +85,7 @@ export class Channel {
     const secured = channelCredentials(credentials, (reason) => {
       this.#problem = reason;
     });
-    this.#client = new Client(target, secured, channelOptions);
+    this.#client = new Client(resolvedTarget(target), secured, channelOptions);
   }
 
   /**
@@ -87,7 +93,10 @@ export class Channel {
    *
    * @throws QuorateError CONNECTION_FAILED; nothing was sent.
    */
-  connect(timeoutMs: number): Promise<void> {
+  async connect(timeoutMs: number): Promise<void> {
+    // The owner of a single-use channel retries, and needs the cause of a delay early.
+    this.#resolved ??= resolveAddress(this.target, this.#isSingleUse ? timeoutMs : undefined);
+    await this.#resolved;
     const { deadline } = this.#within(timeoutMs);
     const channel = this.#client.getChannel();
     return new Promise((resolve, reject) => {
@@ -101,7 +110,8 @@ export class Channel {
         reject(new QuorateError('CONNECTION_FAILED', details, message));
       };
       const look = () => {
-        const state = channel.getConnectivityState(true);
+        const isClosed = channel.getConnectivityState(false) === connectivityState.SHUTDOWN;
+        const state = channel.getConnectivityState(!isClosed);
         if (state === connectivityState.READY) resolve();
         else if (state === connectivityState.TRANSIENT_FAILURE)
           fail(this.#problem ?? 'the connection was refused');

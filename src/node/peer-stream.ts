@@ -19,6 +19,7 @@ import { messageLimits } from '../api/create-server.ts';
 import { QuorateError } from '../base/quorate-error.ts';
 import type { FrameChannel, FrameDialer, RequestFrame, ResponseFrame } from '../cluster/frames.ts';
 import type { LinkSet } from '../cluster/link-set.ts';
+import { resolvedTarget } from '../runtime/grpc-resolver.ts';
 import type { Logger } from '../runtime/logger.ts';
 import {
   decodeRequestFrame,
@@ -27,7 +28,6 @@ import {
   encodeResponseFrame,
 } from '../wire/frame-codec.ts';
 import { connectionProblem } from '../wire/transport-failure.ts';
-import { peerTarget } from './peer-stream-resolver.ts';
 
 /** PeerService over gRPC: frames in and out of a bidirectional stream, and nothing more. */
 
@@ -143,7 +143,11 @@ export class GrpcDialer implements FrameDialer {
   }
 
   dial(handlers: Parameters<FrameDialer['dial']>[0]): FrameChannel<RequestFrame> {
-    const client = new Client(peerTarget(this.#address()), this.#credentials, connectionOptions);
+    const client = new Client(
+      resolvedTarget(this.#address()),
+      this.#credentials,
+      connectionOptions,
+    );
     const call = client.makeBidiStreamRequest(path, encodeRequestFrame, decodeResponseFrame);
     let isClosed = false;
     const closed = (reason: string) => {

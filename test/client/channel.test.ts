@@ -4,6 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import { Channel } from '../../src/client/channel.ts';
+import { TestCluster } from '../../src/testing/index.ts';
 import { methods } from '../../src/wire/methods.ts';
 
 describe('a stream that a node refuses because it stops', () => {
@@ -25,6 +26,29 @@ describe('a stream that a node refuses because it stops', () => {
     } finally {
       channel.close();
       server.close();
+    }
+  });
+});
+
+describe('a channel whose node restarts', () => {
+  it('reconnects unless it is single-use', async (test) => {
+    const cluster = await TestCluster.start({ nodes: 1 });
+    test.after(() => cluster.stop());
+    const reusable = new Channel(cluster.address('replica0'));
+    const singleUse = new Channel(cluster.address('replica0'), { isSingleUse: true });
+    for (const channel of [reusable, singleUse]) {
+      test.after(() => channel.close());
+      await channel.connect(5_000);
+    }
+    for (let round = 0; round < 3; round++) {
+      await cluster.kill('replica0');
+      await cluster.restart('replica0');
+      // By the time a new client has connected, the channels have seen the reset.
+      await (await cluster.connect()).close();
+      if (round !== 1) await reusable.connect(5_000);
+      assert.equal((await reusable.call(methods.describeCluster, {}, 5_000)).node, 'replica0');
+      const write = singleUse.call(methods.dropHints, { node: 'a' }, 5_000);
+      await assert.rejects(write, { code: 'CONNECTION_FAILED', mayHaveApplied: false });
     }
   });
 });

@@ -1,4 +1,5 @@
 import { QuorateError } from '../../base/quorate-error.ts';
+import { parseBoolean } from '../../model/choices.ts';
 import { consistencyLevels, parseConsistencyLevel } from '../../model/consistency-level.ts';
 import { parseDuration } from '../../model/duration.ts';
 import { nodesScheme, parseTarget, type Target, zookeeperScheme } from '../../model/target.ts';
@@ -25,8 +26,8 @@ const parameters: Readonly<Record<string, (text: string) => ConnectOptions>> = {
   'connect-timeout': (text) => ({ connectTimeoutMs: parseDuration(text) }),
   coordinator: (text) => ({ coordinator: text }),
   'cluster-id': (text) => ({ clusterId: text }),
-  pipelining: (text) => ({ pipelining: parseSwitch('pipelining', text) }),
-  hedging: (text) => ({ hedging: parseSwitch('hedging', text) }),
+  pipelining: (text) => ({ pipelining: parseBoolean(text, 'pipelining') }),
+  hedging: (text) => ({ hedging: parseBoolean(text, 'hedging') }),
   certificate: (text) => ({ certificate: text }),
   'number-keys': (text) => ({ numberKeys: text as ConnectOptions['numberKeys'] }),
   'tls-key': (text) => ({ tlsKey: text }),
@@ -75,11 +76,6 @@ function parseLevel(text: string) {
   const level = parseConsistencyLevel(text);
   if (level !== undefined) return level;
   throw refused(text, `consistency "${text}" is unknown: use ${consistencyLevels.join(', ')}`);
-}
-
-function parseSwitch(name: string, text: string): boolean {
-  if (text === 'on' || text === 'off') return text === 'on';
-  throw refused(text, `${name} is on or off, not "${text}"`);
 }
 
 function refused(text: string, message: string): QuorateError {

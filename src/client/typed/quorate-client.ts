@@ -13,6 +13,7 @@ import type { HeldLock } from '../recipes/lease.ts';
 import { type LockOptions, lock } from '../recipes/lock.ts';
 import { OpenWork } from '../recipes/open-work.ts';
 import { type Run, type RunOnceOptions, runOnce } from '../recipes/run-once.ts';
+import { resolveAddress } from '../resolve-address.ts';
 import { CallingView, type CallingViewInit } from './calling-view.ts';
 import { Calls } from './calls.ts';
 import {
@@ -119,6 +120,11 @@ export class QuorateClient implements AsyncDisposable {
         isHedging: all.hedging ?? true,
       },
     );
+    if (all.connectTimeoutMs === undefined && parsed.seeds.kind === 'nodes') {
+      const lookups = parsed.seeds.addresses.map((address) => resolveAddress(address));
+      // The links retry failed lookups and report their cause.
+      await Promise.any(lookups).catch(() => undefined);
+    }
     try {
       await calls.connect(all.connectTimeoutMs ?? connectTimeoutMsDefault);
     } catch (error: unknown) {

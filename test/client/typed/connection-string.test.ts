@@ -54,7 +54,7 @@ describe('a connection string', () => {
       ['quorate://a:1?__proto__=1', /no parameter "__proto__"/],
       ['quorate://a:1?consistency=most', /use ONE, TWO, THREE, QUORUM, ALL/],
       ['quorate://a:1?timeout=2', /is not a duration/],
-      ['quorate://a:1?hedging=true', /hedging is on or off/],
+      ['quorate://a:1?hedging=maybe', /hedging: .* is not a boolean/],
     ];
     for (const [text, message] of wrong) {
       assert.throws(() => parseConnectionString(text), { code: 'CONFIGURATION', message }, text);

@@ -1,12 +1,12 @@
-/** Makes gRPC resolve peer addresses through the shared {@link systemResolver}. */
+/** Makes gRPC resolve host names through the shared {@link systemResolver}. */
 import { experimental, status } from '@grpc/grpc-js';
-import { systemResolver } from '../runtime/host-resolver.ts';
+import { systemResolver } from './host-resolver.ts';
 
-const scheme = 'quorate-peer';
+const scheme = 'quorate-dns';
 /** Shorter than a peer link's handshake timeout, so that the link reports DNS as the cause. */
 const lookupMsMax = 1_500;
 
-class PeerResolver implements experimental.Resolver {
+class SharedResolver implements experimental.Resolver {
   readonly #target: experimental.GrpcUri;
   #listener: experimental.ResolverListener | undefined;
 
@@ -43,9 +43,9 @@ class PeerResolver implements experimental.Resolver {
   }
 }
 
-experimental.registerResolver(scheme, PeerResolver);
+experimental.registerResolver(scheme, SharedResolver);
 
-/** Returns the gRPC target for a peer at `host:port`. */
-export function peerTarget(address: string): string {
+/** Returns the gRPC target for a node at `host:port`. */
+export function resolvedTarget(address: string): string {
   return `${scheme}:${address}`;
 }
