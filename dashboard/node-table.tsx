@@ -22,9 +22,9 @@ export function NodeTable({ state }: { readonly state: DashboardState }) {
             <th class="number">Keys</th>
             <th class="number">Round trip</th>
             <th class="number">Clock</th>
-            <th class="number">Missed writes</th>
             <th class="number">Disk</th>
             <th class="number">Uptime</th>
+            <th class="number">Missed writes</th>
           </tr>
         </thead>
         <tbody>
@@ -79,13 +79,13 @@ function Row({ node, index, isSelf, seesAll }: RowProps) {
           {problem}
         </td>
       )}
+      <Figure label="disk" value={formatDisk(node)} />
+      <Figure label={node.downForMs === undefined ? 'uptime' : ''} value={formatUptime(node)} />
       <Figure
         label="missed"
         value={missed || (!seesAll && 'unknown')}
         isAlarming={missed !== false}
       />
-      <Figure label="disk" value={formatDisk(node)} />
-      <Figure label={node.downForMs === undefined ? 'uptime' : ''} value={formatUptime(node)} />
     </tr>
   );
 }

@@ -431,6 +431,12 @@ describe('the frame codec', () => {
     assert.deepEqual(frame, { $case: 'refusal', value: { reason: 5, message: 'another' } });
     const standing = { servesReads: true, takesWrites: false };
     const debt = { node: 'a', dirtyTokens: 3 };
+    const health = {
+      failing: [{ kind: 'ttl', code: 'CLOCK_SKEW' }],
+      uptimeMs: 4,
+      versionLeadMs: 6,
+      disk: undefined,
+    };
     const pong = ConnectResponse.decode(
       encodeResponseFrame({
         kind: 'pong',
@@ -440,6 +446,8 @@ describe('the frame codec', () => {
         mark: 5n,
         news: {
           entries: 7,
+          health,
+          versionTimeMsMin: 8,
           debts: [{ ...debt, count: 2, sinceMs: 9 }],
           activity: [],
           loads: Uint8Array.of(7),
@@ -451,10 +459,12 @@ describe('the frame codec', () => {
       value: {
         id: 3,
         clockMs: 1_767_225_600_123n,
-        standing,
+        standing: { ...standing, takesOnlyDeletes: undefined },
         mark: 5n,
         news: {
           entries: 7n,
+          health,
+          versionTimeMsMin: 8n,
           hints: [{ ...debt, count: 2n, sinceMs: 9n }],
           activity: [],
           loads: Buffer.of(7),
