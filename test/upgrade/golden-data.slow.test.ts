@@ -1,0 +1,126 @@
+import assert from 'node:assert/strict';
+import { after, before, describe, it } from 'node:test';
+import { encodeText } from '../../src/base/bytes.ts';
+import type { LocalZookeeper } from '../../src/cli/cluster/local-zookeeper.ts';
+import type { NodeClient } from '../../src/client/node-client.ts';
+import { formatHexKey, parseKey } from '../../src/model/key-spelling.ts';
+import { runCli, until } from '../support/processes.ts';
+import { startZookeeper, zookeeperInstallation } from '../support/zookeeper.ts';
+import { createSession } from '../support/zookeeper-cluster.ts';
+import { GoldenFixture, type Readings, readAll } from './golden-fixture.ts';
+import { migratedReadings } from './migrated-readings.ts';
+
+const releases = ['format-1', 'format-5'];
+const all = [
+  ...releases,
+  'format-1-hash',
+  'format-2',
+  'format-3',
+  'format-4',
+  'format-5-ring-change',
+];
+const isLegacy = (name: string) => name.startsWith('format-1');
+const expectedOf = (name: string, readings: Readings) =>
+  isLegacy(name) ? migratedReadings(readings) : readings;
+
+describe('data written by earlier programs', { concurrency: 2 }, () => {
+  for (const name of all) {
+    it(`${name}: directories open whole after a kill with hints pending`, async (t) => {
+      const fixture = new GoldenFixture(t, name);
+      const { manifest } = fixture;
+      if (isLegacy(name)) await succeed('migrate', fixture.path('data'));
+      const client = await fixture.start('data');
+      const expected = expectedOf(name, manifest.atKill);
+      // Before any read, so that read repair cannot stand in for the hints.
+      await untilReplicated(fixture, expected);
+      assert.deepEqual(await readAll(client, Object.keys(expected)), expected);
+      const { partitioner, ringEpoch } = await client.describeCluster();
+      assert.deepEqual([partitioner, ringEpoch], [manifest.partitioner, manifest.ringEpoch]);
+      const outcome = await client.putIf(
+        'late',
+        { kind: 'text', text: 'new' },
+        expected['late']?.version,
+      );
+      assert.equal(outcome.applied, true);
+      t.diagnostic(`${Object.keys(expected).length} keys compared`);
+    });
+
+    it(`${name}: snapshots restore`, async (t) => {
+      const fixture = new GoldenFixture(t, name);
+      if (isLegacy(name)) await succeed('migrate', fixture.path('snapshots'));
+      const client = await fixture.start('snapshots', () => ({ restore: true }));
+      await assertValues(client, expectedOf(name, fixture.manifest.atBackup));
+    });
+  }
+});
+
+const skip = zookeeperInstallation() === undefined && 'ZooKeeper is not installed';
+
+describe('ZooKeeper roots of earlier releases', { skip, concurrency: 2 }, () => {
+  let server: LocalZookeeper;
+  before(async () => {
+    server = (await startZookeeper()) ?? assert.fail();
+  });
+  after(() => server.stop());
+
+  async function startOnRoot(fixture: GoldenFixture, folder: string): Promise<NodeClient> {
+    const root = `/${fixture.manifest.commit}-${folder}`;
+    const session = createSession(server, { root });
+    session.start();
+    await until('the session is connected', () => session.state === 'connected');
+    await session.ensure('/');
+    for (const [path, data] of Object.entries(fixture.manifest.znodes)) {
+      await session.createPersistent(path, encodeText(data));
+    }
+    await session.stop();
+    const zookeeper = { servers: [{ host: '127.0.0.1', port: server.port }], root };
+    return fixture.start(folder, () => ({ zookeeper }));
+  }
+
+  for (const name of releases) {
+    it(`${name}: accepts the upgraded nodes`, async (t) => {
+      const fixture = new GoldenFixture(t, name);
+      if (isLegacy(name)) await succeed('migrate', fixture.path('data'));
+      const client = await startOnRoot(fixture, 'data');
+      assert.equal((await client.describeCluster()).membershipState, 'connected');
+      await assertValues(client, expectedOf(name, fixture.manifest.atKill));
+    });
+
+    it(`${name}: gives its partitioner to empty nodes, which import the export`, async (t) => {
+      const fixture = new GoldenFixture(t, name);
+      const client = await startOnRoot(fixture, 'empty');
+      assert.equal((await client.describeCluster()).partitioner, fixture.manifest.partitioner);
+      await succeed('import', fixture.path('export.ndjson'), '-s', fixture.address);
+      await assertValues(client, expectedOf(name, fixture.manifest.atBackup));
+    });
+  }
+});
+
+async function succeed(...words: readonly string[]): Promise<void> {
+  const { code, stderr } = await runCli(words);
+  assert.equal(code, 0, stderr);
+}
+
+/** Compares all but the versions: restoring a backup gives conditional writes new ones. */
+async function assertValues(client: NodeClient, expected: Readings): Promise<void> {
+  const values = (readings: Readings) =>
+    Object.entries(readings).map(([key, { value, expireTimeMs }]) => [key, value, expireTimeMs]);
+  assert.deepEqual(values(await readAll(client, Object.keys(expected))), values(expected));
+}
+
+/** Waits until three nodes hold the expected version of every live key. */
+async function untilReplicated({ clients }: GoldenFixture, expected: Readings): Promise<void> {
+  let missing = Object.entries(expected)
+    .filter(([, { version }]) => version !== undefined)
+    .map(([key, { version }]) => `${formatHexKey(parseKey(key))} ${version}`);
+  const isReplicated = async () => {
+    const held: string[] = [];
+    for (const client of clients) {
+      for await (const { key, version } of client.listEntries())
+        held.push(`${formatHexKey(key)} ${version}`);
+    }
+    missing = missing.filter((copy) => held.filter((each) => each === copy).length < 3);
+    return missing.length === 0;
+  };
+  await until(() => `three copies of ${missing.join(', ')}`, isReplicated, 30_000);
+}

@@ -1,0 +1,129 @@
+/**
+ * Golden fixtures: the files of four-node clusters that earlier programs wrote and that were killed with
+ * hints pending. Never regenerate an existing fixture; add one with `write-fixture-main.ts`.
+ *
+ *     data/NODE/        data directories      export.ndjson   `quorate export`
+ *     snapshots/NODE/   `quorate snapshot`    manifest.json   a Manifest
+ */
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { TestContext } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import type { GetAnswer } from '../../src/client/answers.ts';
+import { NodeClient } from '../../src/client/node-client.ts';
+import { parseKey } from '../../src/model/key-spelling.ts';
+import { QuorateNode, type QuorateNodeOptions } from '../../src/node/quorate-node.ts';
+import { silentLogger } from '../../src/runtime/logger.ts';
+import { SystemClock } from '../../src/runtime/system-clock.ts';
+import { freePorts, temporaryFolder, until } from '../support/processes.ts';
+
+/** What the writing program returned for a key; empty if the key was absent. */
+export interface Reading {
+  readonly value?: string;
+  readonly version?: string;
+  readonly expireTimeMs?: number;
+}
+
+/** By key, spelled as on the command line. */
+export type Readings = Readonly<Record<string, Reading>>;
+
+export interface Manifest {
+  readonly commit: string;
+  readonly partitioner: string;
+  readonly ringEpoch: number;
+  /** The contents when the snapshots and the export were taken. */
+  readonly atBackup: Readings;
+  /** The contents when the nodes were killed. */
+  readonly atKill: Readings;
+  /** The persistent znodes under the cluster's root, by path. */
+  readonly znodes: Readonly<Record<string, string>>;
+}
+
+export const fixtureNodes = ['replica0', 'replica1', 'replica2', 'replica3'];
+/** Fixtures are written at this time and opened shortly after it, so that they never age. */
+export const fixtureTimeMs = Date.UTC(2024, 0, 1);
+
+export function archivePath(name: string): string {
+  return fileURLToPath(new URL(`../../../test/fixtures/golden/${name}.tar.gz`, import.meta.url));
+}
+
+export function readingOf({ value, version, expireTimeMs }: GetAnswer): Reading {
+  if (value === undefined) return {};
+  const content =
+    value.kind === 'bytes'
+      ? Buffer.from(value.bytes).toString('hex')
+      : value.kind === 'text'
+        ? value.text
+        : JSON.stringify(value.json);
+  return { value: `${value.kind}:${content}`, version, ...(expireTimeMs && { expireTimeMs }) };
+}
+
+export async function readAll(client: NodeClient, keys: readonly string[]): Promise<Readings> {
+  const read = async (key: string) => [key, readingOf(await client.get(parseKey(key)))] as const;
+  return Object.fromEntries(await Promise.all(keys.map(read)));
+}
+
+/** An unpacked fixture, and the nodes of this program that run on it until the test ends. */
+export class GoldenFixture {
+  readonly #folder = temporaryFolder();
+  readonly #nodes: QuorateNode[] = [];
+  readonly clients: NodeClient[] = [];
+  readonly manifest: Manifest;
+  readonly clock: SystemClock;
+  address = '';
+
+  constructor(context: TestContext, name: string) {
+    const offsetMs = fixtureTimeMs + 5 * 60_000 - Date.now();
+    this.clock = new SystemClock(() => offsetMs);
+    execFileSync('tar', ['-xzf', archivePath(name), '-C', this.path()]);
+    this.manifest = JSON.parse(readFileSync(this.path('manifest.json'), 'utf8'));
+    context.after(async () => {
+      for (const client of this.clients) client.close();
+      await Promise.all(this.#nodes.map((node) => node.stop()));
+      this.#folder.remove();
+    });
+  }
+
+  path(...parts: readonly string[]): string {
+    return join(this.#folder.path, ...parts);
+  }
+
+  /** Starts all nodes with default settings on the directories in a folder. */
+  async start(
+    folder: string,
+    optionsOf: (node: string) => Partial<QuorateNodeOptions> = () => ({}),
+  ): Promise<NodeClient> {
+    const ports = await freePorts(fixtureNodes.length);
+    const replicas = fixtureNodes.map((name, index) => ({
+      name,
+      host: '127.0.0.1',
+      port: ports[index] ?? 0,
+    }));
+    const components = { logger: silentLogger, clock: this.clock };
+    const open = async (node: string) => {
+      const options = {
+        node,
+        replicas,
+        dataDirectory: this.path(folder, node),
+        ...optionsOf(node),
+      };
+      this.#nodes.push(await QuorateNode.open(components, { mode: 'BOTH', ...options }));
+    };
+    await Promise.all(fixtureNodes.map(open));
+    await Promise.all(this.#nodes.map((node) => node.listen()));
+    await Promise.all(this.#nodes.map((node) => node.start()));
+    this.clients.push(
+      ...ports.map((port) => new NodeClient(`127.0.0.1:${port}`, { timeoutMs: 10_000 })),
+    );
+    this.address = `127.0.0.1:${ports[0]}`;
+    for (const client of this.clients) {
+      await until('all nodes serve reads', async () => {
+        const { clock, nodes } = await client.describeCluster();
+        return clock === 'agrees' && nodes.every(({ servesReads }) => servesReads);
+      });
+    }
+    return this.clients[0] ?? assert.fail();
+  }
+}

@@ -1,0 +1,192 @@
+/** Real processes of release f59b9b3 and of this build in one cluster. See release-build.ts. */
+import assert from 'node:assert/strict';
+import { cpSync, mkdtempSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, before, describe, it } from 'node:test';
+import { pathToFileURL } from 'node:url';
+import { encodeText } from '../../src/base/bytes.ts';
+import { QuorateClient } from '../../src/client/typed/index.ts';
+import { hashPartitioner } from '../../src/model/partitioner.ts';
+import { programVersion } from '../../src/runtime/program-version.ts';
+import { SystemClock } from '../../src/runtime/system-clock.ts';
+import { SystemRandom } from '../../src/runtime/system-random.ts';
+import { DataDirectory } from '../../src/storage/directory/data-directory.ts';
+import { freePorts, ProcessCluster, runCli, until } from '../support/processes.ts';
+import { releaseProgram } from './release-build.ts';
+import { UpgradeTraffic } from './upgrade-traffic.ts';
+
+const oldProgram = releaseProgram('f59b9b3');
+const upgraded = new Set<string>();
+const programOf = (node: string) => (upgraded.has(node) ? undefined : oldProgram);
+const cluster = new ProcessCluster({ isDurable: true, programOf }, await freePorts(3));
+/** Keys that share token 0 with the key `0`, whose tombstone raises the GC threshold above them. */
+const [canary = '', agedCounter = '', ...crashCounters] = Array.from(
+  { length: 3_000 },
+  (_, index) => `aged/${index}`,
+).filter((key) => hashPartitioner.tokenOf(encodeText(key)) === 0);
+const clientOf = (node: string) => cluster.client(node, { timeoutMs: 5_000 });
+
+describe('a rolling upgrade from f59b9b3', () => {
+  before(startAgedCluster);
+  after(() => cluster.stop());
+
+  it('serves old and new clients throughout, with one rollback', async (t) => {
+    const old: { QuorateClient: typeof QuorateClient } = await import(
+      new URL('../client/typed/index.js', pathToFileURL(oldProgram)).href
+    );
+    const target = `quorate://${cluster.names.map((node) => cluster.address(node)).join()}`;
+    const clients = await Promise.all(
+      [QuorateClient, old.QuorateClient].map((each) => each.connect(target, { timeoutMs: 10_000 })),
+    );
+    const traffic = new UpgradeTraffic(clients, agedCounter);
+    t.after(async () => {
+      await traffic.stop();
+      await Promise.all(clients.map((client) => client.close()));
+    });
+    await traffic.progress();
+    const steps = [
+      ['replica0', 'new'],
+      ['replica1', 'new'],
+      ['replica1', 'old'],
+      ['replica1', 'new'],
+      ['replica2', 'new'],
+    ] as const;
+    for (const [index, [node, release]] of steps.entries()) {
+      traffic.phase = `step ${index + 1}: ${node} to ${release}`;
+      assert.equal((await cluster.stopNode(node)).code, 0);
+      await traffic.progress();
+      await start(node, release);
+      await cluster.untilMet();
+      await assertVersions();
+      await traffic.progress();
+    }
+    traffic.phase = 'upgraded';
+    await traffic.progress();
+    await traffic.verify();
+    t.diagnostic(
+      `rounds ${JSON.stringify([...traffic.attempts])}, ${traffic.failures.length} failed`,
+    );
+    // The known defect: replicas of f59b9b3 reject conditional writes below the GC threshold.
+    const unexpected = traffic.failures.filter(
+      ({ kind, phase }) => kind !== 'aged' || phase === 'upgraded',
+    );
+    assert.deepEqual(unexpected, []);
+  });
+
+  it('keeps acknowledged writes when nodes roll back with proposals below the GC threshold', async (t) => {
+    // Only two nodes get the increments, and both crash right after acknowledging them.
+    const pair = ['replica0', 'replica1'];
+    await cluster.stopNode('replica2');
+    const client = clientOf('replica0');
+    const increment = (key: string) => client.increment(key, 1n);
+    const [busy, quiet] = [crashCounters.slice(0, 4), crashCounters.slice(4)];
+    const acknowledged = new Map<string, string>();
+    const count = async (key: string) => acknowledged.set(key, (await increment(key)).version);
+    let pending = 0;
+    for (let attempt = 0; pending === 0; attempt++) {
+      assert.ok(attempt < 10, 'no crash left a pending proposal');
+      if (attempt > 0) await Promise.all(pair.map((node) => start(node, 'new')));
+      await cluster.untilMet(pair);
+      await client.connect();
+      await Promise.all(busy.map(count));
+      const inFlight = Promise.allSettled(
+        busy.map(async (key) => {
+          for (;;) await count(key);
+        }),
+      );
+      await Promise.all(quiet.map(count));
+      await Promise.all([inFlight, ...pair.map((node) => cluster.kill(node))]);
+      pending = await countProposals('replica0');
+    }
+    t.diagnostic(`${pending} proposals pending at the rollback`);
+    await Promise.all([start('replica0', 'old'), start('replica2', 'new')]);
+    await cluster.untilMet(['replica0', 'replica2']);
+    await assertNotStale(acknowledged, 'may fail');
+    await start('replica1', 'old');
+    await cluster.untilMet();
+    await assertNotStale(acknowledged, 'may fail');
+    await Promise.all(pair.map((node) => start(node, 'new')));
+    await cluster.untilMet();
+    await assertNotStale(acknowledged, 'must succeed');
+    await Promise.all(crashCounters.map((key) => clientOf('replica2').increment(key, 1n)));
+  });
+});
+
+function start(node: string, release: 'old' | 'new'): Promise<void> {
+  if (release === 'new') upgraded.add(node);
+  else upgraded.delete(node);
+  return cluster.restart(node);
+}
+
+/** Leaves the old release running with default flags and with counters below the GC threshold. */
+async function startAgedCluster(): Promise<void> {
+  for (const node of cluster.names) cluster.skew(node, -600_000);
+  await Promise.all(cluster.names.map((node) => cluster.restart(node, '--tombstone-age=1s')));
+  await cluster.untilMet();
+  const client = clientOf('replica0');
+  const counters = [canary, agedCounter, ...crashCounters];
+  await Promise.all(counters.map((key) => client.increment(key, 0n)));
+  await client.delete('0', { consistency: 'ALL' });
+  for (const node of cluster.names) cluster.skew(node, 0);
+  const isCollected = (node: string) => cluster.node(node).stderr.includes('old tombstones');
+  await until('the tombstone is collected', () => cluster.names.every(isCollected), 90_000);
+  await assert.rejects(client.increment(canary, 1n), { code: 'REPLICA_FAILURE' });
+  await Promise.all(cluster.names.map((node) => cluster.stopNode(node)));
+  await cluster.start();
+}
+
+async function assertVersions(): Promise<void> {
+  const versionOf = (node: string) => (upgraded.has(node) ? programVersion() : '0.1.0');
+  const address = cluster.address('replica0');
+  const { nodes } = await clientOf('replica0').describeCluster();
+  assert.deepEqual(
+    nodes.map(({ version }) => version),
+    cluster.names.map(versionOf),
+  );
+  const metrics = await (await fetch(`http://${address}/metrics`)).text();
+  assert.ok(
+    metrics.includes(`quorate_peer_info{peer="replica1",version="${versionOf('replica1')}"} 1`),
+  );
+  const { stdout, stderr } = await runCli(['status', '-s', address]);
+  assert.match(stdout + stderr, new RegExp(`${versionOf('replica2')} on (all nodes|.*replica2)`));
+}
+
+/** Counts in a copy, because opening a directory replays its journal. */
+async function countProposals(node: string): Promise<number> {
+  const copy = mkdtempSync(join(cluster.folder.path, 'copy-'));
+  cpSync(cluster.directory(node), copy, {
+    recursive: true,
+    filter: (path) => !path.endsWith('lock'),
+  });
+  const components = { clock: new SystemClock(), random: new SystemRandom() };
+  const directory = await DataDirectory.open(components, copy, {
+    clusterName: 'quorate',
+    node,
+    rebuild: false,
+  });
+  const pending = crashCounters.filter((key) => directory.tables.get('proposals', encodeText(key)));
+  await directory.close();
+  return pending.length;
+}
+
+/** No read may be older than an acknowledged write or an earlier read. */
+async function assertNotStale(
+  versions: Map<string, string>,
+  reads: 'may fail' | 'must succeed',
+): Promise<void> {
+  const client = clientOf('replica2');
+  const check = async ([key, known]: readonly [string, string]) => {
+    const untilMs = performance.now() + (reads === 'may fail' ? 1_000 : Infinity);
+    await until(`${key} is readable`, async () => {
+      const entry = await client
+        .within(1_000)
+        .get(key)
+        .catch(() => undefined);
+      if (entry === undefined) return performance.now() > untilMs;
+      assert.ok(entry.version >= known, `${key} went back from ${known} to ${entry.version}`);
+      versions.set(key, entry.version);
+      return true;
+    });
+  };
+  await Promise.all([...versions].map(check));
+}

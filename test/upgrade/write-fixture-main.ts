@@ -1,0 +1,154 @@
+/**
+ * Writes a golden fixture with the real program of its commit. Needs ZooKeeper and GNU tar.
+ *
+ *     node dist/test/upgrade/write-fixture-main.js NAME
+ */
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { NodeClient } from '../../src/client/node-client.ts';
+import { formatHexKey, parseKey } from '../../src/model/key-spelling.ts';
+import { freePorts, ProcessCluster, until } from '../support/processes.ts';
+import { startZookeeper } from '../support/zookeeper.ts';
+import { ZookeeperCluster } from '../support/zookeeper-cluster.ts';
+import { archivePath, fixtureTimeMs, type Manifest, readAll } from './golden-fixture.ts';
+import { releaseProgram } from './release-build.ts';
+
+interface Recipe {
+  readonly commit: string;
+  readonly format: number;
+  readonly args?: readonly string[];
+  readonly collectsTombstones?: true;
+  readonly changesRing?: true;
+}
+
+const recipes: Readonly<Record<string, Recipe>> = {
+  'format-1': { commit: '6d6c023', format: 1 },
+  'format-1-hash': {
+    commit: '6d6c023',
+    format: 1,
+    args: ['--partitioner=hash', '--tombstone-age=2s'],
+    collectsTombstones: true,
+  },
+  'format-2': { commit: '13d237e', format: 2 },
+  'format-3': { commit: '3c31b2c', format: 3 },
+  'format-4': { commit: '166486a', format: 4 },
+  'format-5': { commit: 'f59b9b3', format: 5 },
+  'format-5-ring-change': { commit: 'f59b9b3', format: 5, changesRing: true },
+};
+
+const [name = ''] = process.argv.slice(2);
+const recipe = recipes[name] ?? assert.fail(`name one of ${Object.keys(recipes).join(', ')}`);
+const program = releaseProgram(recipe.commit);
+const zookeeper = (await startZookeeper()) ?? assert.fail('ZooKeeper is not installed');
+const args = [`--zookeeper=${zookeeper.address}/quorate`, ...(recipe.args ?? [])];
+const nodes = new ProcessCluster(
+  { isDurable: true, args, programOf: () => program },
+  await freePorts(4),
+);
+const cluster = new ZookeeperCluster(zookeeper, nodes);
+const folder = nodes.folder.path;
+const keys = new Set<string>();
+
+try {
+  const offsetMs = fixtureTimeMs - Date.now();
+  for (const node of nodes.names) nodes.skew(node, offsetMs);
+  await nodes.start();
+  const client = nodes.client('replica0', { timeoutMs: 10_000 });
+  await writeData(client);
+  if (recipe.collectsTombstones) await untilCollected();
+  if (recipe.changesRing === true) await changeRing(client);
+  const atBackup = await readAll(client, [...keys]);
+  run('replica0', 'export', join(folder, 'export.ndjson'));
+  for (const node of nodes.names) run(node, 'snapshot', join(folder, 'snapshots', node));
+  await leaveHints(client);
+  const { partitioner, ringEpoch } = await client.describeCluster();
+  const [atKill, znodes] = [await readAll(client, [...keys]), await readZnodes()];
+  await Promise.all(nodes.names.map((node) => nodes.kill(node)));
+  const manifest: Manifest = {
+    commit: recipe.commit,
+    partitioner,
+    ringEpoch,
+    atBackup,
+    atKill,
+    znodes,
+  };
+  writeFileSync(join(folder, 'manifest.json'), JSON.stringify(manifest));
+  const flags = ['--owner=0', '--group=0', '--mtime=2024-01-01', '--exclude=*lock'];
+  const members = ['manifest.json', 'export.ndjson', 'data', 'snapshots'];
+  execFileSync('tar', [...flags, '-czf', archivePath(name), '-C', folder, ...members]);
+} finally {
+  await cluster.stop();
+}
+
+/** Registers a key for the manifest. Format 1 stores a number as one byte. */
+function key(given: string | number): string | Uint8Array {
+  const isByte = typeof given === 'number' && recipe.format === 1;
+  const spelling = isByte ? formatHexKey(Uint8Array.of(given)) : String(given);
+  keys.add(spelling);
+  return parseKey(spelling);
+}
+
+function text(content: string) {
+  return { kind: 'text', text: content } as const;
+}
+
+async function writeData(client: NodeClient): Promise<void> {
+  const numbers = [0, 7, 55, 70, 97, 102, 103, 130, 200, 250];
+  const texts = ['102', '103', '150', '200', 'user:*', 'user:1', 'grüße', 'hex:00ff', 'deleted'];
+  for (const each of [...numbers, ...texts]) {
+    await client.put(key(each), text(`${typeof each} ${each}`), { consistency: 'ALL' });
+  }
+  await client.put(key('bytes'), { kind: 'bytes', bytes: Uint8Array.of(0, 255, 10) });
+  await client.put(key('json'), { kind: 'json', json: { list: [1, null, 'é'] } });
+  await client.put(key('empty'), text(''));
+  await client.put(key('large'), text('x'.repeat(9_000)));
+  await client.put(key('session'), text('expires'), { ttlMs: 3_650 * 86_400_000 });
+  for (const each of ['102', 103, 'deleted']) await client.delete(key(each));
+  if (recipe.format < 3) return;
+  await client.putIf(key('created'), text('once'), undefined);
+  await client.increment(key('counter'), 41n);
+}
+
+async function untilCollected(): Promise<void> {
+  for (const node of nodes.names) {
+    const isCollected = async () => {
+      for await (const { value } of cluster.client(node).listEntries()) if (!value) return false;
+      return true;
+    };
+    await until(`${node} has collected its tombstones`, isCollected, 180_000);
+  }
+}
+
+async function changeRing(client: NodeClient): Promise<void> {
+  const move = { first: 0, last: 29, node: 'replica3' };
+  const { planId } = await client.changeRing('move', move);
+  await client.changeRing('move', { ...move, planId });
+  const isDone = async () => (await client.describeCluster()).ringChange === undefined;
+  await until('the ring has changed', isDone, 120_000);
+}
+
+async function leaveHints(client: NodeClient): Promise<void> {
+  await nodes.kill('replica3');
+  await nodes.untilSeen('replica0', 'replica3', 'down');
+  for (const each of [7, 70, 250, 'grüße', 'late'])
+    await client.put(key(each), text(`late ${each}`));
+  await client.delete(key(130));
+  if (recipe.format >= 3) await client.increment(key('counter'), 1n);
+  const hints = await client.listHints();
+  assert(hints.some(({ node, count }) => node === 'replica3' && count >= 3));
+}
+
+async function readZnodes(): Promise<Manifest['znodes']> {
+  const session = await cluster.openSession();
+  const znodes: Record<string, string> = {};
+  for (const child of (await session.children('/')) ?? []) {
+    znodes[`/${child}`] = Buffer.from((await session.get(`/${child}`))?.data ?? []).toString();
+  }
+  return znodes;
+}
+
+function run(node: string, ...words: readonly string[]): void {
+  execFileSync(process.execPath, [program, ...words, '-s', nodes.address(node)]);
+}
