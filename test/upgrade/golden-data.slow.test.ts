@@ -44,7 +44,9 @@ describe('data written by earlier programs', { concurrency: 2 }, () => {
       assert.equal(outcome.applied, true);
       t.diagnostic(`${Object.keys(expected).length} keys compared`);
     });
+  }
 
+  for (const name of [...releases, 'format-5-ring-change']) {
     it(`${name}: snapshots restore`, async (t) => {
       const fixture = new GoldenFixture(t, name);
       if (isLegacy(name)) await succeed('migrate', fixture.path('snapshots'));

@@ -66,6 +66,7 @@ describe('a rolling upgrade from f59b9b3', () => {
     t.diagnostic(
       `rounds ${JSON.stringify([...traffic.attempts])}, ${traffic.failures.length} failed`,
     );
+    t.diagnostic([...new Set(traffic.failures.map(({ kind, code }) => `${kind} ${code}`))].join());
     // The known defect: replicas of f59b9b3 reject conditional writes below the GC threshold.
     const unexpected = traffic.failures.filter(
       ({ kind, phase }) => kind !== 'aged' || phase === 'upgraded',
@@ -76,6 +77,7 @@ describe('a rolling upgrade from f59b9b3', () => {
   it('keeps acknowledged writes when nodes roll back with proposals below the GC threshold', async (t) => {
     // Only two nodes get the increments, and both crash right after acknowledging them.
     const pair = ['replica0', 'replica1'];
+    await Promise.all(pair.filter((node) => !upgraded.has(node)).map((node) => start(node, 'new')));
     await cluster.stopNode('replica2');
     const client = clientOf('replica0');
     const increment = (key: string) => client.increment(key, 1n);
