@@ -61,7 +61,7 @@ function mapText(
 }
 
 /** Whether a byte is one of the characters 0 to 9. */
-export function isDigit(byte: number): boolean {
+function isDigit(byte: number): boolean {
   return byte >= 0x30 && byte <= 0x39;
 }
 
