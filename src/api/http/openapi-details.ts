@@ -28,6 +28,18 @@ const value = {
   'application/octet-stream': { schema: { type: 'string', format: 'binary' } },
 };
 
+/** Generated clients choose the media type by the body's type, so no schema here may match everything. */
+const writtenValue = {
+  ...value,
+  'application/json': {
+    schema: {
+      type: 'object',
+      additionalProperties: true,
+      description: 'Any other JSON value is accepted too.',
+    },
+  },
+};
+
 const conditional: RouteDetails = {
   requestHeaders: [
     header(
@@ -44,7 +56,7 @@ const conditional: RouteDetails = {
 
 const details: Readonly<Record<string, RouteDetails>> = {
   'GET /v1/keys/{key}': { ...conditional, content: value },
-  'PUT /v1/keys/{key}': { ...conditional, requestContent: value },
+  'PUT /v1/keys/{key}': { ...conditional, requestContent: writtenValue },
   'DELETE /v1/keys/{key}': conditional,
   'GET /v1/keys': jsonObject(
     {

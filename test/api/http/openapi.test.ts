@@ -50,3 +50,22 @@ it('has a oneof as a choice', async () => {
   const required = ['key', 'textKey', 'rawKey'].map((name) => ({ required: [name] }));
   assert.deepEqual(components?.['schemas']?.['GetRequest']?.['allOf'], [{ oneOf: required }]);
 });
+
+it('gives generated clients authentication, conditions and response bodies', async () => {
+  const { paths, components } = await read();
+  assert.equal(components?.['securitySchemes']?.['bearer']?.['scheme'], 'bearer');
+  for (const [path, operations] of Object.entries(paths ?? {})) {
+    for (const { responses } of Object.values(operations)) {
+      if (responses?.['200'] !== undefined) assert.ok(responses['200']['content'], path);
+    }
+  }
+  const parameters = paths?.['/v1/keys/{key}']?.['put']?.['parameters'] ?? assert.fail();
+  assert.deepEqual(
+    parameters.map(({ name }) => name),
+    ['key', 'consistency', 'ttl', 'If-Match', 'If-None-Match'],
+  );
+  for (const ttl of ['3600s', '500ms', '1.5h', '1h30m']) {
+    assert.match(ttl, new RegExp(String(parameters[2]?.['schema']?.['pattern'])));
+    assert.equal((await door.fetch(`/v1/keys/a?ttl=${ttl}`, { method: 'PUT' })).status, 204);
+  }
+});
