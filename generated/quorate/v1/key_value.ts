@@ -318,7 +318,8 @@ export interface IncrementRequest {
     | undefined;
   /**
    * Names the request, so that it can be repeated: 1 to 64 printable ASCII characters, never used for
-   * another request. The node chooses one when left out.
+   * another request. The node chooses one when left out. A retry with only this id is recognized until
+   * the key is written again; after that it adds a second time, unless it also carries the `attempt`.
    */
   requestId: string;
   /**
