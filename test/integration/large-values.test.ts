@@ -25,15 +25,12 @@ describe('large values', () => {
     assert.deepEqual(keys, ['aa', 'bb', 'cc']);
   });
 
-  it('that were stored can be read, or else were refused', async () => {
+  it('are rejected as invalid if their encoding would fill a message', async () => {
     const client = cluster.client('replica0', { timeoutMs: 10_000 });
     // 11 bytes of google.protobuf.Value each: within a few bytes of the 4 MiB that a message has.
     const json = new Array<number>(381_298).fill(0);
-    const isStored = await client.put('json', { kind: 'json', json }).then(
-      () => true,
-      () => false,
-    );
-    if (isStored) await client.get('json');
+    await assert.rejects(client.put('json', { kind: 'json', json }), { code: 'INVALID_VALUE' });
+    assert.equal((await client.get('json')).value, undefined);
   });
 
   it('can be listed, exported and imported as JSON that takes seven times its length', async () => {

@@ -1062,8 +1062,8 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: 'src/healing/reclaim-walk.js',
-        find: 'return now.realtimeMs - requestLifeMsMax - clockDriftMsMax;',
-        replace: 'return now.realtimeMs;',
+        find: ' - requestLifeMsMax - clockDriftMsMax',
+        replace: '',
       },
     ],
     test: ['test/scenarios/expired-values.test.js', 'while any request may show it'],

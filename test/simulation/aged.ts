@@ -1,7 +1,7 @@
 /**
  * Aged mode: 30 days of a mixed workload on a cluster with default settings. No call may fail.
  *
- * The run alternates a few seconds of traffic with a skip of up to six hours, after which every
+ * The run alternates a few seconds of traffic with a skip of up to ten hours, after which every
  * overdue background timer fires. One stretch has no skips, so that a lease with the default TTL
  * lives through a GC round. Now and then a node dies for hours or days, and the others restart.
  */
@@ -71,7 +71,7 @@ class AgedRun {
     const resign = this.#lead('permanent', 2 * dayMs);
     await this.#runWithoutSkips();
     while (time.nowMs < durationMs && this.#prober.problems.length === 0) {
-      await this.#skip(random.pick([2, 12, 60, 180, 360]) * minuteMs);
+      await this.#skip(random.pick([2, 12, 60, 360, 600]) * minuteMs);
       await this.#serve();
       await time.advance(2_000);
       await this.#verify();

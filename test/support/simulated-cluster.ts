@@ -182,6 +182,7 @@ export class SimulatedCluster {
     const engine = this.engine(node);
     await engine.drain();
     await engine.stop();
+    if (host.isDead) return;
     host.kill();
     this.network.detach(node);
   }

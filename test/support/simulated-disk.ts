@@ -65,7 +65,8 @@ export class SimulatedDisk {
         ]),
       close: async () => {
         await tables.close();
-        this.#power.cut();
+        // If the node was killed while stopping, the disk may belong to its next process.
+        if (this.#power.tables === tables) this.#power.cut();
       },
     };
   }

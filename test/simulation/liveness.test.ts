@@ -1,0 +1,25 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { runAgedSeed } from './aged.ts';
+import { checkSeeds, seedsFrom } from './check-seeds.ts';
+import { runLivenessSeed } from './liveness.ts';
+
+describe('a healthy majority', () => {
+  it('serves every operation while the other nodes stay broken', (context) =>
+    checkSeeds(seedsFrom(0, 10), context, 'liveness'));
+
+  it('replays a seed exactly', async () => {
+    const [first, second] = [
+      await runLivenessSeed({ seed: 1 }),
+      await runLivenessSeed({ seed: 1 }),
+    ];
+    assert.equal(second.hash, first.hash);
+  });
+});
+
+describe('a cluster with default settings', () => {
+  it('fails no call in twelve days, which outlast the tombstone age', async () => {
+    const { problems } = await runAgedSeed({ seed: 0, profile: { durationMs: 12 * 86_400_000 } });
+    assert.deepEqual(problems, []);
+  });
+});
