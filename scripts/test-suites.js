@@ -7,7 +7,7 @@ const isIntegration = (path) => path.startsWith('integration/');
 const isMarkedSlow = (path) => path.endsWith('.slow.test.js');
 const isSlow = (path) => isMarkedSlow(path) || (isIntegration(path) && path !== smokeTest);
 
-/** `fast` and `slow` partition the files, as do `unit` and `integration`. */
+/** Every file is in exactly one of `fast` and `slow`. */
 export const suites = {
   fast: (path) => !isSlow(path),
   slow: isSlow,
