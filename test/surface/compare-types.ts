@@ -100,6 +100,11 @@ function withCurrentErrorCodes(
   );
 }
 
+/** TypeScript cannot relate two copies of a generic conditional type, so compare its branches. */
+function flattenConditionalTypes(text: string): string {
+  return text.replace(/= \w+ extends \w+ \? (\w+) : (\w+);/g, '= $1 | $2;');
+}
+
 /** Type-checks `check.ts` among the given folders of files, and returns the errors. */
 async function compile(folders: Record<string, Declarations['files']>): Promise<readonly string[]> {
   const project = temporaryFolder();
@@ -108,7 +113,7 @@ async function compile(folders: Record<string, Declarations['files']>): Promise<
       for (const [path, text] of Object.entries(files)) {
         const file = join(project.path, folder, path);
         mkdirSync(dirname(file), { recursive: true });
-        writeFileSync(file, text);
+        writeFileSync(file, flattenConditionalTypes(text));
       }
     }
     symlinkSync(join(checkout, 'node_modules'), join(project.path, 'node_modules'));
