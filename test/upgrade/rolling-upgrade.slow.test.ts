@@ -102,7 +102,8 @@ describe('a rolling upgrade from f59b9b3', () => {
     }
     t.diagnostic(`${pending} proposals pending at the rollback`);
     await Promise.all([start('replica0', 'old'), start('replica2', 'new')]);
-    await cluster.untilMet(['replica0', 'replica2']);
+    // f59b9b3 does not finish comparing clocks while a node is down, so untilMet would time out.
+    await cluster.untilSeen('replica2', 'replica0', 'up');
     await assertNotStale(acknowledged, 'may fail');
     await start('replica1', 'old');
     await cluster.untilMet();
