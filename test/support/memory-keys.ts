@@ -41,7 +41,7 @@ export class MemoryKeys {
       clock,
       random: this.random,
       openWork,
-      contenders: new Map(),
+
       process: name,
       keys: this.#keysOf(clock),
     };

@@ -5,6 +5,7 @@ import type { QuorateClient } from '../typed/quorate-client.ts';
 import { KeyvNamespaces, keyvLayout } from './keyv-namespaces.ts';
 import { ttlOf } from './lifetime.ts';
 
+/** The client methods that a Keyv store calls. */
 export type KeyvClient = Pick<
   QuorateClient,
   'get' | 'getMany' | 'put' | 'delete' | 'list' | 'view'

@@ -3,6 +3,7 @@ import { callListener } from '../call-listener.ts';
 import type { QuorateClient } from '../typed/quorate-client.ts';
 import type { Change } from '../typed/range-options.ts';
 
+/** unstorage's watch callback. */
 export type OnChange = (event: 'update' | 'remove', key: string) => unknown;
 
 /**

@@ -4,6 +4,7 @@ import type { RecipeContext } from './context.ts';
 import type { Lease } from './lease.ts';
 import { LockContender, type LockWaiter } from './lock-contender.ts';
 
+/** How to wait for a key that only one process may hold. */
 export interface AcquireOptions extends Pick<LockWaiter, 'ttlMs' | 'patienceMs'> {
   /** Ends the wait with CANCELLED. */
   readonly signal: AbortSignal | undefined;
@@ -26,7 +27,7 @@ export function acquire(
   const stopListening = abortWith(ending, [context.openWork.signal, signal]);
   return new Promise<Lease>((resolve, reject) => {
     if (ending.signal.aborted) throw cancelled(ending.signal);
-    const contender = context.contenders.get(key) ?? new LockContender(context, key, isFair);
+    const contender = LockContender.of(context, key, isFair);
     const waiter = { ttlMs, patienceMs, arrivedAtMs: context.clock.monotonicMs(), resolve, reject };
     onAbort(ending.signal, () => {
       contender.remove(waiter);

@@ -4,7 +4,6 @@ import type { KeyEntry, WriteOutcome } from '../answers.ts';
 import { onAbort } from '../on-abort.ts';
 import type { CallOptions, PutCondition } from '../typed/key-view.ts';
 import type { Change, WatchOptions } from '../typed/range-options.ts';
-import type { LockContender } from './lock-contender.ts';
 import type { OpenWork } from './open-work.ts';
 
 /** What the recipes are made of: keys with conditions, time and chance. */
@@ -14,8 +13,6 @@ export interface RecipeContext {
   readonly keys: ConditionalKeys;
   /** What has to stop when the client closes. */
   readonly openWork: OpenWork;
-  /** The locks that this client waits for, by key. */
-  readonly contenders: Map<string, LockContender>;
   /** Tells people which process holds a lock, such as `web-3:4711`. */
   readonly process: string;
 }

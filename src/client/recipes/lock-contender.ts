@@ -21,6 +21,9 @@ const heldPollMs = 5_000;
 const reservedPollMs = 20;
 const reservedPollMsMax = 250;
 
+/** The running contenders of each client, by key. */
+const running = new WeakMap<RecipeContext, Map<string, LockContender>>();
+
 /**
  * Competes for one lock on behalf of all waiters in a client, and serves them in arrival order.
  * The load on the cluster therefore grows with the number of clients, not of waiters.
@@ -35,7 +38,11 @@ export class LockContender {
   #failures = 0;
 
   /** @param isFair whether to queue behind the waiters of other clients. */
-  constructor(context: RecipeContext, key: string, isFair: boolean) {
+  static of(context: RecipeContext, key: string, isFair: boolean): LockContender {
+    return running.get(context)?.get(key) ?? new LockContender(context, key, isFair);
+  }
+
+  private constructor(context: RecipeContext, key: string, isFair: boolean) {
     this.#context = context;
     this.#key = key;
     this.#queue = isFair ? new LockQueue(context, key) : undefined;
@@ -44,10 +51,10 @@ export class LockContender {
 
   add(waiter: LockWaiter): void {
     this.#waiters.add(waiter);
-    const { contenders, openWork } = this.#context;
+    const contenders = running.get(this.#context) ?? new Map<string, LockContender>();
     if (contenders.has(this.#key)) return this.#release.wake();
-    contenders.set(this.#key, this);
-    void openWork.add(this.#run());
+    running.set(this.#context, contenders.set(this.#key, this));
+    void this.#context.openWork.add(this.#run());
   }
 
   remove(waiter: LockWaiter): void {
@@ -66,7 +73,7 @@ export class LockContender {
       }
       await this.#leaveQueueIfIdle();
     }
-    this.#context.contenders.delete(this.#key);
+    running.get(this.#context)?.delete(this.#key);
     this.#release.close();
   }
 

@@ -86,7 +86,6 @@ export class QuorateClient implements AsyncDisposable {
       random: calls.random,
       keys: this.view(anyKind, { consistency: 'QUORUM' }),
       openWork: new OpenWork(),
-      contenders: new Map(),
       process: `${hostname()}:${process.pid}`,
     };
   }
