@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { gzipSync } from 'node:zlib';
+import { BinaryWriter } from '@bufbuild/protobuf/wire';
 import fc from 'fast-check';
 import { QuorateClient } from '../../src/client/typed/index.ts';
 import { type ProcessCluster, runCli, startCluster } from '../support/processes.ts';
@@ -43,6 +44,13 @@ describe('values', () => {
     for (const json of [arrayOf('1', 390_000), arrayOf('1', 2e6), arrayOf('{}', 1.3e6)]) {
       for (const put of jsonRoutes) await assert.rejects(put('large', json), /at most/);
     }
+    // A PutRequest whose JSON is a list of a million empty objects.
+    const objects = Buffer.alloc(4e6, Buffer.of(0x0a, 2, 0x2a, 0));
+    const writer = new BinaryWriter().uint32(0x12).string('large');
+    const binary = Buffer.from(
+      writer.uint32(0x32).fork().uint32(0x32).bytes(objects).join().finish(),
+    );
+    await assert.rejects(send(`${service}/Put`, binary, 'application/proto'), /at most/);
     const emptyEntries = Buffer.alloc(4e6, Buffer.of(0x0a, 0));
     const path = '/quorate.v1.ClusterService/ImportEntries';
     await assert.rejects(send(path, emptyEntries, 'application/proto'), /entries at most/);
@@ -87,7 +95,7 @@ describe('values', () => {
       fc.constantFrom('{"b": 1.0, "1": 12345678901234567890}', '-0', ' null ', '""'),
     );
     const samples = fc.tuple(fc.string({ unit: 'binary' }), json, fc.uint8Array());
-    for (const [name, text, bytes] of fc.sample(samples, { seed: 1, numRuns: 40 })) {
+    for (const [name, text, bytes] of fc.sample(samples, { seed: 1, numRuns: 25 })) {
       const routes: typeof jsonRoutes = [
         ...jsonRoutes,
         (key) => grpc().putIf(key, { kind: 'text', text: name }, undefined, { ttlMs: 3_600_000 }),

@@ -35,7 +35,12 @@ export function hasChecksum(fields: Fields): boolean {
 
 /** Whether a record differs from what was exported. */
 export function isEdited(fields: Fields): boolean {
-  return hasChecksum(fields) && fields['checksum'] !== checksumOf(fields);
+  try {
+    return hasChecksum(fields) && fields['checksum'] !== checksumOf(fields);
+  } catch {
+    // A field is nested too deeply to serialize.
+    return true;
+  }
 }
 
 function checksumOf(fields: Fields): string {

@@ -102,6 +102,8 @@ describe('import formats', () => {
     [`{"key":"a","value":${'['.repeat(1e5)}${']'.repeat(1e5)}}`, /line 1 .* nested deeper/],
     [`{"key":"a","value":[${'{},'.repeat(2e6)}1]}`, /line 1 .* limit of 1048576 bytes/],
     [`{"key":"a","value":"${'x'.repeat(9e6)}"}`, /line 1 .* limit of 8 MiB/],
+    [`{"a":["${'\\n'.repeat(4e6)}"]}`, /line 1 .* value exceeds the limit/],
+    ['// note\n{\n"a": 1\n}', /line 1: invalid JSON/],
     [gzipSync('A=1\n').subarray(0, -3), /gzip data is truncated/],
   ];
   for (const [content, message] of invalid) {

@@ -20,6 +20,8 @@ export function detectFormat(head: string, name: string, columns: ColumnOptions)
     .slice(0, sampledLines);
   const format = detectJson(head.trimStart(), lines) ?? detectText(head, lines, name, columns);
   if (format !== undefined) return format;
+  // JSON below a comment or a title: its reader names the line.
+  if (/^[[{]\s*$/m.test(head)) return 'json';
   throw new UnreadableInput(
     'its format is not recognized; expected an export, JSON, .env, or CSV with key and value columns (see --format, --key-column and --value-column)',
   );
@@ -27,7 +29,7 @@ export function detectFormat(head: string, name: string, columns: ColumnOptions)
 
 function detectJson(text: string, lines: readonly string[]): ImportFormat | undefined {
   if (/^\[\s*([[\]{"\d]|$)/.test(text)) {
-    return /^\[\s*\{([^{}"]|"([^"\\]|\\.)*")*?"[Ff]lags"\s*:\s*\d/.test(text) ? 'consul' : 'json';
+    return /^\[\s*\{([^{}"]|"([^"\\]|\\.)*")*?"[Ff]lags"\s*:\s*"?\d/.test(text) ? 'consul' : 'json';
   }
   if (!/^\{\s*(["'}/]|\w+\s*:|$)/.test(text)) return lines.some(isRecord) ? 'jsonl' : undefined;
   if (

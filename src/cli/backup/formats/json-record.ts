@@ -18,6 +18,7 @@ import { recordBytesMax } from '../lines.ts';
 import { expiryFields, normalizeName, readExpiry } from './expiry.ts';
 import { type JsonText, membersOf } from './json-members.ts';
 
+const valueTooLong = `its value exceeds the limit of ${valueBytesMax} bytes`;
 const notJson = 'it is not valid JSON';
 
 /** Parses a JSON object, or returns the reason why the bytes are not one. */
@@ -35,12 +36,22 @@ function parseValue(bytes: Buffer): PlainValue | string {
   if (typeof parsed === 'string') return parsed;
   const { json, text } = parsed;
   if (typeof json === 'string') return { kind: 'text', text: json };
-  return { kind: 'json', json, text: text.replace(/("[^"\\]*(?:\\.[^"\\]*)*")|\s+/g, '$1') };
+  // Minifying escapes takes memory in proportion to their number.
+  if (text.length > 4 * valueBytesMax) return valueTooLong;
+  return { kind: 'json', json, text: minify(text) };
+}
+
+function minify(json: string): string {
+  let isInString = false;
+  return json.replace(/\\.|"|\s+/g, (token) => {
+    if (token === '"') isInString = !isInString;
+    return isInString || token === '"' ? token : '';
+  });
 }
 
 function parseBounded(bytes: Buffer | undefined): { json: unknown; text: string } | string {
   if (bytes === undefined || bytes.length > recordBytesMax) return tooLong;
-  if (hasTooManyElements(bytes)) return `its value exceeds the limit of ${valueBytesMax} bytes`;
+  if (hasTooManyElements(bytes)) return valueTooLong;
   const text = decodeText(bytes);
   if (text === undefined) return notUtf8;
   try {
