@@ -1,3 +1,4 @@
+/** Distinguishes the protocols that share a port. */
 import type { Socket } from 'node:net';
 import type { Clock } from '../runtime/clock.ts';
 

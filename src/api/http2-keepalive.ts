@@ -18,6 +18,7 @@ export class Http2Keepalive {
   readonly #clock: Clock;
   readonly #session: Http2Session;
   #usage: 'unused' | 'http' | 'grpc' = 'unused';
+  #lastRequestMs = 0;
   #timer: Timer | undefined;
 
   constructor(clock: Clock, session: Http2Session) {
@@ -28,10 +29,9 @@ export class Http2Keepalive {
   }
 
   onRequest(protocol: 'http' | 'grpc'): void {
-    if (this.#usage === 'grpc' || this.#usage === protocol) return;
+    if (this.#usage === 'grpc') return;
     this.#usage = protocol;
-    if (protocol === 'grpc') this.#session.setTimeout(0);
-    else this.#session.setTimeout(httpIdleMsMax, () => this.#session.close());
+    this.#lastRequestMs = this.#clock.monotonicMs();
   }
 
   #schedulePing(): void {
@@ -42,7 +42,12 @@ export class Http2Keepalive {
 
   #ping(): void {
     const session = this.#session;
-    if (this.#usage === 'http' || session.destroyed) return this.#schedulePing();
+    if (session.destroyed) return;
+    if (this.#usage === 'http') {
+      // A graceful close lets open streams, such as watches, continue.
+      if (this.#clock.monotonicMs() - this.#lastRequestMs >= httpIdleMsMax) session.close();
+      return this.#schedulePing();
+    }
     this.#timer = this.#clock.schedule(pingTimeoutMs, () => session.destroy());
     session.ping((error) => {
       if (error === null) this.#schedulePing();

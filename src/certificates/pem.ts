@@ -1,3 +1,4 @@
+/** Reads the PEM format of RFC 7468. */
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { QuorateError } from '../base/quorate-error.ts';
 

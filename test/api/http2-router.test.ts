@@ -54,6 +54,15 @@ describe('HTTP/2 on the client port', () => {
     await until('a ping arrives', () => pings === 1);
   });
 
+  it('closes a plain HTTP connection only after load balancers would', async (context) => {
+    const { time, session, handlerOf } = await setUp(context);
+    for (const idleMs of [600_000, 600_000, 640_000]) {
+      assert.equal(await handlerOf('GET', 'text/plain'), 'http');
+      await time.advance(idleMs);
+    }
+    await until('the connection is closed', () => session.closed);
+  });
+
   it('closes a connection that does not acknowledge pings', async (context) => {
     const { time, port } = await setUp(context);
     const socket = connectTcp(port, '127.0.0.1');
