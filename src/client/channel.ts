@@ -15,8 +15,9 @@ import { errorFromWire, statusDetailsKey } from '../wire/error-status.ts';
 import { type Method, methods } from '../wire/methods.ts';
 import { connectionProblem, isRefusedStream } from '../wire/transport-failure.ts';
 import { type Credentials, callMetadata, channelCredentials } from './credentials.ts';
+import type { HalfClosableStream, PipelineEvents, PipelineStream } from './pipeline-stream.ts';
 import { resolveAddress } from './resolve-address.ts';
-import { type HalfClosableStream, RotatingPipeline } from './rotating-pipeline.ts';
+import { RotatingPipeline } from './rotating-pipeline.ts';
 
 /**
  * How a client connects: nothing is sent twice behind its back, and a node that comes back is found
@@ -34,20 +35,6 @@ export const channelOptions: ChannelOptions = {
   'grpc.keepalive_time_ms': 10_000,
   'grpc.keepalive_timeout_ms': 3_000,
 };
-
-/** A stream of messages to a node and back, as bytes. */
-export interface PipelineStream {
-  /** @returns whether more may be sent before `onDrain`. */
-  write(message: Buffer): boolean;
-  cancel(): void;
-}
-
-export interface PipelineEvents {
-  onMessage(message: Buffer): void;
-  onDrain(): void;
-  /** The stream is over; `error` is why, unless the node has answered all that it took. */
-  onEnd(error: QuorateError | undefined): void;
-}
 
 /** When a call with many answers ends at the latest. */
 export interface StreamOptions {

@@ -44,8 +44,9 @@ import {
   sumAnswer,
   writeAnswer,
 } from './answers.ts';
-import { Channel, type ChannelInit, type PipelineEvents, type PipelineStream } from './channel.ts';
+import { Channel, type ChannelInit } from './channel.ts';
 import { type Credentials, credentialsOf } from './credentials.ts';
+import type { PipelineEvents, PipelineStream } from './pipeline-stream.ts';
 
 /**
  * A client of one node. It never sends anything twice; an error says whether a retry is safe.

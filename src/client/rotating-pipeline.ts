@@ -2,12 +2,7 @@ import { QuorateError } from '../base/quorate-error.ts';
 import type { Clock, Timer } from '../runtime/clock.ts';
 import { encodeAnswers, PipelineAnswerReader } from '../wire/pipeline-answer-codec.ts';
 import { PipelineCallReader, splitCalls } from '../wire/pipeline-call-codec.ts';
-import type { PipelineEvents, PipelineStream } from './channel.ts';
-
-export interface HalfClosableStream extends PipelineStream {
-  /** Sends no more calls; the node responds to the open ones and ends the stream. */
-  end(): void;
-}
+import type { HalfClosableStream, PipelineEvents, PipelineStream } from './pipeline-stream.ts';
 
 interface Segment {
   readonly stream: HalfClosableStream;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../src/base/quorate-error.ts';
-import type { PipelineEvents } from '../../src/client/channel.ts';
+import type { PipelineEvents } from '../../src/client/pipeline-stream.ts';
 import { RotatingPipeline } from '../../src/client/rotating-pipeline.ts';
 import { outgoingRequest } from '../../src/wire/outgoing-request.ts';
 import { encodeAnswers } from '../../src/wire/pipeline-answer-codec.ts';

@@ -10,7 +10,7 @@ import {
 } from '../../generated/quorate/v1/key_value.ts';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import type { ClusterAnswer, GetAnswer } from '../../src/client/answers.ts';
-import type { PipelineEvents, PipelineStream } from '../../src/client/channel.ts';
+import type { PipelineEvents, PipelineStream } from '../../src/client/pipeline-stream.ts';
 import type { Connection } from '../../src/client/typed/attempt.ts';
 import { CallingView } from '../../src/client/typed/calling-view.ts';
 import { Calls, type CallsInit } from '../../src/client/typed/calls.ts';

@@ -10,7 +10,7 @@ import { Outbox } from '../../src/api/outbox.ts';
 import { PipelineSession } from '../../src/api/pipeline-session.ts';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import type { ClusterAnswer } from '../../src/client/answers.ts';
-import type { PipelineEvents, PipelineStream } from '../../src/client/channel.ts';
+import type { PipelineEvents, PipelineStream } from '../../src/client/pipeline-stream.ts';
 import type { Connection } from '../../src/client/typed/attempt.ts';
 import { keyHandlers } from '../../src/node/handlers/key-handlers.ts';
 import { rangeHandlers } from '../../src/node/handlers/range-handlers.ts';

@@ -9,7 +9,7 @@ import type { Clock } from '../../runtime/clock.ts';
 import type { OutgoingRequest } from '../../wire/outgoing-request.ts';
 import type { PlainValue } from '../../wire/value-form.ts';
 import type { ClusterAnswer, GetAnswer, KeyAnswer, WriteOutcome, Written } from '../answers.ts';
-import type { PipelineEvents, PipelineStream } from '../channel.ts';
+import type { PipelineEvents, PipelineStream } from '../pipeline-stream.ts';
 
 /** One try of a call at one node, as the call and the sender see it. */
 export interface Attempt {

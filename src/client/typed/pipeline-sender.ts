@@ -4,7 +4,7 @@ import { PipelineMessageWriter } from '../../wire/pipeline-call-codec.ts';
 import type { PlainValue } from '../../wire/value-form.ts';
 import type { GetAnswer, WriteOutcome, Written } from '../answers.ts';
 import { getAnswer, outcomeAnswer, sumAnswer, writeAnswer } from '../answers.ts';
-import type { PipelineStream } from '../channel.ts';
+import type { PipelineStream } from '../pipeline-stream.ts';
 import type { Attempt, CallAnswer, Sender, SenderInit } from './attempt.ts';
 import { InFlightWindow } from './in-flight-window.ts';
 
