@@ -42,6 +42,7 @@ interface StoredPlace {
   readonly enteredAt: Readonly<Record<string, number>>;
 }
 
+/** Encodes a ring as a {@link StoredRing}. */
 export function formatRing(ring: Ring): string {
   return JSON.stringify({
     epoch: ring.epoch,

@@ -22,6 +22,8 @@ interface Batch {
 }
 
 const batchRecordsMax = 256;
+/** A new write may need a Paxos round, and larger bursts delay a busy node's heartbeats. */
+const batchNewRecordsMax = 64;
 const batchBytesMax = 512 * 1024;
 const batchesInFlightMax = 4;
 const retryMsMax = 15_000;
@@ -86,7 +88,8 @@ export class Importer {
     this.#batch.records.set(id, record);
     this.#batch.bytes += bytes;
     this.#batch.asNew = asNew;
-    if (this.#batch.records.size >= batchRecordsMax) await this.#send();
+    if (this.#batch.records.size >= (asNew ? batchNewRecordsMax : batchRecordsMax))
+      await this.#send();
   }
 
   #isNew({ entry, line }: ImportRecord): boolean {
