@@ -1,4 +1,3 @@
-import { encodeText } from '../base/bytes.ts';
 import { parseChoice } from '../model/choices.ts';
 import { parseKey } from '../model/key-spelling.ts';
 import type { MigrationStep } from '../node/migration/migrate.ts';
@@ -6,6 +5,7 @@ import { byteKeyModes } from '../node/migration/migrated-records.ts';
 import type { MigrationReport } from '../node/migration/migration-report.ts';
 import { SystemClock } from '../runtime/system-clock.ts';
 import { SystemRandom } from '../runtime/system-random.ts';
+import { keyBytes } from './backup/import-item.ts';
 import { defineCommand, type Flag } from './command.ts';
 import { exitCodes, usageError } from './exit-code.ts';
 import { optional, optionalList, outputFlag, preset, toggle } from './flags.ts';
@@ -90,8 +90,7 @@ export const migrateCommand = defineCommand({
 function parsePrefixes(text: string): readonly Uint8Array[] {
   return text.split(',').map((word) => {
     if (word === '') throw usageError('--number-prefix contains an empty prefix');
-    const prefix = parseKey(word);
-    return typeof prefix === 'string' ? encodeText(prefix) : prefix;
+    return keyBytes(parseKey(word));
   });
 }
 

@@ -121,7 +121,9 @@ export class GoldenFixture {
     for (const client of this.clients) {
       await until('all nodes serve reads', async () => {
         const { clock, nodes } = await client.describeCluster();
-        return clock === 'agrees' && nodes.every(({ servesReads }) => servesReads);
+        // A rebuild begins only after the longest possible request has ended.
+        const whole = nodes.filter(({ name }) => optionsOf(name).rebuild !== true);
+        return clock === 'agrees' && whole.every(({ servesReads }) => servesReads);
       });
     }
     return this.clients[0] ?? assert.fail();

@@ -22,6 +22,7 @@ import { ownRun } from '../../src/storage/directory/process-life.ts';
 import { encodeHint, hintRowKey } from '../../src/storage/hint-row.ts';
 import { LmdbTables } from '../../src/storage/lmdb-tables.ts';
 import type { Change } from '../../src/storage/tables.ts';
+import { runCli } from '../support/processes.ts';
 import { fixtureNodes, fixtureTimeMs, GoldenFixture, readAll } from './golden-fixture.ts';
 import { migratedReadings } from './migrated-readings.ts';
 
@@ -123,6 +124,15 @@ describe('migration from data format 1', { concurrency: 2 }, () => {
       Object.values(found).map(({ value }) => value),
       [undefined, 'text:hinted', 'text:string user:*', 'text:string user:1', undefined, undefined],
     );
+  });
+
+  it('reports a dry run with repeated prefixes and changes nothing', async (t) => {
+    const fixture = new GoldenFixture(t, 'format-1');
+    const flags = ['--dry-run', '--number-prefix=user:', '--number-prefix=order:', '--output=json'];
+    const { stdout, stderr } = await runCli(['migrate', fixture.path('data'), ...flags]);
+    assert.ok(stdout.includes('{"from":"user:*","to":["user:42","user:*"]}'), stdout + stderr);
+    assert.match(stderr, /collision: 200 .* text:200/);
+    assert.equal(existsSync(fixture.path('data/replica0/journal')), false);
   });
 
   it('rejects incomplete, foreign, corrupt and running sources', async (t) => {
