@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { connectClient } from '../support/simulated-client.ts';
 import { SimulatedCluster } from '../support/simulated-cluster.ts';
 
 const add = { kind: 'add', by: 1n } as const;
@@ -20,5 +21,20 @@ describe('a conditional write over a link with a round trip of 300 ms', () => {
     await cluster.time.advance(60_000);
     await cluster.writeIf('replica1', 7, add);
     assert.ok((await cluster.writeIf('replica1', 7, add, { timeoutMs: 400 })).isApplied);
+  });
+});
+
+describe('a client whose key has a first replica with congested peer links', () => {
+  it('sends conditional writes to another replica after one timeout', async () => {
+    const cluster = await SimulatedCluster.start({ nodes: 3, isDurable: true });
+    const { network, time } = cluster;
+    network.delayMs = (...ends) => (ends.includes('replica0') ? 700 : 1);
+    const client = await time.settle(connectClient(cluster));
+    await time.advance(5_000);
+    await time.settle(Promise.allSettled([client.increment(7)]));
+    for (const key of [8, 9, 10]) {
+      const { explanation } = await time.settle(client.increment(key, 1, { explain: true }));
+      assert.equal(explanation?.coordinator, 'replica1');
+    }
   });
 });

@@ -16,7 +16,7 @@ import type { SlowReads } from './slow-reads.ts';
 export interface CallSurroundings {
   readonly clock: Clock;
   readonly random: Random;
-  readonly links: Pick<ClusterLinks, 'choose' | 'isAnyUp' | 'problem'>;
+  readonly links: Pick<ClusterLinks, 'stalled' | 'choose' | 'isAnyUp' | 'problem'>;
   readonly deadlines: Deadlines<OpenCall>;
   /** Tells reads that they are slow; `undefined` without hedging. */
   readonly slowReads: SlowReads | undefined;
@@ -205,7 +205,10 @@ export class Call<Result> implements Attempt, OpenCall {
     const nowMs = clock.monotonicMs();
     if (speaksAgainstNode(failure, this.outgoing.level)) {
       link.score.failed(nowMs);
-      if (failure.error.code !== 'OVERLOADED') link.suspect();
+      if (failure.error.code !== 'OVERLOADED') {
+        link.suspect();
+        links.stalled.noteFailure(link.name, this.sentAtMs, nowMs);
+      }
     }
     this.#failed = [...this.#failed, link];
     this.#lastError = failure.error;

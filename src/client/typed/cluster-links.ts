@@ -8,6 +8,7 @@ import { cheapestLink } from './link-choice.ts';
 import { NodeLink, type NodeLinkComponents } from './node-link.ts';
 import { knownRingOf, Routes } from './routes.ts';
 import type { Seeds } from './seeds.ts';
+import { StalledNodes } from './stalled-nodes.ts';
 
 /**
  * The links to all nodes of a cluster. The first node that answers lists the others; the list is
@@ -32,6 +33,7 @@ const refreshMs = 15_000;
 const relistMs = 2_000;
 
 export class ClusterLinks {
+  readonly stalled = new StalledNodes();
   readonly #components: ClusterLinksComponents & NodeLinkComponents;
   readonly #init: ClusterLinksInit;
   #links: NodeLink[] = [];
@@ -71,7 +73,7 @@ export class ClusterLinks {
   /**
    * The node to send a call to: the best of the key's replicas, otherwise the best of all. Conditional
    * writes of a key go to its first replica, where they wait in line: at several nodes they would outvote
-   * each other. So they leave it only when it seems frozen, and not when another one is faster.
+   * each other. So they leave it only when it is frozen or stalled, not when another one is faster.
    *
    * @param avoided nodes not to use.
    * @returns a node that is too busy only if all are; `undefined` if none is left.
@@ -86,8 +88,9 @@ export class ClusterLinks {
     const isEligible = (link: NodeLink) => this.#isUsable(link) && !avoided.includes(link);
     const isFree = (link: NodeLink) =>
       isEligible(link) && !link.isFrozen && !link.isTooBusyFor(withinMs);
+    const isSound = (link: NodeLink) => isFree(link) && !this.stalled.has(link.name, nowMs);
     return (
-      (outgoing.conditional && replicas.find(isFree)) ??
+      (outgoing.conditional && (replicas.find(isSound) ?? replicas.find(isFree))) ??
       cheapestLink(replicas, isEligible, nowMs, withinMs) ??
       cheapestLink(this.#links, isEligible, nowMs, withinMs)
     );

@@ -8,6 +8,7 @@ import { Call } from '../../../src/client/typed/call.ts';
 import { Latencies } from '../../../src/client/typed/latencies.ts';
 import type { NodeLink } from '../../../src/client/typed/node-link.ts';
 import { RetryBudget } from '../../../src/client/typed/retry-policy.ts';
+import { StalledNodes } from '../../../src/client/typed/stalled-nodes.ts';
 import { parseAttempt } from '../../../src/model/attempt.ts';
 import { formatVersion } from '../../../src/model/version.ts';
 import { Deadlines } from '../../../src/runtime/deadlines.ts';
@@ -134,7 +135,7 @@ describe('a write that may have been applied', () => {
         const around = {
           clock,
           random: new SeededRandom(1),
-          links: { choose: () => link, isAnyUp: true, problem: '' },
+          links: { stalled: new StalledNodes(), choose: () => link, isAnyUp: true, problem: '' },
           deadlines: new Deadlines<OpenCall>(clock, 1, (call) => call.onDeadline()),
           slowReads: undefined,
           latencies: new Latencies(),

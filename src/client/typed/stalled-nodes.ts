@@ -1,0 +1,20 @@
+/** A faster failure costs the caller little, or comes from a retry that had no time left. */
+const stallMsMin = 250;
+const avoidMs = 30_000;
+
+/**
+ * Nodes that recently held a call for a long time and then failed it. A node with congested peer
+ * links answers clients promptly, so it never looks frozen, yet its conditional writes time out.
+ * Nodes are tracked by name because their connections are replaced after a failure.
+ */
+export class StalledNodes {
+  readonly #untilMs = new Map<string | undefined, number>();
+
+  noteFailure(node: string | undefined, sentAtMs: number, nowMs: number): void {
+    if (nowMs - sentAtMs >= stallMsMin) this.#untilMs.set(node, nowMs + avoidMs);
+  }
+
+  has(node: string | undefined, nowMs: number): boolean {
+    return nowMs < (this.#untilMs.get(node) ?? Number.NEGATIVE_INFINITY);
+  }
+}
