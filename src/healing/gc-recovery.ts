@@ -11,6 +11,7 @@ import { askReplica } from './ask-replica.ts';
 import { recoverOutcome } from './gc-consensus.ts';
 import { Pause } from './pause.ts';
 
+/** Dependencies of {@link GcRecovery}. */
 export interface GcRecoveryContext extends NodeContext {
   readonly ring: RingKeeper;
   readonly floors: TokenFloors;

@@ -2,12 +2,12 @@ import { bytesToMapKey } from '../base/bytes.ts';
 import { requestLifeMsMax } from '../base/limits.ts';
 import { TokenSet } from '../model/token-set.ts';
 import { compareVersions, formatVersion, type Version } from '../model/version.ts';
-import { visibleVersion } from '../replica/visible-version.ts';
 import type { Timer } from '../runtime/clock.ts';
 import type { NodeContext } from '../runtime/node-context.ts';
 import type { DebtLedger } from '../storage/debt-ledger.ts';
 import type { Storage } from '../storage/storage.ts';
 import type { TokenFloors } from '../storage/token-floors.ts';
+import { visibleVersion } from '../storage/visible-version.ts';
 
 /**
  * Finishes conditional writes whose coordinators died between their votes and the store. The next

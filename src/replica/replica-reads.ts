@@ -13,7 +13,7 @@ import type { Clock } from '../runtime/clock.ts';
 import type { NodeContext } from '../runtime/node-context.ts';
 import type { Storage } from '../storage/storage.ts';
 import type { TokenFloors } from '../storage/token-floors.ts';
-import { visibleVersion } from './visible-version.ts';
+import { visibleVersion } from '../storage/visible-version.ts';
 
 /** The read side of a replica. For absent keys it answers with the floor of their token. */
 export interface ReplicaReadsContext extends NodeContext {

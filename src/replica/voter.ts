@@ -30,9 +30,9 @@ import type { Promises } from '../storage/promises.ts';
 import type { Storage } from '../storage/storage.ts';
 import { StorageError } from '../storage/storage-error.ts';
 import type { TokenFloors } from '../storage/token-floors.ts';
+import { visibleVersion } from '../storage/visible-version.ts';
 import type { Admission } from './admission.ts';
 import type { ReplicaReads } from './replica-reads.ts';
-import { visibleVersion } from './visible-version.ts';
 
 /**
  * A replica's part in deciding which conditional write comes next for a key: an acceptor of Paxos with

@@ -174,7 +174,8 @@ class LivenessRun {
     const updates = keysOf(this.#profile).map((key) => {
       const update = async () => {
         const node = this.#random.pick(this.#serving(healthy()));
-        assert.equal((await this.#clients.update(node, key)).outcome, 'ok');
+        const { kind, outcome } = await this.#clients.update(node, key);
+        assert.equal(outcome, 'ok', `${kind} via ${node}: ${outcome}`);
       };
       return this.#prober.expect(`recovery: contended key ${Buffer.from(key)}`, update, true);
     });

@@ -1,6 +1,6 @@
 import { compareVersions, floorVersion, type Version } from '../model/version.ts';
 import { isAbsentBefore } from '../model/versioned-value.ts';
-import type { Storage } from '../storage/storage.ts';
+import type { Storage } from './storage.ts';
 
 /**
  * The version that a read of a key reports. The GC threshold stands in for absent keys only: a live
