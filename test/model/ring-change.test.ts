@@ -82,10 +82,15 @@ describe('a ring that changes', () => {
 
   it('comes back from its text, and nothing else does', () => {
     const begun = beginChange(ringOf('a', 'b', 'c', 'd'), changeTo(evenOwners(['d', 'b', 'a'])));
-    const ring = moveOn(begun, 20, () => false) ?? begun;
+    const ring = new Ring({
+      ...(moveOn(begun, 20, () => false) ?? begun),
+      versionBaseline: 2n ** 60n + 1n,
+    });
     const text = formatRing(ring);
     const back = parseRing(text);
-    assert.deepEqual(JSON.stringify(back), JSON.stringify(ring));
+    const exact = (_name: string, value: unknown) =>
+      typeof value === 'bigint' ? `${value}n` : value;
+    assert.deepEqual(JSON.stringify(back, exact), JSON.stringify(ring, exact));
     assert.equal(back?.holds('d', 3), ring.holds('d', 3));
     assert.ok(text.length < 4_000, `${text.length} characters`);
     for (const other of ['', '{}', '7', text.slice(1), text.replace('"hash"', '"x"').slice(3)]) {

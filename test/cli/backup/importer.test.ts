@@ -237,7 +237,7 @@ describe('an import', () => {
         return entries.map(() => 'stored');
       };
       const { problem } = await run(1, { asNew: true, prefix });
-      assert.equal(sent.length, mayHaveApplied ? 111 : 111 + 64);
+      assert.equal(sent.length, mayHaveApplied ? 64 : 64 + 111);
       assert.equal(problem, mayHaveApplied ? 3 : undefined);
     }
     assert.match(said.join(), /lines up to 29 are done: .* --from-line 30/);
