@@ -6,7 +6,7 @@ import type { RingChanges } from '../healing/ring-changes.ts';
 import type { ClockMonitor } from '../model/clock-monitor.ts';
 import type { HybridClock } from '../model/hybrid-clock.ts';
 import type { RingKeeper } from '../model/ring.ts';
-import { nextEpoch } from '../model/ring-change.ts';
+import { withBaseline } from '../model/ring-change.ts';
 import { readClock } from '../runtime/clock.ts';
 import type { NodeContext } from '../runtime/node-context.ts';
 import { RepeatedWarnings } from '../runtime/repeated-warnings.ts';
@@ -70,7 +70,7 @@ export class BaselineKeeper {
     await this.#ringChanges.decide((current) =>
       current.versionBaseline > restoredClock
         ? undefined
-        : nextEpoch(current, { versionBaseline: this.#trustedClock() }),
+        : withBaseline(current, this.#trustedClock()),
     );
     // A link delivers the new ring before any request, so a response proves that the peer has it.
     const live = ring.current.nodes.filter((node) => replicas.servesReads(node));
@@ -97,9 +97,7 @@ export class BaselineKeeper {
     this.#warnings.warn(reuseWarning, {});
     // A failure means that no majority is connected; the next link that comes up retries.
     this.#removing ??= this.#ringChanges
-      .decide((current) =>
-        current.versionBaseline === 0n ? undefined : nextEpoch(current, { versionBaseline: 0n }),
-      )
+      .decide((current) => (current.versionBaseline === 0n ? undefined : withBaseline(current, 0n)))
       .catch((error: unknown) => {
         logger.warn('removing the version baseline failed', { reason: String(error) });
       })

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { evenOwners } from '../../src/model/ring.ts';
-import { beginChange, moveOn } from '../../src/model/ring-change.ts';
+import { beginChange, moveOn, withBaseline } from '../../src/model/ring-change.ts';
 import { allTokens, TokenSet } from '../../src/model/token-set.ts';
 import { isFencedOff } from '../../src/replica/ring-fence.ts';
 import { numberKey } from '../model/samples.ts';
@@ -21,6 +21,18 @@ describe('a replica whose ring has changed', () => {
     assert.deepEqual([reading(7, 2), reading(7, 3), reading(7, 4)], [true, false, false]);
     assert.equal(reading(8, 2), false, 'the epochs of other tokens do not matter');
     assert.equal(reading(7), false, 'nobody counts the answer');
+  });
+
+  it('rejects a proposal that was planned under the previous version baseline', () => {
+    const restored = withBaseline(ring, 5n);
+    const accept = {
+      operation: 'accept',
+      key: numberKey(200),
+      ballot: record.version,
+      proposal: record,
+    } as const;
+    assert.equal(isFencedOff(restored, { ...accept, epoch: ring.epoch }), true);
+    assert.equal(isFencedOff(restored, { ...accept, epoch: restored.epoch }), false);
   });
 
   it('refuses stores like questions, for a late store would count like any other', () => {
