@@ -1,7 +1,7 @@
 import { QuorateError } from '../base/quorate-error.ts';
 import { listedAnswer } from '../client/answers.ts';
 import type { NodeClient } from '../client/node-client.ts';
-import { pause } from '../client/recipes/context.ts';
+import { pause } from '../client/typed/backoff.ts';
 import { watchRequest } from '../client/typed/range-requests.ts';
 import { type Turning, WatchCall } from '../client/typed/watch-call.ts';
 import { formatKey } from '../model/key-spelling.ts';

@@ -1,5 +1,5 @@
-import type { LogData } from '../runtime/logger.ts';
-import type { NodeContext } from '../runtime/node-context.ts';
+import type { Clock } from '../runtime/clock.ts';
+import type { LogData, Logger } from '../runtime/logger.ts';
 
 /** Nodes that start together fail to connect for a moment, which deserves no warning. */
 const graceMs = 5_000;
@@ -7,12 +7,12 @@ const reasonsMax = 8;
 
 /** Logs why connections to a peer or server keep failing, once per cause and outage. */
 export class ConnectFailureLog {
-  readonly #context: Pick<NodeContext, 'clock' | 'logger'>;
+  readonly #context: { readonly clock: Clock; readonly logger: Logger };
   readonly #event: string;
   readonly #logged = new Set<string>();
   #sinceMs: number | undefined;
 
-  constructor(context: Pick<NodeContext, 'clock' | 'logger'>, event: string) {
+  constructor(context: { readonly clock: Clock; readonly logger: Logger }, event: string) {
     this.#event = event;
     this.#context = context;
   }

@@ -1,4 +1,4 @@
-import type { ClockReading } from '../model/clock-monitor.ts';
+import type { ClockReading } from '../model/clock-reading.ts';
 import type { NodeNews } from '../model/node-news.ts';
 import {
   type ReplicaReply,

@@ -1,3 +1,4 @@
+import type { ClockReading } from './clock-reading.ts';
 import { ForwardClockSteps } from './forward-clock-steps.ts';
 
 /**
@@ -24,12 +25,6 @@ const clocksForMedianMin = 3;
 
 /** `apart` blocks all writes; `uncompared` blocks last-write-wins writes (ONE, TWO, THREE). */
 export type ClockVerdict = 'agrees' | 'uncompared' | 'apart';
-
-/** Simultaneous readings of a node's wall clock and monotonic clock. */
-export interface ClockReading {
-  readonly realtimeMs: number;
-  readonly monotonicMs: number;
-}
 
 interface Sample {
   readonly aheadMs: number;

@@ -1,20 +1,20 @@
 import { QuorateError, type QuorateErrorCode } from '../base/quorate-error.ts';
 import type { LinkSet } from '../cluster/link-set.ts';
 import { quorumsOf } from '../coordinator/replica-plan.ts';
+import type { ClockMonitor } from '../model/clock-monitor.ts';
 import { type ConsistencyLevel, isLinearizable } from '../model/consistency-level.ts';
+import type { DiskNumbers } from '../model/disk-numbers.ts';
 import { type NodeHealth, type RequestKind, requestKinds } from '../model/node-health.ts';
 import { isMet, type Quorum } from '../model/quorum-tally.ts';
 import { canStore } from '../model/replica-messages.ts';
 import type { Ring } from '../model/ring.ts';
 import { readClock, type Timer } from '../runtime/clock.ts';
 import type { NodeContext } from '../runtime/node-context.ts';
-import type { ClockSupervisor } from './clock-supervisor.ts';
-import type { Disk } from './disk.ts';
 import { RecentFailures } from './recent-failures.ts';
 
 interface HealthContext extends NodeContext {
-  readonly clocks: ClockSupervisor;
-  readonly disk: Pick<Disk, 'measure'>;
+  readonly clocks: { readonly monitor: ClockMonitor; readonly versionLeadMs: number };
+  readonly disk: { measure(): Promise<DiskNumbers | undefined> };
   readonly links: Pick<LinkSet, 'isLive' | 'linkTo' | 'standingOf'>;
 }
 

@@ -1,4 +1,4 @@
-import type { ClockReading } from '../model/clock-monitor.ts';
+import type { ClockReading } from '../model/clock-reading.ts';
 
 /**
  * All that the code outside `runtime/` knows of time. It is passed to constructors, so that the

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { beforeEach, describe, it } from 'node:test';
-import { ClockMonitor, type ClockReading } from '../../src/model/clock-monitor.ts';
+import { ClockMonitor } from '../../src/model/clock-monitor.ts';
+import type { ClockReading } from '../../src/model/clock-reading.ts';
 
 /** The two clocks of a node, and pings to others. */
 class PingedNode {

@@ -1,7 +1,6 @@
 import type { Clock } from '../../runtime/clock.ts';
 import type { Random } from '../../runtime/random.ts';
 import type { KeyEntry, WriteOutcome } from '../answers.ts';
-import { onAbort } from '../on-abort.ts';
 import type { CallOptions, PutCondition } from '../typed/key-view.ts';
 import type { Change, WatchOptions } from '../typed/range-options.ts';
 import type { OpenWork } from './open-work.ts';
@@ -46,34 +45,3 @@ export function isHeldBy(holder: string, { value }: KeyEntry<unknown>): boolean 
     typeof value === 'object' && value !== null && 'holder' in value && value.holder === holder
   );
 }
-
-/** Waits; a signal that is aborted ends the wait. */
-export function pause(
-  { clock }: Pick<RecipeContext, 'clock'>,
-  ms: number,
-  signal?: AbortSignal,
-): Promise<void> {
-  return new Promise((resolve) => {
-    const end = () => {
-      timer.cancel();
-      stopListening?.();
-      resolve();
-    };
-    const timer = clock.schedule(ms, end);
-    const stopListening = signal && onAbort(signal, end);
-    if (signal?.aborted) end();
-  });
-}
-
-/** How long to wait before the next try: longer each time, and partly by chance. */
-export function restMs(
-  { random }: Pick<RecipeContext, 'random'>,
-  tries: number,
-  maxMs = restMsMax,
-): number {
-  const longestMs = Math.min(restMsMin * 2 ** tries, maxMs);
-  return longestMs * (0.5 + random.fraction() / 2);
-}
-
-const restMsMin = 25;
-const restMsMax = 500;

@@ -1,7 +1,8 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import { drawId } from '../../runtime/random.ts';
 import type { KeyEntry } from '../answers.ts';
-import { type HeldValue, isHeldBy, pause, type RecipeContext, restMs } from './context.ts';
+import { pause, restMs } from '../typed/backoff.ts';
+import { type HeldValue, isHeldBy, type RecipeContext } from './context.ts';
 
 /** Whether a key was created, or what is there instead. */
 export type Creation =

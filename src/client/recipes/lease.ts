@@ -2,7 +2,8 @@ import { QuorateError } from '../../base/quorate-error.ts';
 import type { Timer } from '../../runtime/clock.ts';
 import type { WriteOutcome } from '../answers.ts';
 import { abortWith } from '../on-abort.ts';
-import { type HeldValue, isHeldBy, pause, type RecipeContext, restMs } from './context.ts';
+import { pause, restMs } from '../typed/backoff.ts';
+import { type HeldValue, isHeldBy, type RecipeContext } from './context.ts';
 import type { Creation } from './create.ts';
 
 /** What the holder of a lock gets. */

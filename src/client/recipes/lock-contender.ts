@@ -1,5 +1,6 @@
 import { QuorateError } from '../../base/quorate-error.ts';
-import { pause, type RecipeContext, restMs } from './context.ts';
+import { pause, restMs } from '../typed/backoff.ts';
+import type { RecipeContext } from './context.ts';
 import { create } from './create.ts';
 import { Lease } from './lease.ts';
 import { LockQueue, type TicketOwner } from './lock-queue.ts';

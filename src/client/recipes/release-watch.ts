@@ -1,4 +1,5 @@
-import { pause, type RecipeContext, restMs } from './context.ts';
+import { pause, restMs } from '../typed/backoff.ts';
+import type { RecipeContext } from './context.ts';
 
 /** Wakes the local waiters of a lock when its key becomes absent. They all share one watch. */
 export class ReleaseWatch {

@@ -7,11 +7,6 @@ import { inspect, types } from 'node:util';
 import { timeoutMsMax, timerMsMax, ttlMsMax } from '../../base/limits.ts';
 import { QuorateError, type QuorateErrorCode } from '../../base/quorate-error.ts';
 import { consistencyLevels, parseConsistencyLevel } from '../../model/consistency-level.ts';
-import type { ClaimOptions } from '../recipes/claim.ts';
-import type { LeadOptions } from '../recipes/lead.ts';
-import { leaseMsMin } from '../recipes/lease.ts';
-import type { LockOptions } from '../recipes/lock.ts';
-import type { RunOnceOptions } from '../recipes/run-once.ts';
 import type { Codec } from './codec.ts';
 import { sharedOptions } from './deprecated.ts';
 import type {
@@ -26,7 +21,7 @@ import type {
 } from './key-view.ts';
 import type { ListRange, WatchOptions, WatchRange } from './range-options.ts';
 
-interface Rule {
+export interface Rule {
   readonly holds: (value: unknown) => boolean;
   /** Converts an alternative spelling to one that `holds` accepts. */
   readonly normalize?: (value: unknown) => unknown;
@@ -39,7 +34,7 @@ interface Rule {
 export type OptionRules = Readonly<Record<string, Rule | 'ignored'>>;
 
 /** A rule for each option that one place takes. */
-type Rules<Options> = { readonly [Name in keyof Required<Options>]: Rule };
+export type Rules<Options> = { readonly [Name in keyof Required<Options>]: Rule };
 
 const levels: readonly unknown[] = consistencyLevels;
 const consistency: Rule = {
@@ -59,11 +54,11 @@ function milliseconds(max: number): Rule {
   };
 }
 
-const signal: Rule = {
+export const signal: Rule = {
   holds: (value) => typeof value === 'object' && value !== null && 'aborted' in value,
   form: 'an AbortSignal, which an AbortController has as its signal',
 };
-const ttlMs: Rule = { ...milliseconds(ttlMsMax), code: 'INVALID_TTL' };
+export const ttlMs: Rule = { ...milliseconds(ttlMsMax), code: 'INVALID_TTL' };
 const onlyTrue: Rule = { holds: (value) => value === true, form: 'true, or left out' };
 const version: Rule = {
   holds: (value) => typeof value === 'string' && value !== '',
@@ -114,16 +109,6 @@ export const watchRange: Rules<WatchRange> = {
   includeCurrent: truth,
 };
 export const watchOptions: Rules<WatchOptions> = { signal };
-
-const leaseTtlMs: Rule = {
-  holds: (value) => typeof value === 'number' && value >= leaseMsMin && value <= timerMsMax,
-  form: `a number of milliseconds, from ${leaseMsMin.toLocaleString('en')} to ${timerMsMax.toLocaleString('en')}`,
-  code: 'INVALID_TTL',
-};
-
-export const lockOptions: Rules<LockOptions & LeadOptions> = { ttlMs: leaseTtlMs, signal };
-export const claimOptions: Rules<ClaimOptions> = { ttlMs: leaseTtlMs, keepMs: ttlMs };
-export const runOnceOptions: Rules<RunOnceOptions> = { ttlMs };
 
 export const viewOptions: OptionRules = withSharedOptions<ViewOptions>({
   prefix: text,

@@ -2,8 +2,8 @@ import { QuorateError } from '../../base/quorate-error.ts';
 import type { Clock, Timer } from '../../runtime/clock.ts';
 import type { Random } from '../../runtime/random.ts';
 import { abortWith } from '../on-abort.ts';
-import { pause, restMs } from '../recipes/context.ts';
 import type { Connection } from './attempt.ts';
+import { pause, restMs } from './backoff.ts';
 import type { ClusterLinks } from './cluster-links.ts';
 import type { NodeLink } from './node-link.ts';
 

@@ -4,7 +4,7 @@ import { QuorateError } from '../../base/quorate-error.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Random } from '../../runtime/random.ts';
 import { callListener } from '../call-listener.ts';
-import { pause, restMs } from '../recipes/context.ts';
+import { pause, restMs } from './backoff.ts';
 import type { Change, ListedEntry } from './range-options.ts';
 
 /** What a mirror is made of. */

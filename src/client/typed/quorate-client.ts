@@ -12,6 +12,7 @@ import { type LeadOptions, lead } from '../recipes/lead.ts';
 import type { HeldLock } from '../recipes/lease.ts';
 import { type LockOptions, lock } from '../recipes/lock.ts';
 import { OpenWork } from '../recipes/open-work.ts';
+import { claimOptions, lockOptions, runOnceOptions } from '../recipes/options.ts';
 import { type Run, type RunOnceOptions, runOnce } from '../recipes/run-once.ts';
 import { resolveAddress } from '../resolve-address.ts';
 import { CallingView, type CallingViewInit } from './calling-view.ts';
@@ -20,10 +21,7 @@ import {
   checkCodec,
   checkOptions,
   checkWork,
-  claimOptions,
   connectOptions,
-  lockOptions,
-  runOnceOptions,
   viewOptions,
   type WorkArguments,
 } from './checked-arguments.ts';

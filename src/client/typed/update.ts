@@ -2,7 +2,7 @@ import { QuorateError } from '../../base/quorate-error.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Random } from '../../runtime/random.ts';
 import type { KeyEntry, Written } from '../answers.ts';
-import { pause } from '../recipes/context.ts';
+import { pause } from './backoff.ts';
 import type { Key, KeyView, PutOptions } from './key-view.ts';
 
 /**

@@ -4,7 +4,7 @@ import type { Ring } from '../../model/ring.ts';
 import { ringOfOrigin } from '../../model/ring-origin.ts';
 import { silentLogger } from '../../runtime/logger.ts';
 import type { ServerAddress } from './connection.ts';
-import { memberPath, membersPath } from './registration-keeper.ts';
+import { memberPath, membersPath } from './paths.ts';
 import type { KeeperComponents } from './session-keeper.ts';
 import {
   type ClusterStatus,

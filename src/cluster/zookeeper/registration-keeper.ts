@@ -1,6 +1,7 @@
 import { formatHostPort } from '../../model/node-address.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import type { NodeContext } from '../../runtime/node-context.ts';
+import { memberPath } from './paths.ts';
 import { decodeMember, encodeMember, type MemberRecord } from './znode-data.ts';
 import { ZookeeperError } from './zookeeper-error.ts';
 import type { ZnodeValue, ZookeeperSession } from './zookeeper-session.ts';
@@ -110,13 +111,6 @@ export class RegistrationKeeper {
     this.#registeredIn = this.#session.sessionId;
     this.#logger.info('registered in ZooKeeper', { czxid: czxid?.toString(16) });
   }
-}
-
-/** The path of the registrations below the root. */
-export const membersPath = '/members';
-
-export function memberPath(node: string): string {
-  return `${membersPath}/${node}`;
 }
 
 function describe({ host, port, incarnation }: MemberRecord): string {

@@ -1,8 +1,9 @@
 /** Requests that arrive twice. */
+
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { claim } from '../../../src/client/recipes/claim.ts';
-import { pause } from '../../../src/client/recipes/context.ts';
+import { pause } from '../../../src/client/typed/backoff.ts';
 import { MemoryKeys } from '../../support/memory-keys.ts';
 
 describe('claim', () => {

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { acquire } from '../../../src/client/recipes/acquire.ts';
-import { pause, type RecipeContext } from '../../../src/client/recipes/context.ts';
+import type { RecipeContext } from '../../../src/client/recipes/context.ts';
 import { lock } from '../../../src/client/recipes/lock.ts';
+import { pause } from '../../../src/client/typed/backoff.ts';
 import { MemoryKeys } from '../../support/memory-keys.ts';
 
 const queueKey = 'lock:a#quorate-waiters';

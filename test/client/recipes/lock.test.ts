@@ -1,10 +1,12 @@
 /** Locks in virtual time: processes that sleep and die, answers that are lost, clocks that disagree. */
+
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
-import { pause, type RecipeContext } from '../../../src/client/recipes/context.ts';
+import type { RecipeContext } from '../../../src/client/recipes/context.ts';
 import type { HeldLock } from '../../../src/client/recipes/lease.ts';
 import { lock } from '../../../src/client/recipes/lock.ts';
+import { pause } from '../../../src/client/typed/backoff.ts';
 import { MemoryKeys } from '../../support/memory-keys.ts';
 import type { SimulatedHost } from '../../support/simulated-time.ts';
 

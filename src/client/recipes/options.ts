@@ -1,0 +1,19 @@
+/** Validation rules for the options of the recipes. */
+
+import { timerMsMax } from '../../base/limits.ts';
+import { type Rule, type Rules, signal, ttlMs } from '../typed/checked-arguments.ts';
+import type { ClaimOptions } from './claim.ts';
+import type { LeadOptions } from './lead.ts';
+import { leaseMsMin } from './lease.ts';
+import type { LockOptions } from './lock.ts';
+import type { RunOnceOptions } from './run-once.ts';
+
+const leaseTtlMs: Rule = {
+  holds: (value) => typeof value === 'number' && value >= leaseMsMin && value <= timerMsMax,
+  form: `a number of milliseconds, from ${leaseMsMin.toLocaleString('en')} to ${timerMsMax.toLocaleString('en')}`,
+  code: 'INVALID_TTL',
+};
+
+export const lockOptions: Rules<LockOptions & LeadOptions> = { ttlMs: leaseTtlMs, signal };
+export const claimOptions: Rules<ClaimOptions> = { ttlMs: leaseTtlMs, keepMs: ttlMs };
+export const runOnceOptions: Rules<RunOnceOptions> = { ttlMs };
