@@ -1,3 +1,4 @@
+import { outboxBytesMax } from '../base/limits.ts';
 import { renewalDueOf } from '../certificates/expiry.ts';
 import { endOf } from '../certificates/identity.ts';
 import type { Proof } from '../certificates/proof.ts';
@@ -7,6 +8,7 @@ import { FollowedFile } from '../runtime/followed-file.ts';
 import type { Logger } from '../runtime/logger.ts';
 import { openFilesMax } from '../runtime/open-files.ts';
 import type { Random } from '../runtime/random.ts';
+import { memoryBudget } from '../runtime/resource-limits.ts';
 import { readTextFile } from '../runtime/text-file.ts';
 import { Audit } from './access/audit.ts';
 import { Guard } from './access/guard.ts';
@@ -24,6 +26,7 @@ import type { PortTls } from './tls-sockets.ts';
 
 interface DoorComponents extends Omit<GrpcServerComponents, 'outbox'> {
   readonly random: Random;
+  readonly memoryBytes?: number;
 }
 
 /** What listens to clients: gRPC and HTTP on one port. */
@@ -36,6 +39,7 @@ export class Door {
   constructor(given: DoorComponents, { hosts, tls, users, processes = 0 }: DoorOptions) {
     const { transportClock: clock, logger, random } = given;
     const outbox = new Outbox(clock, {
+      bytesMax: memoryBudget(outboxBytesMax, given.memoryBytes),
       cutOff: (peers) => {
         logger.warn('clients were cut off that do not read their answers', {
           clients: peers.size,

@@ -72,6 +72,8 @@ async function serve(
   const outdated = new Promise<QuorateError>((resolve) => {
     foundOutdated = (sentence) => resolve(usageError(sentence));
   });
+  // PID 1 ignores signals that have no handler, and a join can wait for minutes.
+  if (process.pid === 1) process.on('SIGTERM', abortStart).on('SIGINT', abortStart);
   const { QuorateNode } = await import('../node/quorate-node.ts');
   const node = await QuorateNode.open(
     {
@@ -114,6 +116,7 @@ async function serve(
   if (directory === undefined) logger.info('storage is in memory: a restart loses this copy');
   else logger.info('storage is durable', { directory });
   const toldToStop = stopRequest(logger);
+  process.off('SIGTERM', abortStart).off('SIGINT', abortStart);
   const toldToEnd = Promise.race([toldToStop, outdated]);
   const started = node.start().then(() => 'started' as const);
   let outcome: unknown = await Promise.race([started, toldToEnd]);
@@ -124,6 +127,10 @@ async function serve(
   }
   await stopInTime(node);
   if (outcome instanceof QuorateError) throw outcome;
+}
+
+function abortStart(signal: NodeJS.Signals): void {
+  process.exit(signal === 'SIGINT' ? 130 : 143);
 }
 
 /** How the node speaks TLS, and who may do what. */

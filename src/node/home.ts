@@ -8,6 +8,7 @@ import { defaultHintLimits, type HintLimits } from '../storage/debt-ledger.ts';
 import { DataDirectory } from '../storage/directory/data-directory.ts';
 import { RestoreMarker } from '../storage/restore-marker.ts';
 import { type Disk, type OpenDirectory, openDisk } from './disk.ts';
+import { retryJoin } from './join-retry.ts';
 import { type JoinedCluster, joinCluster } from './joining.ts';
 import { MemoryDirectory } from './memory-directory.ts';
 import { type NodeRingOptions, nodeRing } from './node-ring.ts';
@@ -115,7 +116,9 @@ async function join(
   const place = { host: host ?? known?.host, port: port ?? known?.port };
   const wish = { node, through, clusterName, clusterId, isRebuilding, ...place };
   try {
-    return await joinCluster(components, wish, identity?.credentialsFor());
+    return await retryJoin(components, wish, known !== undefined, () =>
+      joinCluster(components, wish, identity?.credentialsFor()),
+    );
   } catch (error: unknown) {
     const { code, message } = QuorateError.from(error);
     if (known === undefined || code !== 'CONNECTION_FAILED') throw error;

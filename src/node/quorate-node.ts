@@ -13,6 +13,7 @@ import type { RepairMode } from '../model/repair-mode.ts';
 import { type Clock, sleep } from '../runtime/clock.ts';
 import type { Logger } from '../runtime/logger.ts';
 import type { NodeContext } from '../runtime/node-context.ts';
+import { resourceLimits } from '../runtime/resource-limits.ts';
 import { SystemClock } from '../runtime/system-clock.ts';
 import { SystemRandom } from '../runtime/system-random.ts';
 import { AddressBook } from './address-book.ts';
@@ -147,7 +148,7 @@ export class QuorateNode {
       { ...parts, directory: components.directory, identity, onFailure },
       { ...options, clusterName },
     );
-    const context = { ...parts, ring: disk.ring };
+    const context = { ...parts, ring: disk.ring, memoryBytes: resourceLimits().memoryBytes };
     const addresses = new AddressBook(options.replicas, disk.ring);
     const marker = disk.restoreMarker;
     const restore = new ClusterRestore({ ...context, addresses, identity, marker });

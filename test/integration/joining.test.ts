@@ -102,8 +102,8 @@ describe('a node that no replicas file names', () => {
     ],
     [
       'at an address that others do not reach',
-      () => ({ join: through(), port: portOf(2), host: 'localhost.invalid' }),
-      /cannot listen on localhost.invalid/,
+      () => ({ join: through(), port: portOf(2), host: '192.0.2.1' }),
+      /cannot listen on 192.0.2.1/,
     ],
     [
       'with the certificate of another',

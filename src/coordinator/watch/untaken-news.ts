@@ -47,7 +47,7 @@ export class UntakenNews {
 }
 
 /** What is encoded and on its way to the sockets comes on top. */
-const heldBytesMax = 128 * 1024 * 1024;
+export const heldBytesMax = 128 * 1024 * 1024;
 /** Up to this size there is always room. */
 const smallBytesMax = 16 * 1024;
 const freeFactor = 4;

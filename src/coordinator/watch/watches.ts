@@ -4,8 +4,9 @@ import type { KeyRange } from '../../model/key-range.ts';
 import type { WatchNews, WatchQuery } from '../../model/range-request.ts';
 import type { RingKeeper } from '../../model/ring.ts';
 import type { Timer } from '../../runtime/clock.ts';
+import { memoryBudget } from '../../runtime/resource-limits.ts';
 import type { FeedContext } from './feed.ts';
-import { UntakenNews } from './untaken-news.ts';
+import { heldBytesMax, UntakenNews } from './untaken-news.ts';
 import { WatchedRange } from './watched-range.ts';
 import { Watcher } from './watcher.ts';
 
@@ -15,6 +16,7 @@ import { Watcher } from './watcher.ts';
  */
 export interface WatchesContext extends Omit<FeedContext, 'onChange'> {
   readonly ring: RingKeeper;
+  readonly memoryBytes?: number;
 }
 
 const watchersMax = 10_000;
@@ -27,13 +29,14 @@ const keysMax = 500_000;
 export class Watches {
   readonly #context: WatchesContext;
   readonly #ranges = new Map<string, WatchedRange>();
-  readonly #untaken = new UntakenNews();
+  readonly #untaken: UntakenNews;
   #open = 0;
   #timer: Timer | undefined;
   #isStopped = false;
 
   constructor(context: WatchesContext) {
     this.#context = context;
+    this.#untaken = new UntakenNews(memoryBudget(heldBytesMax, context.memoryBytes));
     context.ring.onChange((ring, before) => {
       if (ring.lastMove === before.lastMove) return;
       for (const range of this.#ranges.values()) range.followRing();
