@@ -33,7 +33,6 @@ export function parseWords(words: readonly Word[], { flags }: Command): ParsedWo
       'parse-numbers': false,
       'parse-positional-numbers': false,
       'dot-notation': false,
-      'duplicate-arguments-array': false,
       'unknown-options-as-args': true,
     })
     .help(false)
@@ -50,7 +49,12 @@ export function parseWords(words: readonly Word[], { flags }: Command): ParsedWo
   }
   const parsed = parser.parseSync(guarded);
   return {
-    flags: new Map(Object.keys(flags).map((name) => [name, readGiven(parsed[kebab(name)])])),
+    flags: new Map(
+      Object.keys(flags).map((name) => [
+        name,
+        readGiven(parsed[kebab(name)], flags[name]?.isRepeatable),
+      ]),
+    ),
     others: parsed._.map(String).map((text) => ({
       text: unguarded(text),
       isQuoted: text.startsWith(guard),
@@ -75,7 +79,11 @@ function spellOut(word: string, flags: Flags): string {
   return `${long}=${found.flag.isSwitch ? parseBoolean(value, long) : value}`;
 }
 
-function readGiven(value: unknown): Given {
+function readGiven(value: unknown, isRepeatable = false): Given {
+  if (Array.isArray(value)) {
+    const values = value.map((each) => readGiven(each));
+    return isRepeatable && !values.includes(false) ? values.join(',') : values.at(-1);
+  }
   return value === undefined || value === false ? value : unguarded(String(value));
 }
 

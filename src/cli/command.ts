@@ -28,6 +28,8 @@ export interface Flag<Value = unknown> {
   readonly choices?: readonly string[];
   /** Whether the value is comma-separated, so that a config file may give it as an array. */
   readonly isList?: true;
+  /** Whether repeating the flag extends its list. Otherwise the last occurrence wins. */
+  readonly isRepeatable?: true;
   /** Whether the environment and config file are ignored, because the flag changes what the command does. */
   readonly isCommandLineOnly?: true;
   /** Whether an argument such as `-1` is a number rather than an unknown flag. */

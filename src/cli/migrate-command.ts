@@ -33,6 +33,7 @@ export const migrateCommand = defineCommand({
     numberPrefix: {
       ...optional('view prefixes that had number keys, as prefix[,prefix]', parsePrefixes),
       isList: true,
+      isRepeatable: true,
     },
     without: optionalList('nodes whose directories are lost, as name[,name]', (text) =>
       text.split(','),

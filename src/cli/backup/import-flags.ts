@@ -36,10 +36,13 @@ export const inputFlags = {
     'yes if the export stores number keys as bytes [default: detected]',
     (text) => parseBoolean(text, '--legacy-keys'),
   ),
-  numberPrefix: optionalList(
-    'view prefixes that had number keys in such an export, as prefix[,prefix]',
-    (text) => text.split(',').map(parsePrefix),
-  ),
+  numberPrefix: {
+    ...optionalList(
+      'view prefixes that had number keys in such an export, as prefix[,prefix]',
+      (text) => text.split(',').map(parsePrefix),
+    ),
+    isRepeatable: true,
+  } as const,
 };
 
 function parsePrefix(text: string): Uint8Array {
