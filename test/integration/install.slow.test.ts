@@ -180,6 +180,9 @@ describe('installation', () => {
       ]) {
         const { code, stderr } = await execute(projects.quorate, [
           process.execPath,
+          // Only this machine's native bindings are installed, so they must load first.
+          '--require=@node-rs/crc32',
+          '--require=lmdb',
           asWindows,
           ...args,
         ]);
