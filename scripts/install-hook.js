@@ -12,9 +12,10 @@ const isGlobal = env.npm_config_global === 'true' || env.npm_config_location ===
 // npm sets this variable while it prepares the temporary clone of a git dependency.
 const isGitInstall = env._PACOTE_NO_PREPARE_ !== undefined;
 
-if (isGlobal && isGitInstall && env.npm_config_install_links !== 'true') {
+// npm passes --global on to the install that prepares the clone, which then overwrites the target.
+if (isGlobal && isGitInstall) {
   fail(
-    'npm would link the global command to a temporary clone and then delete the clone. Repeat the command with --install-links, or install a tarball from "npm pack".',
+    'npm cannot build a git dependency during a global install. Run "npm pack" with the same git URL, then "npm install --global" with the tarball.',
   );
 }
 

@@ -95,11 +95,10 @@ describe('installation', () => {
   });
 
   if (process.env['QUORATE_TEST_LONG'] !== undefined) {
-    it('asks for --install-links in a global git install, and then runs a cluster', async () => {
+    it('runs a cluster from a git URL that is packed and then installed globally', async () => {
       const prefix = createProject('global-git');
-      const command = [...install, '--global', '--prefix', prefix, gitUrl] as const;
-      await assert.rejects(outputOf(prefix, command), /Repeat the command with --install-links/);
-      await outputOf(prefix, [...command, '--install-links']);
+      const packed = await outputOf(prefix, ['npm', 'pack', '--silent', gitUrl]);
+      await outputOf(prefix, [...install, '--global', '--prefix', prefix, `./${packed}`]);
       await assertServerWorks(join(prefix, 'bin/quorate'), prefix);
     });
   }
