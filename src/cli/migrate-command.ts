@@ -43,7 +43,7 @@ export const migrateCommand = defineCommand({
   },
   examples: [
     ['$0 migrate .quorate', 'the nodes of a local cluster'],
-    ['$0 migrate a b c --number-prefix user:', 'also convert keys such as user:42'],
+    ['$0 migrate a b c --dry-run', 'preview the changes to three directories'],
   ],
   notes:
     'The original files are kept in format-1/ inside each directory. If the command is interrupted, run it again.',
