@@ -5,6 +5,7 @@ import type { Random } from '../../runtime/random.ts';
 import type { OutgoingRequest } from '../../wire/outgoing-request.ts';
 import { onAbort } from '../on-abort.ts';
 import type { Attempt, CallAnswer, Failure, OpenCall } from './attempt.ts';
+import type { CallTrace } from './call-trace.ts';
 import type { ClusterLinks } from './cluster-links.ts';
 import type { Latencies } from './latencies.ts';
 import type { NodeLink } from './node-link.ts';
@@ -35,6 +36,7 @@ export interface CallInit<Result> {
   readonly outgoing: OutgoingRequest;
   readonly deadlineMs: number;
   readonly signal: AbortSignal | undefined;
+  readonly trace?: CallTrace | undefined;
   /** Takes the result out of the answer. */
   readonly take: (answer: CallAnswer) => Result;
   readonly resolve: (result: Result) => void;
@@ -111,7 +113,10 @@ export class Call<Result> implements Attempt, OpenCall {
       id: 0,
       queuedAtMs: 0,
       sentAtMs: 0,
-      onAnswer: (answer) => this.#done(answer, second.sentAtMs),
+      onAnswer: (answer) => {
+        this.#init.trace?.setAddress(link.address);
+        this.#done(answer, second.sentAtMs);
+      },
       onFailure: (failure) => {
         this.#second = undefined;
         this.#onFailure(link, failure);
@@ -181,6 +186,7 @@ export class Call<Result> implements Attempt, OpenCall {
     const leftMs = this.deadlineMs - nowMs;
     if (link.isTooBusyFor(leftMs)) return this.#refuse(link.tooBusy(leftMs));
     this.#link = link;
+    this.#init.trace?.setAddress(link.address);
     this.state = 'queued';
     if (!this.#isWrite) this.#around.slowReads?.watch(this, nowMs);
     link.send(this, nowMs);
@@ -200,6 +206,8 @@ export class Call<Result> implements Attempt, OpenCall {
   }
 
   #onFailure(link: NodeLink, failure: Failure): void {
+    if (!this.#isOver) this.#init.trace?.attemptFailed(link.address, failure.error);
+    // A subscriber may have aborted the call.
     if (this.#isOver) return;
     const { clock, links } = this.#around;
     const nowMs = clock.monotonicMs();

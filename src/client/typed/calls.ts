@@ -6,6 +6,7 @@ import type { OutgoingRequest } from '../../wire/outgoing-request.ts';
 import { clientClosed } from '../recipes/open-work.ts';
 import type { CallAnswer } from './attempt.ts';
 import { Call, type CallSurroundings } from './call.ts';
+import { CallTrace } from './call-trace.ts';
 import { ClusterLinks, type ClusterLinksComponents } from './cluster-links.ts';
 import { Latencies } from './latencies.ts';
 import { follow, type LongCall, type LongCallSurroundings } from './long-call.ts';
@@ -94,15 +95,18 @@ export class Calls {
     signal: AbortSignal | undefined,
     take: (answer: CallAnswer) => Result,
   ): Promise<Result> {
-    return new Promise((resolve, reject) => {
+    const trace = CallTrace.start(this.clock, outgoing.kind, outgoing.level);
+    const result = new Promise<Result>((resolve, reject) => {
       if (this.#isClosed) return reject(clientClosed());
       if (this.#open >= openMax) return this.#refuse(reject, overloaded());
       const nowMs = this.clock.monotonicMs();
       const deadlineMs = nowMs + timeoutMs;
-      const call = new Call(this.#around, { outgoing, deadlineMs, signal, take, resolve, reject });
+      const init = { outgoing, deadlineMs, signal, trace, take, resolve, reject };
+      const call = new Call(this.#around, init);
       this.#open++;
       call.start(nowMs);
     });
+    return trace === undefined ? result : trace.endAfter(result);
   }
 
   /**

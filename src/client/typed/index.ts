@@ -11,6 +11,13 @@ export type { LeadOptions } from '../recipes/lead.ts';
 export type { HeldLock } from '../recipes/lease.ts';
 export type { LockOptions } from '../recipes/lock.ts';
 export type { Run, RunOnceOptions } from '../recipes/run-once.ts';
+export type {
+  AttemptErrorEvent,
+  CallEndEvent,
+  CallStartEvent,
+  TracedCall,
+  TracedError,
+} from './call-trace.ts';
 export { type AnyValue, bytes, type Codec, json, type StoredValue, text } from './codec.ts';
 export type {
   BasicKeyView,

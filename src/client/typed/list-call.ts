@@ -3,10 +3,14 @@ import type {
   ListRequest,
   ListResponse,
 } from '../../../generated/quorate/v1/key_value.ts';
+import type { ConsistencyLevel } from '../../model/consistency-level.ts';
+import { levelFromWire } from '../../wire/level-form.ts';
 import type { LongCall, Streams } from './long-call.ts';
 
 /** A list, and how far it has come. */
 export class ListCall<Item> implements LongCall<ListResponse, Item> {
+  readonly operation = 'list';
+  readonly consistency: ConsistencyLevel;
   readonly isEndless = false;
   readonly #itemOf: (entry: KeyValue) => Item;
   #request: ListRequest;
@@ -15,6 +19,7 @@ export class ListCall<Item> implements LongCall<ListResponse, Item> {
 
   /** @param request with a limit of 0 for all keys, as the contract has it. */
   constructor(request: ListRequest, itemOf: (entry: KeyValue) => Item) {
+    this.consistency = levelFromWire(request.consistency);
     this.#itemOf = itemOf;
     this.#request = request;
     this.#left = request.limit === 0 ? Number.POSITIVE_INFINITY : request.limit;

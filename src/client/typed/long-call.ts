@@ -4,6 +4,7 @@ import type { Random } from '../../runtime/random.ts';
 import { abortWith } from '../on-abort.ts';
 import type { Connection } from './attempt.ts';
 import { pause, restMs } from './backoff.ts';
+import { CallTrace, type TracedCall } from './call-trace.ts';
 import type { ClusterLinks } from './cluster-links.ts';
 import type { NodeLink } from './node-link.ts';
 
@@ -14,7 +15,7 @@ export type Streams = Pick<Connection, 'list' | 'watch'>;
  * A call whose answers come one after the other, for as long as the caller takes them: a list or a watch.
  * It knows how far it has come, so that another node can go on there.
  */
-export interface LongCall<Answer, Item> {
+export interface LongCall<Answer, Item> extends TracedCall {
   /** Asks a node for what is missing. */
   ask(node: Streams, signal: AbortSignal): AsyncIterable<Answer>;
   /** What the caller gets of an answer. */
@@ -56,29 +57,36 @@ export async function* follow<Answer, Item>(
 ): AsyncGenerator<Item, void> {
   const { signal } = ending;
   const failures = new Failures(around, patienceMs);
+  const trace = CallTrace.start(around.clock, call.operation, call.consistency);
   const stopListening = abortWith(ending, signals);
   try {
     while (!signal.aborted) {
       const link = around.links.any(failures.links);
       try {
         const node = streamsOf(link, around.links);
+        trace?.setAddress(link?.address);
         const isEnd = yield* throughOne(around.clock, call, node, signal, () => failures.clear());
         if (!isEnd) continue;
         if (!call.isEndless) return;
       } catch (thrown: unknown) {
         if (signal.aborted) break;
         const error = QuorateError.from(thrown);
+        trace?.attemptFailed(link?.address, error);
         failures.bear(error);
         call.onFailure?.(error);
       }
       await failures.rest(link, signal);
     }
+    if (call.isEndless) return;
+    const cause: unknown = signal.reason;
+    throw new QuorateError('CANCELLED', { mayHaveApplied: false }, undefined, { cause });
+  } catch (error: unknown) {
+    trace?.setError(error);
+    throw error;
   } finally {
     stopListening();
+    trace?.end();
   }
-  if (call.isEndless) return;
-  const cause: unknown = signal.reason;
-  throw new QuorateError('CANCELLED', { mayHaveApplied: false }, undefined, { cause });
 }
 
 /**

@@ -14,6 +14,8 @@ export type Turning = { readonly type: 'current' } | { readonly type: 'restart' 
  * told: a watch that is lost before begins anew, and says so if it has told anything.
  */
 export class WatchCall<Item> implements LongCall<WatchResponse, Item | Turning> {
+  readonly operation = 'watch';
+  readonly consistency = undefined;
   readonly isEndless = true;
   readonly #itemOf: (change: KeyValue) => Item;
   readonly #keys: WatchRequest['keys'];
