@@ -10,6 +10,7 @@ type NodeState = DashboardState['nodes'][number];
 export function NodeTable({ state }: { readonly state: DashboardState }) {
   // An unreachable node may hold the only record of which writes other replicas missed.
   const seesAll = state.nodes.every(({ liveness }) => liveness === 'up');
+  const hasZones = state.nodes.some(({ zone }) => zone !== undefined);
   return (
     <section class="card nodes">
       <h2>Nodes</h2>
@@ -18,6 +19,7 @@ export function NodeTable({ state }: { readonly state: DashboardState }) {
           <tr>
             <th>Name</th>
             <th>Address</th>
+            {hasZones && <th class="number">Zone</th>}
             <th class="number">Version</th>
             <th class="number">Keys</th>
             <th class="number">Round trip</th>
@@ -34,6 +36,7 @@ export function NodeTable({ state }: { readonly state: DashboardState }) {
               node={node}
               index={index}
               seesAll={seesAll}
+              hasZones={hasZones}
               isSelf={node.name === state.node}
             />
           ))}
@@ -48,9 +51,10 @@ interface RowProps {
   readonly index: number;
   readonly isSelf: boolean;
   readonly seesAll: boolean;
+  readonly hasZones: boolean;
 }
 
-function Row({ node, index, isSelf, seesAll }: RowProps) {
+function Row({ node, index, isSelf, seesAll, hasZones }: RowProps) {
   const address = formatHostPort(node);
   const { name, liveness, entries, roundTripMs, clockAheadMs, problem } = node;
   const missed = formatDebt(node);
@@ -63,6 +67,7 @@ function Row({ node, index, isSelf, seesAll }: RowProps) {
         {isSelf && <span class="tag">this node</span>} <Standing node={node} />
       </th>
       <td class="address">{address}</td>
+      {hasZones && <Figure label="zone" value={node.zone ?? false} />}
       <Figure label="version" value={node.version ?? false} />
       <Figure label="keys" value={entries !== undefined && formatCount(entries)} />
       {isUp || isSelf ? (

@@ -43,6 +43,9 @@ export function Page() {
       {state.headline.advice && silentSinceMs === undefined && (
         <p class={`notice ${state.headline.tone}`}>{state.headline.advice}</p>
       )}
+      {state.zones?.isTolerant === false && (
+        <p class="notice warning">Zones: {state.zones.message}</p>
+      )}
       {state.change && <Change {...state.change} />}
       {state.warnings.map((sentence) => (
         <p key={sentence} class="notice warning">

@@ -85,6 +85,7 @@ async function serve(
     {
       node: name,
       join,
+      zone: args.zone,
       ...(port !== undefined && { port }),
       ...(host !== undefined && { host }),
       ...(args.allowedHosts !== undefined && { allowedHosts: args.allowedHosts }),

@@ -3,6 +3,7 @@
 import { availableParallelism } from 'node:os';
 import { parseChoice, parseMode } from '../model/choices.ts';
 import { parseHostPort } from '../model/node-address.ts';
+import { parseZoneName } from '../model/zones.ts';
 import { parseZookeeper, parseZookeeperAuth } from '../model/zookeeper-address.ts';
 import type { ValuesOf } from './command.ts';
 import { dataFlags } from './data-flags.ts';
@@ -27,6 +28,7 @@ export const replicaFlags = {
     'join the running cluster of this node, host:port; once is enough, and no file is needed',
     parseHostPort,
   ),
+  zone: optional('with --join: the availability zone of the new node', parseZoneName),
   host: optional('the address to listen on [default: the host in its own line]', String),
   certificate: {
     ...optional(

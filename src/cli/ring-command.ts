@@ -1,3 +1,4 @@
+import { quote } from '../base/quote.ts';
 import type { ClusterAnswer, RingPlanAnswer } from '../client/answers.ts';
 import type { NodeClient } from '../client/node-client.ts';
 import { changeObstacle, changeSentence } from '../model/change-sentence.ts';
@@ -5,16 +6,22 @@ import { parseChoice } from '../model/choices.ts';
 import { tokenCount } from '../model/partitioner.ts';
 import { sleep } from '../runtime/clock.ts';
 import { SystemClock } from '../runtime/system-clock.ts';
-import { defineCommand } from './command.ts';
+import { defineCommand, type Flag } from './command.ts';
 import { type ExitCode, exitCodes, usageError } from './exit-code.ts';
 import { askFlags, type OutputForm, optional, optionalList, toggle } from './flags.ts';
 import { countOf } from './progress-line.ts';
 import type { Session } from './session.ts';
 import { printRows } from './table.ts';
 
-const changes = ['join', 'replace', 'leave', 'move', 'balance'] as const;
+const changes = ['join', 'replace', 'leave', 'move', 'balance', 'zone'] as const;
 const actions = [...changes, 'status', 'pause', 'resume', 'abort'] as const;
 const lookEveryMs = 1_000;
+
+const moreLabels: Flag<readonly string[]> = {
+  describe: 'with zone, every argument is NODE=ZONE',
+  isMany: true,
+  read: (given) => (given ? [given].flat() : []),
+};
 
 /**
  * `quorate ring`: who owns which tokens, and how that changes. `-o json`: `{ringEpoch, partitioner,
@@ -27,11 +34,12 @@ export const ringCommand = defineCommand({
   describe: 'Show who holds which tokens, or change that',
   positionals: {
     action: optional(
-      'have a node join, replace another or leave, move tokens or balance them; see the status of that, pause, resume or abort it',
+      'have a node join, replace another or leave, move tokens or balance them, set zones; see the status of that, pause, resume or abort it',
       (text) => parseChoice(text, actions, 'command for the ring'),
     ),
     what: optional('the node that joins, leaves or is replaced, or tokens such as 40-47', String),
     node: optional('the node that gets the tokens, with replace and move', String),
+    labels: moreLabels,
   },
   flags: {
     ...askFlags,
@@ -47,6 +55,7 @@ export const ringCommand = defineCommand({
     ['$0 ring replace replica2 replica4', 'give it those of a lost node'],
     ['$0 ring leave replica2', 'give its tokens to the others'],
     ['$0 ring balance', 'even out what the nodes carry'],
+    ['$0 ring zone replica0=a replica1=b', 'set zones; NODE= removes one'],
     ['$0 ring status --watch', 'how far it is'],
   ],
   notes:
@@ -54,6 +63,10 @@ export const ringCommand = defineCommand({
   run: (args, session) =>
     session.ask(args, async (client) => {
       const { action, commit: planId = '', output, watch, without = '' } = args;
+      const [extra] = args.labels;
+      if (action !== 'zone' && extra !== undefined) {
+        throw usageError(`${quote(extra)} is one word too many for ring ${action}`);
+      }
       if (action === undefined) return showRing(client, session, output);
       if (action === 'status') return showStatus(client, session, output, watch);
       if (isChange(action)) {
@@ -71,6 +84,7 @@ export const ringCommand = defineCommand({
 interface Wanted {
   readonly what: string | undefined;
   readonly node: string | undefined;
+  readonly labels: readonly string[];
 }
 
 type ChangeName = (typeof changes)[number];
@@ -95,6 +109,13 @@ const wishes = {
   },
   leave: leaveOf,
   move: moveOf,
+  zone: ({ what, node, labels }: Wanted) => {
+    const all = [what, node, ...labels].filter((label) => label !== undefined);
+    if (all.length > 0) return { zones: all.join(), words: `zone ${all.join(' ')}` };
+    throw usageError(
+      'name the nodes and their zones, as in: quorate ring zone replica0=a replica1=b',
+    );
+  },
   balance: () => ({ words: 'balance' }),
 } satisfies Record<ChangeName, (wanted: Wanted) => { readonly words: string }>;
 
@@ -159,6 +180,7 @@ function showPlan(
       ...(isByLoad ? loadCells(loads) : []),
     ]),
   });
+  if (plan.warning !== undefined) session.say(`warning: ${plan.warning}`);
   session.say(
     plan.isBegun
       ? `the change has begun (${plan.planId}); see how far it is: quorate ring status --watch`

@@ -3,6 +3,7 @@ import { parseDuration } from '../model/duration.ts';
 import { headlineOf } from '../model/headline.ts';
 import { formatHostPort } from '../model/replicas-file.ts';
 import { failureLines } from '../model/request-failures.ts';
+import { zoneTolerance } from '../model/zone-tolerance.ts';
 import { SystemClock } from '../runtime/system-clock.ts';
 import { defineCommand } from './command.ts';
 import { copiesSentence } from './copies-sentence.ts';
@@ -21,8 +22,8 @@ import { versionsSummary } from './versions-summary.ts';
  * mode, membership, membershipState, leader, standby, storage, clock, entries, rebuild,
  * damagedKeys, lastScrubTimeMs, lastComparisonTimeMs, nodes: [{name, host, port, incarnation,
  * liveness, registered, servesReads, takesWrites, tokensOwned, entries, hintsWaiting, missedWrites,
- * dirtyTokens, mayLack, mayLackSinceMs, roundTripMs, clockAheadMs, problem, health, downForMs}],
- * tokenRanges: [{first, last, preferenceList}], warnings}`.
+ * dirtyTokens, mayLack, mayLackSinceMs, roundTripMs, clockAheadMs, problem, health, downForMs, zone}],
+ * tokenRanges: [{first, last, preferenceList}], toleratesZoneFailure, warnings}`.
  */
 export const statusCommand = defineCommand({
   names: ['status'],
@@ -52,7 +53,7 @@ export const statusCommand = defineCommand({
     const cluster = await (args.wait
       ? waitUntilHealthy(describe, args.duration ?? waitMsDefault, new SystemClock(), session)
       : describe());
-    printRows(session, args.output, { json: cluster, head, rows: cluster.nodes.map(rowOf) });
+    printRows(session, args.output, { json: cluster, ...tableOf(cluster) });
     if (args.output === 'table') for (const line of summaryOf(cluster)) session.say(line);
     return args.check || args.wait ? healthExitCode(cluster) : exitCodes.ok;
   },
@@ -73,6 +74,18 @@ const head = [
 ];
 
 const stateColours = { up: 'green', down: 'red', unknown: 'yellow' } as const;
+
+/** Only a ring with zones gets the zone column. */
+function tableOf({ nodes }: ClusterAnswer): {
+  readonly head: readonly string[];
+  readonly rows: readonly (readonly (string | number)[])[];
+} {
+  if (nodes.every(({ zone }) => zone === undefined)) return { head, rows: nodes.map(rowOf) };
+  return {
+    head: head.toSpliced(-1, 0, 'zone'),
+    rows: nodes.map((node) => rowOf(node).toSpliced(-1, 0, node.zone ?? '-')),
+  };
+}
 
 function rowOf(node: ClusterAnswer['nodes'][number]): readonly (string | number)[] {
   return [
@@ -97,10 +110,12 @@ function summaryOf(cluster: ClusterAnswer): readonly string[] {
   const { node, serverId, nodeCount, clusterName, status } = cluster;
   const { ringEpoch, partitioner, replicationFactor } = cluster;
   const headline = headlineOf(cluster);
+  const zones = zoneTolerance(cluster);
   return [
     `${headline.state}: ${headline.effect}`,
     ...(headline.advice === undefined ? [] : [headline.advice]),
     ...failureLines(cluster).map((line) => `failing: ${line}`),
+    ...(zones && zones.message !== headline.effect ? [`zones: ${zones.message}`] : []),
     `seen by node ${serverId} of ${nodeCount} (${node}) of ${clusterName}, which is ${status}; its clock ${clockSentences[cluster.clock]}`,
     `ring epoch ${ringEpoch}, ${partitioner}, replication factor ${replicationFactor}, mode ${cluster.mode}`,
     `membership ${membershipOf(cluster)}, storage ${cluster.storage}, ${countOf(cluster.entries, 'entry', 'entries')} on this node`,

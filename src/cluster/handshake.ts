@@ -1,4 +1,5 @@
 import { capabilities, type Release } from '../model/capabilities.ts';
+import type { Ring } from '../model/ring.ts';
 import { programVersion } from '../runtime/program-version.ts';
 import { shortId } from '../runtime/random.ts';
 import type { DataFault } from './data-history.ts';
@@ -53,9 +54,12 @@ export function judgeHello(
   }
   if (!nodes.includes(other.node)) return refuseStranger(other, own);
   if (other.ringOrigin !== own.ringOrigin) {
+    const zoneAdvice = [own, other].some(({ ringOrigin }) => ringOrigin.includes(' zones='))
+      ? '; the file must have the zones with which the cluster was created, even after quorate ring zone'
+      : '';
     return {
       reason: 'ring',
-      message: `the rings differ: ${own.node} has ${own.ringOrigin}, ${other.node} has ${other.ringOrigin}: use the same replicas file, in the same order, and the same --partitioner and --replication-factor on both; a node that is new to a running cluster joins it with --join and no file`,
+      message: `the rings differ: ${own.node} has ${own.ringOrigin}, ${other.node} has ${other.ringOrigin}: use the same replicas file, in the same order, and the same --partitioner and --replication-factor on both; a node that is new to a running cluster joins it with --join and no file${zoneAdvice}`,
     };
   }
   // Among nodes of a cluster the newest ring wins. Without one they were restored, each with its own data.
@@ -73,6 +77,19 @@ export function judgeHello(
     return { reason: 'duplicate-node', message };
   }
   return undefined;
+}
+
+/** A release without zone support would drop the labels from every ring that it stores or proposes. */
+export function refuseWithoutZones(
+  ring: Ring,
+  node: string,
+  announced: readonly string[] = [],
+): Refusal | undefined {
+  if (!ring.hasZones || announced.includes('zones')) return undefined;
+  return {
+    reason: 'protocol-version',
+    message: `the ring has zones, which the release on ${node} does not support: upgrade ${node}`,
+  };
 }
 
 /** The ring that this node knows does not have the other one. */

@@ -20,6 +20,7 @@ import {
   refuseData,
   refuseImpostor,
   refuseUnconfirmed,
+  refuseWithoutZones,
 } from './handshake.ts';
 import type { Membership } from './membership.ts';
 import { PeerLink, type PeerLinkContext } from './peer-link.ts';
@@ -277,7 +278,10 @@ export class LinkSet {
 
   /** Judges a node that is known to be at its own address. */
   #judge(other: Hello): Refusal | undefined {
-    const refusal = judgeHello(other, this.#hello(), this.#context.ring.current.nodes);
+    const ring = this.#context.ring.current;
+    const refusal =
+      judgeHello(other, this.#hello(), ring.nodes) ??
+      refuseWithoutZones(ring, other.node, other.release?.capabilities);
     if (refusal !== undefined) return refusal;
     // A hello sent before the latest mark does not mean an old copy.
     if (this.#accepted.get(other.node) === other.incarnation) return undefined;

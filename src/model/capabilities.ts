@@ -17,6 +17,8 @@ export const capabilities = [
   'version-baseline',
   // The replicas decide by Paxos whether a tombstone GC round commits.
   'gc-consensus',
+  // The node stores the ring's zone labels and places replicas by them.
+  'zones',
 ] as const;
 
 export type Capability = (typeof capabilities)[number];

@@ -40,6 +40,7 @@ interface RebuildSight {
 
 export interface NodeSight {
   readonly name: string;
+  readonly zone?: string | undefined;
   readonly liveness: 'up' | 'down' | 'unknown';
   /** Not while it rebuilds a lost disk. */
   readonly servesReads: boolean;

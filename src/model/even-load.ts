@@ -1,5 +1,7 @@
-import { preferenceLists, type Ring } from './ring.ts';
+import { preferenceLists } from './placement.ts';
+import type { Ring } from './ring.ts';
 import { addLoads, type Load, noLoad } from './token-loads.ts';
+import type { Zones } from './zones.ts';
 
 /**
  * Evens out what the nodes carry. A token weighs as much as its part of all bytes and its part of all calls
@@ -39,7 +41,7 @@ export function carriedLoads(
   const scale = new Scale(ring, weightsOf(loads) ?? []);
   const weights = scale.weigh(owners);
   const all = [...weights.values()].reduce((sum, weight) => sum + weight, 0);
-  const lists = preferenceLists(owners, ring.replicationFactor);
+  const lists = preferenceLists(owners, ring.replicationFactor, ring.zones);
   const sumOf = (node: string) =>
     loads.filter((_, token) => lists[token]?.includes(node)).reduce(addLoads, noLoad);
   return new Map(
@@ -75,10 +77,12 @@ function weightsOf(loads: readonly Load[]): readonly number[] | undefined {
 class Scale {
   readonly average: number;
   readonly #replicationFactor: number;
+  readonly #zones: Zones;
   readonly #weights: readonly number[];
 
-  constructor({ owners, replicas, replicationFactor }: Ring, weights: readonly number[]) {
+  constructor({ owners, replicas, replicationFactor, zones }: Ring, weights: readonly number[]) {
     this.#replicationFactor = replicationFactor;
+    this.#zones = zones;
     this.#weights = weights;
     const all = weights.reduce((sum, weight) => sum + weight, 0);
     this.average = (all * replicas) / new Set(owners).size;
@@ -86,7 +90,7 @@ class Scale {
 
   weigh(owners: readonly string[]): ReadonlyMap<string, number> {
     const carried = new Map<string, number>();
-    const lists = preferenceLists(owners, this.#replicationFactor);
+    const lists = preferenceLists(owners, this.#replicationFactor, this.#zones);
     let sum = 0;
     // Neighbours with one owner share their list: added up first, they take a tenth of the time.
     for (let token = 0; token < lists.length; token++) {

@@ -1,5 +1,7 @@
 import { tokenCount } from './partitioner.ts';
-import { evenOwners, preferenceLists, type Ring } from './ring.ts';
+import { alternateZones, preferenceLists } from './placement.ts';
+import { evenOwners, type Ring } from './ring.ts';
+import type { Zones } from './zones.ts';
 
 /**
  * The owners of a ring in which a further node has as many tokens as the others, each one run of them.
@@ -10,14 +12,57 @@ import { evenOwners, preferenceLists, type Ring } from './ring.ts';
  */
 export function evenOwnersWith(ring: Ring, node: string): readonly string[] {
   const others = [...new Set(ring.owners)].filter((owner) => owner !== node);
+  const orders = others
+    .slice(0, placesMax)
+    .map((_, place) => [...others.slice(0, place + 1), node, ...others.slice(place + 1)]);
+  const { zones } = ring;
+  if (zones.size === 0) return cheapestOwners(ring, orders, zones);
+  // With zones the order decides how many tokens each node holds, which outweighs one-time copying.
+  const candidates = [...orders, ...orders.map((order) => alternateZones(order, zones))];
+  const skews = candidates.map((order) => skewOf(ring, order, zones));
+  const mostEven = candidates.filter((_, index) => skews[index] === Math.min(...skews));
+  return cheapestOwners(ring, mostEven, zones);
+}
+
+/** Keeps the given owners, unless alternating their zones spreads the replicas clearly better. */
+export function spreadWithinZones(
+  ring: Ring,
+  owners: readonly string[],
+  zones: Zones,
+): readonly string[] {
+  const nodes = [...new Set(owners)];
+  if (!nodes.every((node) => zones.has(node))) return owners;
+  const alternating = cheapestOwners(ring, [alternateZones(nodes, zones)], zones);
+  const isBetter = skewOf(ring, alternating, zones) * skewTolerance < skewOf(ring, owners, zones);
+  return isBetter ? alternating : owners;
+}
+
+/** Corresponds to nodes that deviate from an even share by about a fifth. */
+const skewTolerance = 1.04;
+
+/** The sum of the squared replica counts of all nodes, which is lowest for an even spread. */
+function skewOf(ring: Ring, owners: readonly string[], zones: Zones): number {
+  const held = new Map<string, number>();
+  for (const node of preferenceLists(owners, ring.replicationFactor, zones).flat()) {
+    held.set(node, (held.get(node) ?? 0) + 1);
+  }
+  return [...held.values()].reduce((sum, count) => sum + count * count, 0);
+}
+
+/** Equal ranges in one of the given node orders, rotated so that the fewest tokens are copied. */
+function cheapestOwners(
+  ring: Ring,
+  orders: readonly (readonly string[])[],
+  zones: Zones,
+): readonly string[] {
   let best = ring.owners;
   let fewest = Number.POSITIVE_INFINITY;
-  for (const place of others.slice(0, placesMax).keys()) {
-    const even = evenOwners([...others.slice(0, place + 1), node, ...others.slice(place + 1)]);
-    for (const kept of others) {
+  for (const order of orders) {
+    const even = evenOwners(order);
+    for (const kept of new Set(ring.owners)) {
       const shift = even.indexOf(kept) - ring.owners.indexOf(kept) + tokenCount;
-      const owners = even.map((_, token) => even[(token + shift) % tokenCount] ?? node);
-      const copies = copiesFor(ring, owners);
+      const owners = even.map((_, token) => even[(token + shift) % tokenCount] ?? kept);
+      const copies = copiesFor(ring, owners, zones);
       if (copies >= fewest) continue;
       best = owners;
       fewest = copies;
@@ -30,8 +75,8 @@ export function evenOwnersWith(ring: Ring, node: string): readonly string[] {
 const placesMax = 8;
 
 /** How many tokens all nodes together have to copy until a ring has these owners. */
-function copiesFor(ring: Ring, owners: readonly string[]): number {
-  return preferenceLists(owners, ring.replicationFactor).reduce(
+function copiesFor(ring: Ring, owners: readonly string[], zones: Zones): number {
+  return preferenceLists(owners, ring.replicationFactor, zones).reduce(
     (sum, list, token) => sum + list.filter((node) => !ring.holds(node, token)).length,
     0,
   );
@@ -72,7 +117,7 @@ export function balancedOwners(ring: Ring): readonly string[] {
       for (const token of given.sort((left, right) => left - right)) {
         owners[token] = heirs.shift() ?? ring.ownerOf(token);
       }
-      return { owners, copies: copiesFor(ring, owners) };
+      return { owners, copies: copiesFor(ring, owners, ring.zones) };
     }),
   );
   const best = ways.sort((left, right) => left.copies - right.copies)[0];

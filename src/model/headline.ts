@@ -4,6 +4,7 @@ import { requiredAcks } from './consistency-level.ts';
 import { tokenCount } from './partitioner.ts';
 import { failureHeadline } from './request-failures.ts';
 import type { HeldRange } from './ring.ts';
+import { zoneTolerance } from './zone-tolerance.ts';
 
 /** Finds the sentence for what a node sees. */
 export function headlineOf(sight: ClusterSight): Headline {
@@ -229,6 +230,8 @@ function allWell(sight: ClusterSight): Headline {
   if (sight.nodes.length === 1)
     return { tone: 'good', state, effect: 'one node holds the only copy' };
   if (spare === 0) return { tone: 'good', state, effect: 'QUORUM needs every node' };
+  const zones = zoneTolerance(sight);
+  if (zones?.isTolerant) return { tone: 'good', state, effect: zones.message };
   const effect = spare === 1 ? 'any one node may fail' : `any ${spare} nodes may fail`;
   return { tone: 'good', state, effect };
 }

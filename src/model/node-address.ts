@@ -8,6 +8,8 @@ export interface NodeAddress {
   readonly port: number;
   /** Where the other nodes reach it, if not {@link peerPortOffset} above the port for clients. */
   readonly peerPort?: number | undefined;
+  /** The zone with which the node enters the ring. From then on `Ring.zones` is authoritative. */
+  readonly zone?: string | undefined;
 }
 
 export const portMax = 65_535;

@@ -1,5 +1,5 @@
 /**
- * Splits a replicas file into rows of `name host port [peer-port]`, whichever way it was typed or saved:
+ * Splits a replicas file into rows of `name host port [peer-port] [zone=NAME]`, whichever way it was typed or saved:
  * separated by spaces, tabs, commas or semicolons, with quoted cells, `host:port` and a header row.
  */
 import { quote } from '../base/quote.ts';
@@ -12,6 +12,8 @@ export interface ReplicaRow {
   readonly text: string;
   /** In the standard order, not yet validated. */
   readonly cells: readonly string[];
+  /** From a trailing `zone=NAME` or a zone column; not yet validated. */
+  readonly zone: string | undefined;
 }
 
 /** Column titles, in the standard order. */
@@ -27,27 +29,48 @@ const hostPortPattern = /^(\[[^\]]*\]|[^:]+):([^:]+)$/;
 /** The rows of a file. A row that is only `host:port` is named by its position: replica0, replica1. */
 export function* replicaRows(file: string, path: string): Generator<ReplicaRow> {
   let columns: readonly number[] | undefined;
+  let zoneColumn = -1;
   let count = 0;
   for (const [index, line] of file.split('\n').entries()) {
     const text = line.replace(/#.*/s, '').trim();
     const cells = cellsOf(text);
     if (cells.length === 0 || /^sep=.?$/.test(text)) continue;
     const source = { path, line: index + 1 };
-    const header = count === 0 ? parseHeader(cells, source) : undefined;
-    if (header !== undefined) {
+    const zoneTitle = cells.findIndex((cell) => /^zone$/i.test(cell));
+    const header = count === 0 ? parseHeader(without(cells, zoneTitle), source) : undefined;
+    if (header?.length) {
       columns = header;
+      zoneColumn = zoneTitle;
       continue;
     }
+    const { zone, rest } = splitZone(cells, zoneColumn);
     const ordered =
-      columns?.length === cells.length ? columns.map((column) => cells[column] ?? '') : cells;
-    yield { source, text, cells: splitAddress(ordered, count++) };
+      columns?.length === rest.length ? columns.map((column) => rest[column] ?? '') : rest;
+    yield { source, text, zone, cells: splitAddress(ordered, count++) };
   }
+}
+
+function splitZone(
+  cells: readonly string[],
+  column: number,
+): { readonly zone: string | undefined; readonly rest: readonly string[] } {
+  const [, label] = /^zone=(.*)$/i.exec(cells.at(-1) ?? '') ?? [];
+  if (label !== undefined) return { zone: label, rest: without(cells, cells.length - 1) };
+  return { zone: cells[column] || undefined, rest: without(cells, column) };
+}
+
+function without(cells: readonly string[], column: number): readonly string[] {
+  return withoutPadding(cells.filter((_cell, index) => index !== column));
 }
 
 function cellsOf(text: string): readonly string[] {
   const cells = text
     .split(/[,;]/.test(text) ? /[,;]/ : /\s+/)
     .map((cell) => cell.trim().replace(/^"(.*)"$/, '$1'));
+  return withoutPadding(cells);
+}
+
+function withoutPadding(cells: readonly string[]): readonly string[] {
   // Spreadsheets pad rows with empty cells. An empty cell inside a row must not shift the others.
   return cells.slice(0, cells.findLastIndex((cell) => cell !== '') + 1);
 }
@@ -62,7 +85,10 @@ function parseHeader(cells: readonly string[], source: SourceLine): readonly num
   if (unknown === undefined) return columns;
   if (columns.length < 3) return undefined;
   // The column could be a misspelled peer port, so it is not skipped.
-  throw errorAt(source, `unknown column ${quote(unknown)}; use name, host, port and peer-port.`);
+  throw errorAt(
+    source,
+    `unknown column ${quote(unknown)}; use name, host, port, peer-port and zone.`,
+  );
 }
 
 function splitAddress(cells: readonly string[], position: number): readonly string[] {

@@ -11,9 +11,10 @@ import {
 import { tokenCount } from './partitioner.ts';
 import { type ReplicaRow, replicaRows } from './replica-rows.ts';
 import { errorAt, type SourceLine } from './source-line.ts';
+import { zoneNameProblem } from './zones.ts';
 
 /**
- * The file that lists the nodes, one `name host port [peer-port]` per line. Its order is the order of
+ * The file that lists the nodes, one `name host port [peer-port] [zone=NAME]` per line. Its order is the order of
  * the ring, so all nodes need the same lines. Errors name the file and the line, as a compiler's do.
  */
 
@@ -61,7 +62,12 @@ export function parseReplicas(text: string, path: string): readonly NodeAddress[
   throw refused({ path, line: 1 }, 'there are no nodes; write one "name host port" a line');
 }
 
-function parseRow({ text: line, cells, source: place }: ReplicaRow): NodeAddress {
+function parseRow({ text: line, cells, source: place, zone }: ReplicaRow): NodeAddress {
+  const zoneProblem = zone === undefined ? undefined : zoneNameProblem(zone);
+  if (zoneProblem !== undefined) throw refused(place, zoneProblem);
+  if (cells.some((cell) => /\bzone=/i.test(cell))) {
+    throw refused(place, `zone=NAME must appear once, as the last field of ${quote(line)}`);
+  }
   const [name = '', host = '', portText = '', peerPortText, ...rest] = cells;
   if (portText === '' || rest.length > 0) {
     throw refused(
@@ -84,7 +90,13 @@ function parseRow({ text: line, cells, source: place }: ReplicaRow): NodeAddress
       `${quote(host)} is not a host; use a name or an address, the port after it`,
     );
   }
-  return { name, host: bare, port, ...(peerPort !== undefined && { peerPort }) };
+  return {
+    name,
+    host: bare,
+    port,
+    ...(peerPort !== undefined && { peerPort }),
+    ...(zone && { zone }),
+  };
 }
 
 function readPort(text: string, place: SourceLine): number {

@@ -1,7 +1,8 @@
 import { assert } from '../base/assert.ts';
 import { requiredAcks } from './consistency-level.ts';
 import type { Token } from './partitioner.ts';
-import { preferenceLists, Ring, type RingChange, type RingInit, type TokenPlace } from './ring.ts';
+import { preferenceLists } from './placement.ts';
+import { Ring, type RingChange, type RingInit, type TokenPlace } from './ring.ts';
 
 /**
  * How a ring changes while it serves, as pure functions from one epoch to the next.
@@ -33,7 +34,7 @@ export function moveOn(
 ): Ring | undefined {
   const { change } = ring;
   if (change === undefined) return undefined;
-  const goals = preferenceLists(change.owners, ring.replicationFactor);
+  const goals = preferenceLists(change.owners, ring.replicationFactor, ring.targetZones);
   const epoch = ring.epoch + 1;
   let joint = 0;
   const settled = ring.places.map((place, token) => {
@@ -64,7 +65,8 @@ export function endChange(ring: Ring): Ring {
   assert(ring.change !== undefined, 'there is a change');
   const { leaver, owners } = ring.change;
   const addresses = ring.addresses.filter(({ name }) => name !== leaver);
-  return nextEpoch(ring, { addresses, owners, change: undefined });
+  const zones = new Map([...ring.targetZones].filter(([node]) => node !== leaver));
+  return nextEpoch(ring, { addresses, owners, zones, change: undefined });
 }
 
 /**
@@ -73,6 +75,7 @@ export function endChange(ring: Ring): Ring {
  */
 export function areTokensSettled(ring: Ring): boolean {
   const { change, owners } = ring;
+  if (change?.zones !== undefined) return false;
   return change === undefined || (isSame(change.owners, owners) && tokensLeft(ring) === 0);
 }
 
@@ -93,7 +96,13 @@ export function abortChange(ring: Ring): Ring {
       ? place
       : placeOf(place.replicas, undefined, place, ring.epoch + 1);
   });
-  const back = { ...change, owners: ring.owners, isPaused: false, leaver: undefined };
+  const back = {
+    ...change,
+    owners: ring.owners,
+    isPaused: false,
+    leaver: undefined,
+    zones: undefined,
+  };
   return nextEpoch(ring, { change: back, places });
 }
 
@@ -102,10 +111,10 @@ export function abortChange(ring: Ring): Ring {
  * to be copied a majority of the old replicas is left.
  */
 export function canDoWithout(ring: Ring, node: string): boolean {
-  const { change, places, replicationFactor } = ring;
+  const { change, places, replicationFactor, targetZones } = ring;
   if (change === undefined) return false;
   const gone = [...change.without, node];
-  const goals = preferenceLists(change.owners, replicationFactor);
+  const goals = preferenceLists(change.owners, replicationFactor, targetZones);
   return places.every(({ replicas }, token) => {
     const goal = goals[token] ?? [];
     if (goal.every((each) => replicas.includes(each))) return true;
@@ -133,24 +142,31 @@ export function resumeChange(ring: Ring, gone?: string): Ring | undefined {
 }
 
 /** How many tokens have yet to get the replicas that the change gives them. */
-export function tokensLeft({ change, places, replicationFactor }: Ring): number {
+export function tokensLeft({ change, places, replicationFactor, targetZones }: Ring): number {
   if (change === undefined) return 0;
-  const goals = preferenceLists(change.owners, replicationFactor);
+  const goals = preferenceLists(change.owners, replicationFactor, targetZones);
   return places.filter(
     ({ next, replicas }, token) => next !== undefined || !isSame(replicas, goals[token] ?? []),
   ).length;
 }
 
 /** How many tokens get other replicas with the change that is under way; 0 when it leads back. */
-export function tokensMoving({ change, owners, replicationFactor }: Ring): number {
+export function tokensMoving({
+  change,
+  owners,
+  replicationFactor,
+  zones,
+  targetZones,
+}: Ring): number {
   if (change === undefined) return 0;
-  const before = preferenceLists(owners, replicationFactor);
-  const after = preferenceLists(change.owners, replicationFactor);
+  const before = preferenceLists(owners, replicationFactor, zones);
+  const after = preferenceLists(change.owners, replicationFactor, targetZones);
   return before.filter((list, token) => !isSame(list, after[token] ?? [])).length;
 }
 
 /** Whether the change that is under way leads back to where it began. */
 export function isTurnedBack({ change, owners }: Ring): boolean {
+  if (change?.zones !== undefined) return false;
   return change !== undefined && change.leaver === undefined && isSame(change.owners, owners);
 }
 
@@ -158,7 +174,7 @@ export function isTurnedBack({ change, owners }: Ring): boolean {
 export function nextEpoch(
   ring: Ring,
   changed: Partial<
-    Pick<RingInit, 'addresses' | 'owners' | 'change' | 'places' | 'versionBaseline'>
+    Pick<RingInit, 'addresses' | 'owners' | 'change' | 'places' | 'versionBaseline' | 'zones'>
   >,
 ): Ring {
   return new Ring({ ...ring, ...changed, epoch: ring.epoch + 1 });

@@ -17,5 +17,13 @@ export function withNode(
   const addresses = known.some(isIt)
     ? known.map((each) => (isIt(each) ? address : each))
     : [...known, address];
-  return nextEpoch(ring, { addresses });
+  const { name, zone } = address;
+  // Relabelling a member can move replicas, so it takes a ring change.
+  if (zone === undefined || ring.nodes.includes(name)) return nextEpoch(ring, { addresses });
+  const { change } = ring;
+  return nextEpoch(ring, {
+    addresses,
+    zones: new Map(ring.zones).set(name, zone),
+    change: change?.zones ? { ...change, zones: new Map(change.zones).set(name, zone) } : change,
+  });
 }

@@ -3,7 +3,7 @@ import { Ring } from './ring.ts';
 
 /** The first ring of a cluster, from the text that every node has of it; see {@link Ring.origin}. */
 export function ringOfOrigin(text: string): Ring | undefined {
-  const [, epoch, name, replicationFactor, ranges = ''] = pattern.exec(text) ?? [];
+  const [, epoch, name, replicationFactor, ranges = '', labels = ''] = pattern.exec(text) ?? [];
   const partitioner = partitionerNames.find((known) => known === name);
   const owners = ranges.split(',').flatMap((range) => {
     const [, first = 0, last = -1, owner = ''] = /^(\d+)-(\d+):(.+)$/.exec(range) ?? [];
@@ -16,7 +16,11 @@ export function ringOfOrigin(text: string): Ring | undefined {
     partitioner: partitionerNamed(partitioner),
     replicationFactor: Number(replicationFactor),
     owners,
+    zones: new Map(
+      [...labels.matchAll(/([^,=]+)=([^,]+)/g)].map(([, node = '', zone = '']) => [node, zone]),
+    ),
   });
 }
 
-const pattern = /^epoch=(\d+) partitioner=(\S+) replication-factor=(\d+) owners=(\S+)$/;
+const pattern =
+  /^epoch=(\d+) partitioner=(\S+) replication-factor=(\d+) owners=(\S+)(?: zones=(\S+))?$/;

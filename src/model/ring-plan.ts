@@ -1,11 +1,13 @@
 import { formatHex, parseHex } from '../base/bytes.ts';
 import { QuorateError } from '../base/quorate-error.ts';
 import { carriedLoads, isTelling, type NodeLoad, ownersByLoad } from './even-load.ts';
-import { balancedOwners, evenOwnersWith } from './even-ring.ts';
+import { balancedOwners, evenOwnersWith, spreadWithinZones } from './even-ring.ts';
 import { murmur3 } from './murmur3.ts';
 import { type Token, tokenCount } from './partitioner.ts';
-import { preferenceLists, type Ring } from './ring.ts';
+import { preferenceLists } from './placement.ts';
+import type { Ring } from './ring.ts';
 import type { Load } from './token-loads.ts';
+import type { Zones } from './zones.ts';
 
 /**
  * What a change of the ring would do, worked out before anybody agrees to it. The same wish on the same ring
@@ -19,6 +21,8 @@ export interface RingPlan {
   readonly owners: readonly string[];
   /** The node that leaves the ring, if one does. */
   readonly leaver: string | undefined;
+  /** All zone labels after the change, if it relabels nodes. */
+  readonly zones?: Zones | undefined;
   readonly shares: readonly NodeShare[];
 }
 
@@ -88,7 +92,7 @@ export function planLeave(ring: Ring, node: string): RingPlan {
   const left = ring.owners.filter((owner) => owner === node).length;
   const gifts = evenGifts(ring, heirs, left);
   const owners = ring.owners.map((owner) => (owner === node ? (gifts.shift() ?? owner) : owner));
-  return planOf(ring, `leave ${node}`, owners, node);
+  return planOf(ring, `leave ${node}`, owners, { leaver: node });
 }
 
 /**
@@ -110,7 +114,7 @@ export function planReplace(ring: Ring, replaced: string, node: string): RingPla
   requireNode(ring, replaced);
   requireNewcomer(ring, node);
   const owners = ring.owners.map((owner) => (owner === replaced ? node : owner));
-  return planOf(ring, `replace ${replaced} ${node}`, owners, replaced);
+  return planOf(ring, `replace ${replaced} ${node}`, owners, { leaver: replaced });
 }
 
 /**
@@ -124,7 +128,11 @@ export function planReplace(ring: Ring, replaced: string, node: string): RingPla
 export function planBalance(ring: Ring, loads: readonly Load[], planId = ''): RingPlan {
   const isByLoad = isTelling(loads);
   const planned = movesIn(planId, ring);
-  const owners = planned ?? (isByLoad ? ownersByLoad(ring, loads) : balancedOwners(ring));
+  const owners =
+    planned ??
+    (isByLoad
+      ? ownersByLoad(ring, loads)
+      : spreadWithinZones(ring, balancedOwners(ring), ring.zones));
   const moves = formatMoves(ring, owners);
   if (moves === '') {
     const sentence = isByLoad
@@ -201,10 +209,16 @@ export function requireNode({ nodes }: Ring, node: string, field = 'node'): void
   throw QuorateError.invalid(field, message);
 }
 
-function planOf(ring: Ring, command: string, owners: readonly string[], leaver?: string): RingPlan {
+/** The plan that leads to the given owners. */
+export function planOf(
+  ring: Ring,
+  command: string,
+  owners: readonly string[],
+  { leaver, zones }: Partial<Pick<RingPlan, 'leaver' | 'zones'>> = {},
+): RingPlan {
   const text = `${ring.origin} ${ring.epoch} ${command} ${owners.join()}`;
   const id = murmur3(new TextEncoder().encode(text)).toString(16).padStart(8, '0');
-  const lists = preferenceLists(owners, ring.replicationFactor);
+  const lists = preferenceLists(owners, ring.replicationFactor, zones ?? ring.zones);
   const countOf = (list: readonly string[], node: string) =>
     list.filter((owner) => owner === node).length;
   const shares = ring.nodes.map((node) => ({
@@ -214,5 +228,5 @@ function planOf(ring: Ring, command: string, owners: readonly string[], leaver?:
     tokensCopied: lists.filter((list, token) => list.includes(node) && !ring.holds(node, token))
       .length,
   }));
-  return { id, command, owners, leaver, shares };
+  return { id, command, owners, leaver, zones, shares };
 }

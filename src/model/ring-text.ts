@@ -17,7 +17,10 @@ interface StoredRing {
   readonly change: StoredChange | undefined;
   readonly places: readonly Run<StoredPlace>[];
   readonly versionBaseline: string | undefined;
+  readonly zones: StoredZones | undefined;
 }
+
+type StoredZones = readonly (readonly [node: string, zone: string])[];
 
 interface StoredAddress {
   readonly name: string;
@@ -33,6 +36,7 @@ interface StoredChange {
   readonly isPaused: boolean;
   readonly without: readonly string[];
   readonly leaver: string | undefined;
+  readonly zones: StoredZones | undefined;
 }
 
 interface StoredPlace {
@@ -54,6 +58,7 @@ export function formatRing(ring: Ring): string {
     change: ring.change && encodeChange(ring.change),
     places: runsOf(ring.places.map(encodePlace)),
     versionBaseline: ring.versionBaseline === 0n ? undefined : String(ring.versionBaseline),
+    zones: ring.zones.size === 0 ? undefined : [...ring.zones],
   } satisfies StoredRing);
 }
 
@@ -72,6 +77,7 @@ export function parseRing(text: string): Ring | undefined {
       owners: itemsIn(stored.owners),
       places: itemsIn(stored.places.map(([place, count]) => [decodePlace(place), count])),
       change: stored.change && decodeChange(stored.change),
+      zones: new Map(stored.zones),
       versionBaseline: BigInt(stored.versionBaseline ?? 0),
     });
   } catch {
@@ -96,6 +102,7 @@ function encodeChange(change: RingChange): StoredChange {
     isPaused: change.isPaused,
     without: change.without,
     leaver: change.leaver,
+    zones: change.zones && [...change.zones],
   };
 }
 
@@ -106,6 +113,7 @@ function decodeChange(stored: StoredChange): RingChange {
     owners: itemsIn(stored.owners),
     isPaused: stored.isPaused,
     without: stored.without,
+    ...(stored.zones && { zones: new Map(stored.zones) }),
   };
   return stored.leaver === undefined ? change : { ...change, leaver: stored.leaver };
 }

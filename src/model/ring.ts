@@ -1,7 +1,9 @@
 import { assert } from '../base/assert.ts';
 import type { NodeAddress } from './node-address.ts';
 import { type Partitioner, type Token, tokenCount } from './partitioner.ts';
+import { preferenceLists } from './placement.ts';
 import { TokenSet } from './token-set.ts';
+import { formatZones, noZones, type Zones } from './zones.ts';
 
 /**
  * Who owns which tokens: an epoch and 256 owners. Only an operator changes it, never a failure.
@@ -26,6 +28,7 @@ export interface RingInit {
   /** Where the nodes are, those that own nothing included. */
   readonly addresses?: readonly NodeAddress[];
   readonly versionBaseline?: bigint;
+  readonly zones?: Zones;
 }
 
 /** Who holds a token, and since when. */
@@ -57,6 +60,8 @@ export interface RingChange {
   readonly without: readonly string[];
   /** The node that leaves the ring with this change. It stays until nobody needs it any more. */
   readonly leaver?: string | undefined;
+  /** All zone labels after the change, if it relabels nodes. */
+  readonly zones?: Zones | undefined;
 }
 
 /**
@@ -100,6 +105,8 @@ export class Ring {
   readonly lastMove: number;
   /** The hybrid clock of the latest restore, or 0; see `version-baseline.ts`. */
   readonly versionBaseline: bigint;
+  /** The zone labels; during a change, those from before it. */
+  readonly zones: Zones;
   /** By node, as far as somebody has asked. */
   readonly #held = new Map<string, TokenSet>();
 
@@ -112,6 +119,7 @@ export class Ring {
     this.owners = init.owners;
     this.change = init.change;
     this.versionBaseline = init.versionBaseline ?? 0n;
+    this.zones = init.zones ?? noZones;
     this.addresses = init.addresses ?? [];
     const named = this.addresses.map(({ name }) => name);
     const { owners = [], leaver } = init.change ?? {};
@@ -119,7 +127,7 @@ export class Ring {
     this.nodes = [...new Set([...named, ...init.owners, ...owners, ...leaving])];
     this.places =
       init.places ??
-      preferenceLists(init.owners, init.replicationFactor).map((replicas) => {
+      preferenceLists(init.owners, init.replicationFactor, this.zones).map((replicas) => {
         return { replicas, changedAt: 0, enteredAt: {} };
       });
     assert(this.places.length === tokenCount, 'a ring has 256 places');
@@ -130,6 +138,15 @@ export class Ring {
   /** How many replicas each key has: the replication factor, or all nodes if there are fewer. */
   get replicas(): number {
     return Math.min(this.replicationFactor, new Set(this.owners).size);
+  }
+
+  /** The zone labels once the current change, if any, is complete. */
+  get targetZones(): Zones {
+    return this.change?.zones ?? this.zones;
+  }
+
+  get hasZones(): boolean {
+    return this.zones.size > 0 || this.targetZones.size > 0;
   }
 
   /** The node that owns a token. */
@@ -147,7 +164,7 @@ export class Ring {
   }
 
   /**
-   * The nodes that hold a token: the owner, then the next distinct owners clockwise. While the token
+   * The nodes that hold a token: the owner first; see `placement.ts`. While the token
    * is joint these are the old replicas.
    */
   preferenceList(token: Token): readonly string[] {
@@ -190,7 +207,8 @@ export class Ring {
   /** The ring as text, without addresses, changes and what they have led to so far. */
   digest(): string {
     const parts = this.ranges().map(({ owner, first, last }) => `${first}-${last}:${owner}`);
-    return `epoch=${this.epoch} partitioner=${this.partitioner.name} replication-factor=${this.replicationFactor} owners=${parts.join(',')}`;
+    const zones = this.zones.size === 0 ? '' : ` zones=${formatZones(this.zones)}`;
+    return `epoch=${this.epoch} partitioner=${this.partitioner.name} replication-factor=${this.replicationFactor} owners=${parts.join(',')}${zones}`;
   }
 
   /** Runs of consecutive tokens with one owner, from token 0 on. */
@@ -219,28 +237,6 @@ export class Ring {
     }
     return ranges;
   }
-}
-
-/** The nodes that hold each token: its owner, then the next distinct owners clockwise. */
-export function preferenceLists(
-  owners: readonly string[],
-  replicationFactor: number,
-): readonly (readonly string[])[] {
-  // Neighbours with one owner have the same list, so there are few different ones.
-  const starts: Token[] = [];
-  for (let token = 0; token < owners.length; token++) {
-    if (owners[token] !== owners[token - 1]) starts.push(token);
-  }
-  const runs = starts.map((start) => owners[start] ?? '');
-  const replicas = Math.min(replicationFactor, new Set(runs).size);
-  const lists: (readonly string[])[] = [];
-  for (let run = 0; run < runs.length; run++) {
-    const list = new Set<string>();
-    for (let step = run; list.size < replicas; step++) list.add(runs[step % runs.length] ?? '');
-    const shared = [...list];
-    while (lists.length < (starts[run + 1] ?? owners.length)) lists.push(shared);
-  }
-  return lists;
 }
 
 /** Consecutive tokens of one owner, both ends included. */

@@ -1,7 +1,7 @@
 import type { JoinRequest, JoinResponse } from '../../generated/quorate/internal/v1/peer.ts';
 import { QuorateError } from '../base/quorate-error.ts';
 import type { OwnData } from '../cluster/data-history.ts';
-import { protocolVersion } from '../cluster/handshake.ts';
+import { protocolVersion, refuseWithoutZones } from '../cluster/handshake.ts';
 import type { LinkSet } from '../cluster/link-set.ts';
 import type { RingChanges } from '../healing/ring-changes.ts';
 import { formatHostPort, type NodeAddress, peerPortOf } from '../model/node-address.ts';
@@ -10,6 +10,8 @@ import { isNodeName } from '../model/replicas-file.ts';
 import { Ring } from '../model/ring.ts';
 import { withNode } from '../model/ring-nodes.ts';
 import { formatRing } from '../model/ring-text.ts';
+import { requireZoneSupport } from '../model/zone-plan.ts';
+import { parseZoneName } from '../model/zones.ts';
 import type { NodeContext } from '../runtime/node-context.ts';
 import { shortId } from '../runtime/random.ts';
 import { connectionProblem } from '../wire/transport-failure.ts';
@@ -43,9 +45,10 @@ export class Admission {
   /** @param proven the node that the caller's certificate names, where certificates are asked for. */
   async admit(request: JoinRequest, proven: string | undefined): Promise<JoinResponse> {
     const { addresses, logger, ownData, ring } = this.#components;
-    const { node: name, host, port } = request;
-    const address = { name, host, port };
+    const { node: name, host, port, zone } = request;
+    const address = { name, host, port, zone };
     try {
+      if (zone !== undefined) parseZoneName(zone);
       const refusal =
         this.#refuseStranger(request, proven) ??
         (await this.#refuseUnreachable(address, request.sign)) ??
@@ -92,14 +95,18 @@ export class Admission {
 
   /** Has the others decide on it. @returns why its name or address is not free, even if only since just now. */
   async #enter(address: NodeAddress, request: JoinRequest): Promise<string | undefined> {
-    const { addresses, ringChanges } = this.#components;
+    const { addresses, links, ringChanges } = this.#components;
     if (this.#isRestoredPeer(request)) {
       addresses.relocate(address);
       return undefined;
     }
     let refusal: string | undefined;
     await ringChanges.decide((now) => {
-      refusal = this.#refuseName(address, request);
+      const isLabelling = address.zone !== undefined && !now.nodes.includes(address.name);
+      if (isLabelling) requireZoneSupport(now, links.capabilities);
+      refusal =
+        this.#refuseName(address, request) ??
+        refuseWithoutZones(now, address.name, request.capabilities)?.message;
       const isThere = isSamePlace(addresses.find(address.name), address);
       return refusal !== undefined || isThere ? undefined : withNode(now, address, addresses.all);
     });

@@ -33,6 +33,8 @@ export interface HomeOptions extends NodeRingOptions {
   readonly replicas: readonly NodeAddress[];
   /** A node of the cluster that this one joins or has joined, as `host:port`. */
   readonly join?: string | undefined;
+  /** The zone of a node that joins for the first time. */
+  readonly zone?: string | undefined;
   readonly zookeeper?: ZookeeperRoot;
   readonly hintLimits?: Partial<HintLimits>;
   /** Where the node keeps its data; without it, in memory. */
@@ -75,8 +77,7 @@ export async function openHome(components: HomeComponents, options: NamedOptions
   try {
     joined = early ?? (await join(components, options, opened));
     firstRing =
-      (joined && ringOfOrigin(joined.ring.origin)) ??
-      (await firstRingOf(components, options, opened));
+      (joined && foundingRing(joined.ring)) ?? (await firstRingOf(components, options, opened));
   } catch (error: unknown) {
     await opened.close();
     throw error;
@@ -88,6 +89,12 @@ export async function openHome(components: HomeComponents, options: NamedOptions
   if (known.some(({ name }) => name === node)) return disk;
   await disk.close(false);
   throw unlisted(options);
+}
+
+/** The origin alone does not preserve the node order of a ring that was founded with zones. */
+function foundingRing(ring: Ring): Ring | undefined {
+  const first = ringOfOrigin(ring.origin);
+  return ring.hasZones && ring.epoch === first?.epoch ? ring : first;
 }
 
 /** Takes the ring that the cluster has now. */
@@ -102,7 +109,7 @@ async function follow({ ownData, peerData, ring }: Disk, joined: JoinedCluster):
 /** Asks for the ring, if the node is to join; one that has joined before can do without an answer. */
 async function join(
   components: HomeComponents,
-  { clusterName, host, join: through, port, rebuild = false }: NamedOptions,
+  { clusterName, host, join: through, port, rebuild = false, zone }: NamedOptions,
   opened?: DataDirectory,
 ): Promise<JoinedCluster | undefined> {
   const { identity, logger, node } = components;
@@ -114,7 +121,7 @@ async function join(
   const addresses = opened?.ringFile.read().ring?.addresses ?? [];
   const known = addresses.find(({ name }) => name === node);
   const place = { host: host ?? known?.host, port: port ?? known?.port };
-  const wish = { node, through, clusterName, clusterId, isRebuilding, ...place };
+  const wish = { node, through, clusterName, clusterId, isRebuilding, zone, ...place };
   try {
     return await retryJoin(components, wish, known !== undefined, () =>
       joinCluster(components, wish, identity?.credentialsFor()),
@@ -141,7 +148,9 @@ async function firstRingOf(
       options.partitioner ??
       (isUnused ? await zookeeperPartitioner(components, options.zookeeper) : undefined) ??
       kept?.partitioner.name;
-    return nodeRing({ ...options, partitioner });
+    // Editing zones in the file must not move the replicas of an existing cluster.
+    const isNew = isUnused && opened.stateFile.read().provenance.clusterId === '';
+    return nodeRing({ ...options, partitioner }, isNew ? undefined : kept?.zones);
   }
   if (kept !== undefined) return kept;
   throw homeless(node);

@@ -3,6 +3,7 @@ import type { JoinRequest } from '../../generated/quorate/internal/v1/peer.ts';
 import { QuorateError } from '../base/quorate-error.ts';
 import type { SecureCredentials } from '../certificates/secure-credentials.ts';
 import { protocolVersion } from '../cluster/handshake.ts';
+import { capabilities } from '../model/capabilities.ts';
 import {
   everyHost,
   formatHostPort,
@@ -23,7 +24,8 @@ import { askToJoin } from './peer-stream.ts';
  * itself. While it asks, it shows a sign at its own port for peers, by which that node knows that the others
  * will reach it.
  */
-export interface JoinWish extends Pick<JoinRequest, 'clusterName' | 'clusterId' | 'isRebuilding'> {
+export interface JoinWish
+  extends Pick<JoinRequest, 'clusterName' | 'clusterId' | 'isRebuilding' | 'zone'> {
   readonly node: string;
   /** A node of the cluster, by its port for clients, as `host:port`. */
   readonly through: string;
@@ -72,6 +74,8 @@ export async function joinCluster(
       port,
       sign,
       isRebuilding,
+      zone: wish.zone,
+      capabilities: [...capabilities],
     };
     const peer = { host: target.host, port: peerPortOf(target) };
     const deadline =

@@ -1,6 +1,8 @@
 import type { NodeAddress } from '../model/node-address.ts';
 import { type PartitionerName, partitionerNamed } from '../model/partitioner.ts';
+import { alternateZones } from '../model/placement.ts';
 import { evenOwners, Ring } from '../model/ring.ts';
+import { type Zones, zonesOf } from '../model/zones.ts';
 
 /** What decides who holds which key; it must be the same for all nodes. */
 export interface NodeRingOptions {
@@ -15,12 +17,14 @@ export interface NodeRingOptions {
 const ringEpochFirst = 1;
 
 /** The ring of nodes with these options. */
-export function nodeRing(options: NodeRingOptions): Ring {
+export function nodeRing(options: NodeRingOptions, zones: Zones = zonesOf(options.replicas)): Ring {
+  const names = options.replicas.map(({ name }) => name);
   return new Ring({
     epoch: ringEpochFirst,
     partitioner: partitionerNamed(options.partitioner ?? 'hash'),
     replicationFactor: options.replicationFactor ?? 3,
-    owners: evenOwners(options.replicas.map(({ name }) => name)),
+    owners: evenOwners(alternateZones(names, zones)),
+    zones,
     addresses: options.replicas,
   });
 }

@@ -1,6 +1,7 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { NodeAddress } from '../model/node-address.ts';
+import { alternateZones } from '../model/placement.ts';
 import { ringOfOrigin } from '../model/ring-origin.ts';
 import { ringFileName } from '../storage/directory/files.ts';
 import { DiskStateFile } from '../storage/disk-state-file.ts';
@@ -16,11 +17,12 @@ export function nodesOnDisk(
   root: string,
   replicas: readonly NodeAddress[],
 ): readonly NodeAddress[] {
-  const names = replicas.map(({ name }) => name).join();
+  const names = replicas.map(({ name }) => name);
   const folders = existsSync(root) ? readdirSync(root) : [];
   const rings = folders.flatMap((folder) => {
     const ring = DiskStateFile.salvage(ringFormat, join(root, folder, ringFileName))?.state.ring;
-    return ring && ringOfOrigin(ring.origin)?.nodes.join() === names ? [ring] : [];
+    const first = ring && ringOfOrigin(ring.origin);
+    return first && first.nodes.join() === alternateZones(names, first.zones).join() ? [ring] : [];
   });
   const [newest] = rings.sort((left, right) => right.epoch - left.epoch);
   if (newest === undefined) return replicas;

@@ -29,6 +29,7 @@ import { PeerServer, servePeersOnClientPort } from './peer-server.ts';
 import { GrpcDialer } from './peer-stream.ts';
 import { publicClusterId } from './public-cluster-id.ts';
 import { Warnings } from './warnings.ts';
+import { zoneWarnings } from './zone-warnings.ts';
 
 /** How a node is set up; the defaults are those of the command line. */
 export interface QuorateNodeOptions extends HomeOptions {
@@ -149,6 +150,7 @@ export class QuorateNode {
       { ...options, clusterName },
     );
     const context = { ...parts, ring: disk.ring, memoryBytes: resourceLimits().memoryBytes };
+    for (const warning of zoneWarnings(disk.ring.current, options)) logger.warn(warning);
     const addresses = new AddressBook(options.replicas, disk.ring);
     const marker = disk.restoreMarker;
     const restore = new ClusterRestore({ ...context, addresses, identity, marker });

@@ -2,7 +2,8 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import { carriedLoads, isTelling, ownersByLoad } from '../../src/model/even-load.ts';
-import { preferenceLists, type Ring } from '../../src/model/ring.ts';
+import { preferenceLists } from '../../src/model/placement.ts';
+import type { Ring } from '../../src/model/ring.ts';
 import { type Load, mergeLoads, packLoads, unpackLoads } from '../../src/model/token-loads.ts';
 import { ringOf } from '../support/node-context.ts';
 

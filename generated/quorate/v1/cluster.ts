@@ -102,7 +102,11 @@ export interface DescribeClusterResponse {
    */
   warnings: string[];
   /** The change of the ring that is under way; unset if there is none. */
-  ringChange: RingChange | undefined;
+  ringChange:
+    | RingChange
+    | undefined;
+  /** Whether every key would stay available at QUORUM if any one zone failed now; unset without zones. */
+  toleratesZoneFailure?: boolean | undefined;
 }
 
 /** Whether the cluster serves. */
@@ -198,6 +202,8 @@ export interface ChangeRingRequest {
    * but with RESUME there is one at a time.
    */
   without: string;
+  /** With ZONE, the labels as "NODE=ZONE,NODE=ZONE". An empty zone removes the label. */
+  zones?: string | undefined;
 }
 
 /** What to do. */
@@ -223,6 +229,8 @@ export const ChangeRingRequest_Action = {
    * many tokens they own.
    */
   BALANCE: 8,
+  /** ZONE - Set or remove zone labels, and move replicas accordingly. */
+  ZONE: 9,
 } as const;
 
 export type ChangeRingRequest_Action = typeof ChangeRingRequest_Action[keyof typeof ChangeRingRequest_Action];
@@ -237,6 +245,7 @@ export namespace ChangeRingRequest_Action {
   export type JOIN = typeof ChangeRingRequest_Action.JOIN;
   export type REPLACE = typeof ChangeRingRequest_Action.REPLACE;
   export type BALANCE = typeof ChangeRingRequest_Action.BALANCE;
+  export type ZONE = typeof ChangeRingRequest_Action.ZONE;
 }
 
 /** A plan, or what has begun. */
@@ -249,6 +258,8 @@ export interface ChangeRingResponse {
   isBegun: boolean;
   /** What the plan means for each node. */
   shares: NodeShare[];
+  /** Set if the resulting ring has zones but would not survive the loss of one of them. */
+  warning?: string | undefined;
 }
 
 /** What a change of the ring means for a node. */
@@ -366,7 +377,11 @@ export interface NodeDescription {
     | number
     | undefined;
   /** The Quorate version that the node last announced; unset if the reporting node has not seen it. */
-  version?: string | undefined;
+  version?:
+    | string
+    | undefined;
+  /** Its availability zone, if it has one. During a relabelling this is the new zone. */
+  zone?: string | undefined;
 }
 
 /** Whether the node can be reached now. */
@@ -722,6 +737,7 @@ function createBaseDescribeClusterResponse(): DescribeClusterResponse {
     lastComparisonTime: undefined,
     warnings: [],
     ringChange: undefined,
+    toleratesZoneFailure: undefined,
   };
 }
 
@@ -807,6 +823,9 @@ export const DescribeClusterResponse: MessageFns<DescribeClusterResponse> = {
     }
     if (message.ringChange !== undefined) {
       RingChange.encode(message.ringChange, writer.uint32(250).fork()).join();
+    }
+    if (message.toleratesZoneFailure !== undefined) {
+      writer.uint32(256).bool(message.toleratesZoneFailure);
     }
     return writer;
   },
@@ -1024,6 +1043,14 @@ export const DescribeClusterResponse: MessageFns<DescribeClusterResponse> = {
             message.ringChange = RingChange.decode(reader, reader.uint32());
             continue;
           }
+          case 32: {
+            if (tag !== 256) {
+              break;
+            }
+
+            message.toleratesZoneFailure = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1076,6 +1103,7 @@ export const DescribeClusterResponse: MessageFns<DescribeClusterResponse> = {
     message.ringChange = (object.ringChange !== undefined && object.ringChange !== null)
       ? RingChange.fromPartial(object.ringChange)
       : undefined;
+    message.toleratesZoneFailure = object.toleratesZoneFailure ?? undefined;
     return message;
   },
 };
@@ -1255,7 +1283,7 @@ export const RingChange: MessageFns<RingChange> = {
 };
 
 function createBaseChangeRingRequest(): ChangeRingRequest {
-  return { action: 0, node: "", first: 0, last: 0, planId: "", replaced: "", without: "" };
+  return { action: 0, node: "", first: 0, last: 0, planId: "", replaced: "", without: "", zones: undefined };
 }
 
 export const ChangeRingRequest: MessageFns<ChangeRingRequest> = {
@@ -1280,6 +1308,9 @@ export const ChangeRingRequest: MessageFns<ChangeRingRequest> = {
     }
     if (message.without !== "") {
       writer.uint32(50).string(message.without);
+    }
+    if (message.zones !== undefined) {
+      writer.uint32(66).string(message.zones);
     }
     return writer;
   },
@@ -1353,6 +1384,14 @@ export const ChangeRingRequest: MessageFns<ChangeRingRequest> = {
             message.without = reader.string();
             continue;
           }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.zones = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1377,12 +1416,13 @@ export const ChangeRingRequest: MessageFns<ChangeRingRequest> = {
     message.planId = object.planId ?? "";
     message.replaced = object.replaced ?? "";
     message.without = object.without ?? "";
+    message.zones = object.zones ?? undefined;
     return message;
   },
 };
 
 function createBaseChangeRingResponse(): ChangeRingResponse {
-  return { ringEpoch: 0, planId: "", isBegun: false, shares: [] };
+  return { ringEpoch: 0, planId: "", isBegun: false, shares: [], warning: undefined };
 }
 
 export const ChangeRingResponse: MessageFns<ChangeRingResponse> = {
@@ -1398,6 +1438,9 @@ export const ChangeRingResponse: MessageFns<ChangeRingResponse> = {
     }
     for (const v of message.shares) {
       NodeShare.encode(v!, writer.uint32(34).fork()).join();
+    }
+    if (message.warning !== undefined) {
+      writer.uint32(42).string(message.warning);
     }
     return writer;
   },
@@ -1447,6 +1490,14 @@ export const ChangeRingResponse: MessageFns<ChangeRingResponse> = {
             message.shares.push(NodeShare.decode(reader, reader.uint32()));
             continue;
           }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.warning = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1468,6 +1519,7 @@ export const ChangeRingResponse: MessageFns<ChangeRingResponse> = {
     message.planId = object.planId ?? "";
     message.isBegun = object.isBegun ?? false;
     message.shares = object.shares?.map((e) => NodeShare.fromPartial(e)) || [];
+    message.warning = object.warning ?? undefined;
     return message;
   },
 };
@@ -1878,6 +1930,7 @@ function createBaseNodeDescription(): NodeDescription {
     health: undefined,
     downForMs: undefined,
     version: undefined,
+    zone: undefined,
   };
 }
 
@@ -1957,6 +2010,9 @@ export const NodeDescription: MessageFns<NodeDescription> = {
     }
     if (message.version !== undefined) {
       writer.uint32(242).string(message.version);
+    }
+    if (message.zone !== undefined) {
+      writer.uint32(250).string(message.zone);
     }
     return writer;
   },
@@ -2142,6 +2198,14 @@ export const NodeDescription: MessageFns<NodeDescription> = {
             message.version = reader.string();
             continue;
           }
+          case 31: {
+            if (tag !== 250) {
+              break;
+            }
+
+            message.zone = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2188,6 +2252,7 @@ export const NodeDescription: MessageFns<NodeDescription> = {
       : undefined;
     message.downForMs = object.downForMs ?? undefined;
     message.version = object.version ?? undefined;
+    message.zone = object.zone ?? undefined;
     return message;
   },
 };

@@ -2,6 +2,7 @@ import { changeObstacle, changeSentence } from '../../model/change-sentence.ts';
 import type { Headline } from '../../model/cluster-sight.ts';
 import { headlineOf, type QuorumReach, quorumReach } from '../../model/headline.ts';
 import { failureLines } from '../../model/request-failures.ts';
+import { type ZoneTolerance, zoneTolerance } from '../../model/zone-tolerance.ts';
 import type { ClusterAnswer } from '../../wire/cluster-form.ts';
 import { roundMs } from '../../wire/explanation-form.ts';
 
@@ -10,6 +11,8 @@ export interface DashboardState extends ClusterAnswer {
   readonly headline: Headline;
   /** The kinds of requests that are failing, with error codes and nodes. */
   readonly failures: readonly string[];
+  /** Absent if the ring has no zones. */
+  readonly zones: ZoneTolerance | undefined;
   /** The signed-in user; absent if the cluster has no users. */
   readonly user?: string | undefined;
   /** What is being done to the ring, and what is in the way of it. */
@@ -51,6 +54,7 @@ export function dashboardState(
     ...cluster,
     headline,
     failures: failureLines(cluster),
+    zones: zoneTolerance(cluster),
     change,
     reach,
     activity: activity.map(pointOf),

@@ -9,6 +9,7 @@ import { durationToMs, timestampToMs } from '../../wire/version-form.ts';
 import type { EngineNumbers, EngineService } from '../engine.ts';
 import { writeHealth } from './health-metrics.ts';
 import type { PrometheusText, Sample } from './prometheus-text.ts';
+import { writeZones } from './zone-metrics.ts';
 
 const context = { timeoutMs: 1_000 };
 
@@ -74,6 +75,7 @@ export async function writeEngine(text: PrometheusText, engine: EngineService): 
     perTarget(({ dirtyTokens }) => dirtyTokens.length),
   );
   writeNumbers(text, numbers);
+  writeZones(text, cluster);
   writeHealth(text, engine, cluster.nodes.find(({ name }) => name === node)?.health);
 }
 

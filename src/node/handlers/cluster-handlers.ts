@@ -29,6 +29,7 @@ import type { ClockMonitor } from '../../model/clock-monitor.ts';
 import type { NodeAddress } from '../../model/node-address.ts';
 import type { RepairMode } from '../../model/repair-mode.ts';
 import { isTurnedBack, tokensLeft, tokensMoving } from '../../model/ring-change.ts';
+import { zoneTolerance } from '../../model/zone-tolerance.ts';
 import type { DebtLedger } from '../../storage/debt-ledger.ts';
 import type { Storage } from '../../storage/storage.ts';
 import { entryToWire, firstMessageOf } from '../../wire/entry-form.ts';
@@ -105,6 +106,8 @@ function describe(components: ClusterComponents, options: ClusterOptions): Descr
   const ring = components.ring.current;
   const now = { realtimeMs: clock.realtimeMs(), monotonicMs: clock.monotonicMs() };
   const view = membership.view();
+  const nodes = options.addresses.all.map((address) => describeNode(components, address, view));
+  const tokenRanges = ring.heldRanges();
   return {
     node,
     clusterName: options.clusterName,
@@ -120,8 +123,9 @@ function describe(components: ClusterComponents, options: ClusterOptions): Descr
     nodeCount: ring.nodes.length,
     leader: view.leader ?? '',
     standby: view.standby ?? '',
-    nodes: options.addresses.all.map((address) => describeNode(components, address, view)),
-    tokenRanges: ring.heldRanges().map(({ first, last, next, preferenceList }) => ({
+    nodes,
+    toleratesZoneFailure: zoneTolerance({ nodes, tokenRanges })?.isTolerant,
+    tokenRanges: tokenRanges.map(({ first, last, next, preferenceList }) => ({
       first,
       last,
       next: [...next],
@@ -179,6 +183,7 @@ function describeNode(
     port,
     incarnation: incarnation?.toString(16).padStart(16, '0') ?? '',
     version: links.capabilities.versionOf(name),
+    zone: ring.current.targetZones.get(name),
     liveness: livenessOf(links, name),
     tokensOwned: ring.current.tokensOwned(name),
     hintsWaiting: BigInt(ledger.hintCount(name)),

@@ -26,6 +26,8 @@ import {
   requireNode,
 } from '../../model/ring-plan.ts';
 import { type Load, mergeLoads, unpackLoads } from '../../model/token-loads.ts';
+import { planZones, requireZoneSupport, zoneWarning } from '../../model/zone-plan.ts';
+import { parseZones } from '../../model/zones.ts';
 import type { NodeContext } from '../../runtime/node-context.ts';
 import { enumWords } from '../../wire/enum-words.ts';
 import type { LoadMeter } from '../load-meter.ts';
@@ -50,7 +52,7 @@ export function ringHandlers(
       if (action === undefined) {
         throw QuorateError.invalid(
           'action',
-          'say what is to be done: join, replace, leave, move, balance, pause, resume or abort',
+          'say what is to be done: join, replace, leave, move, balance, zone, pause, resume or abort',
         );
       }
       if (action === 'pause' || action === 'resume' || action === 'abort') {
@@ -68,6 +70,7 @@ export function ringHandlers(
         leave: (ring: Ring) => planLeave(ring, node),
         move: (ring: Ring) => planMove(ring, request),
         replace: (ring: Ring) => planReplace(ring, replaced, node),
+        zone: (ring: Ring) => planZones(ring, parseZones(request.zones ?? '')),
       }[action];
       const isGone = action === 'replace' && !components.links.isLive(replaced);
       const without = request.without === '' ? [] : request.without.split(',');
@@ -95,10 +98,11 @@ async function change(
   if (planId !== '' && current.change?.id === planId) return answer(current, undefined, true);
   refuseSecond(current);
   const plan = planOf(current);
+  if (plan.zones !== undefined) requireZoneSupport(current, components.links.capabilities);
   if (planId === '') return answer(current, plan, false);
   if (planId !== plan.id) throw stalePlan(current);
-  const { id, command, leaver, owners } = plan;
-  const wanted = { id, command, owners, isPaused: false, without, leaver };
+  const { id, command, leaver, owners, zones } = plan;
+  const wanted = { id, command, owners, isPaused: false, without, leaver, zones };
   const begun = beginChange(current, wanted);
   for (const gone of without) requireGone(components, begun, gone);
   requireOthers(components, begun);
@@ -180,6 +184,7 @@ function answer(ring: Ring, plan: RingPlan | undefined, isBegun: boolean): Chang
     ringEpoch: ring.epoch,
     planId: plan?.id ?? ring.change?.id ?? '',
     isBegun,
+    warning: plan && zoneWarning(ring, plan),
     shares: (plan?.shares ?? []).map((share) => {
       return { ...share, load: share.load, loadAfter: share.loadAfter };
     }),

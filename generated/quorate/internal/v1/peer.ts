@@ -45,6 +45,12 @@ export interface JoinRequest {
   sign: string;
   /** Whether it comes to replace its lost disk. */
   isRebuilding: boolean;
+  /** Its availability zone; ignored if it is already a member. */
+  zone?:
+    | string
+    | undefined;
+  /** The capabilities of its release. */
+  capabilities: string[];
 }
 
 /** What a node needs to know of its cluster. */
@@ -942,6 +948,8 @@ function createBaseJoinRequest(): JoinRequest {
     port: 0,
     sign: "",
     isRebuilding: false,
+    zone: undefined,
+    capabilities: [],
   };
 }
 
@@ -970,6 +978,12 @@ export const JoinRequest: MessageFns<JoinRequest> = {
     }
     if (message.isRebuilding !== false) {
       writer.uint32(64).bool(message.isRebuilding);
+    }
+    if (message.zone !== undefined) {
+      writer.uint32(74).string(message.zone);
+    }
+    for (const v of message.capabilities) {
+      writer.uint32(82).string(v!);
     }
     return writer;
   },
@@ -1051,6 +1065,22 @@ export const JoinRequest: MessageFns<JoinRequest> = {
             message.isRebuilding = reader.bool();
             continue;
           }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.zone = reader.string();
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.capabilities.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1076,6 +1106,8 @@ export const JoinRequest: MessageFns<JoinRequest> = {
     message.port = object.port ?? 0;
     message.sign = object.sign ?? "";
     message.isRebuilding = object.isRebuilding ?? false;
+    message.zone = object.zone ?? undefined;
+    message.capabilities = object.capabilities?.map((e) => e) || [];
     return message;
   },
 };
