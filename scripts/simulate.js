@@ -7,6 +7,7 @@
  *   --mode M   safety (default): no response is ever wrong
  *              liveness: a healthy majority serves every operation while the other nodes stay broken
  *              aged: no call fails in 30 days with default settings
+ *   --zones    with safety or liveness: the nodes run in three zones, and whole zones fail
  *   --jobs N   how many at a time; one a core by default
  *   --once     no second run of each seed
  *   --json     the figures as one line of JSON
@@ -25,6 +26,7 @@ const { mode } = values;
 if (!['safety', 'liveness', 'aged'].includes(mode)) {
   fail(`--mode is "${mode}": use safety, liveness or aged.`, 2);
 }
+if (values.zones && mode === 'aged') fail('--zones needs --mode safety or liveness.', 2);
 const from = wholeNumber('from', values.from);
 const seeds = wholeNumber('seeds', values.seeds ?? (mode === 'aged' ? '20' : '1000'));
 const jobs = wholeNumber('jobs', values.jobs ?? String(availableParallelism()));
@@ -51,6 +53,7 @@ function readArgs() {
         from: { type: 'string', default: '0' },
         jobs: { type: 'string' },
         faults: { type: 'string' },
+        zones: { type: 'boolean', default: false },
         once: { type: 'boolean', default: false },
         json: { type: 'boolean', default: false },
       },
@@ -80,6 +83,7 @@ function runJob(job) {
         seed: next++,
         isTwice: !values.once,
         isShrunk: true,
+        ...(values.zones && { profile: { hasZones: true } }),
         ...(keptFaults !== undefined && { keptFaults }),
       });
     };
@@ -100,7 +104,7 @@ function add({ seed, operations, problems, faults, keptFaults: kept }) {
   if (problems.length === 0) return;
   totals.failed++;
   process.exitCode = 1;
-  const again = `npm run simulate -- --mode ${mode} --from ${seed} --seeds 1 --faults=${kept.join(',')}`;
+  const again = `npm run simulate -- --mode ${mode}${values.zones ? ' --zones' : ''} --from ${seed} --seeds 1 --faults=${kept.join(',')}`;
   const lines = [`\nseed ${seed} fails: ${again}`, ...faults, ...problems];
   process.stderr.write(`${lines.join('\n  ')}\n`);
 }

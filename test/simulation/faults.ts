@@ -4,6 +4,7 @@ import { planJoin } from '../../src/model/ring-plan.ts';
 import type { SimulatedCluster } from '../support/simulated-cluster.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 import type { Profile } from './profile.ts';
+import { isLastInZone, isolateZone, planZoneFaults, relabel, zoneMembers } from './zone-faults.ts';
 
 /** What goes wrong in a run, planned before it begins, so that a fault can be left out of it. */
 export type FaultKind =
@@ -21,6 +22,9 @@ export type FaultKind =
   | 'full'
   | 'damage'
   | 'corrupt-metadata'
+  | 'kill-zone'
+  | 'isolate-zone'
+  | 'relabel'
   | 'ring';
 
 /** Whether a fault can destroy data that its node has acknowledged. */
@@ -61,7 +65,9 @@ export function planFaults(seed: number, names: readonly string[], profile: Prof
       return { ...fault, kind: 'kill', node: random.pick(names) };
     }
     return fault;
-  }).sort((left, right) => left.atMs - right.atMs);
+  })
+    .concat(planZoneFaults(seed, names, profile))
+    .sort((left, right) => left.atMs - right.atMs);
 }
 
 export function describeFault({ atMs, kind, node, other, durationMs, detail }: Fault): string {
@@ -158,10 +164,11 @@ export class Faults {
         this.#kill(node, detail < 0.5);
         return boot;
       case 'kill-all':
-        for (const name of this.#cluster.names) this.#kill(name, detail < 0.5);
-        return () => {
-          for (const name of this.#cluster.names) this.boot(name);
-        };
+        return this.#killAll(() => this.#cluster.names, detail < 0.5);
+      case 'kill-zone':
+        return this.#killAll(() => zoneMembers(this.#cluster, node), detail < 0.5);
+      case 'isolate-zone':
+        return this.#cut(() => isolateZone(this.#cluster, node));
       case 'lose-disk':
         this.#kill(node, false);
         this.#cluster.wipe(node);
@@ -203,7 +210,9 @@ export class Faults {
         this.#damage(node, detail);
         return () => undefined;
       case 'ring':
-        this.#changeRing(node, detail);
+      case 'relabel':
+        if (kind === 'ring') this.#changeRing(node, detail);
+        else if (this.#isAwake(node)) relabel(this.#cluster, node);
         return () => {
           if (detail < 0.4) this.#turnRingBack(node);
         };
@@ -217,6 +226,7 @@ export class Faults {
     const names = this.#cluster.names.filter((name) => nodes.includes(name));
     const first = 1 + Math.floor(detail * (names.length - 1));
     if (detail > 0.8 && names.length > 3) {
+      if (isLastInZone(this.#cluster.ring, names[first] ?? node)) return;
       this.#cluster.leave(node, names[first] ?? node).catch(() => undefined);
       return;
     }
@@ -260,6 +270,13 @@ export class Faults {
 
   #kill(node: string, isFlushingKept: boolean): void {
     if (!this.#cluster.host(node).isDead) this.#cluster.kill(node, isFlushingKept);
+  }
+
+  #killAll(nodes: () => readonly string[], isFlushingKept: boolean): () => void {
+    for (const node of nodes()) this.#kill(node, isFlushingKept);
+    return () => {
+      for (const node of nodes()) this.boot(node);
+    };
   }
 
   #stop(node: string): () => void {

@@ -1,6 +1,7 @@
 import { SeededRandom } from '../support/simulated-time.ts';
 import type { FaultKind } from './faults.ts';
 import { type Profile, profileOf } from './profile.ts';
+import { zonedSizes } from './zone-faults.ts';
 
 export interface LivenessProfile extends Profile {
   /** Maximum round-trip time of a healthy link. */
@@ -18,12 +19,14 @@ const hourMs = 3_600_000;
 /** The safety profile of a seed, with a lighter load and a cluster that tolerates a failure. */
 export function livenessProfileOf(seed: number, wanted: Partial<Profile> = {}): LivenessProfile {
   const random = new SeededRandom(seed * 2 + 7);
-  const nodes = wanted.nodes ?? random.pick([3, 3, 3, 3, 3, 3, 4, 4, 5, 6]);
+  const nodes =
+    wanted.nodes ?? random.pick(wanted.hasZones ? zonedSizes : [3, 3, 3, 3, 3, 3, 4, 4, 5, 6]);
   const base = profileOf(seed, { nodes });
   const extraKinds: readonly FaultKind[] = random.pick([[], [], ['ring'], ['corrupt-metadata']]);
   return {
     ...base,
-    replicationFactor: nodes >= 5 ? random.pick([3, 3, 5]) : 3,
+    // With uneven zones, three of five replicas may have to share one.
+    replicationFactor: nodes >= 5 && !wanted.hasZones ? random.pick([3, 3, 5]) : 3,
     isMixed: false,
     clients: 5,
     durationMs: random.pick([1_500, 3_000]),

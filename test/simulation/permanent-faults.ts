@@ -64,6 +64,7 @@ export function pickUnhealthy(
   faults: readonly Fault[],
   random: SeededRandom,
 ): ReadonlyMap<string, PermanentFault> {
+  if (ring.hasZones) return pickZone(ring, faults, random);
   const minority = Math.floor((ring.preferenceList(0).length - 1) / 2);
   // A ring change may put any nodes into one replica set.
   const isChanging = faults.some(({ kind }) => kind === 'ring');
@@ -80,4 +81,15 @@ export function pickUnhealthy(
     unhealthy.set(node, random.fraction() < 0.3 ? 'dead' : random.pick(kinds));
   }
   return unhealthy;
+}
+
+/** Picks a whole zone by its label alone, so that a placement that depends on the zone fails the run. */
+function pickZone(
+  { nodes, zones }: Ring,
+  faults: readonly Fault[],
+  random: SeededRandom,
+): ReadonlyMap<string, PermanentFault> {
+  const zone = zones.get(faults.find(({ kind }) => isDiskFault(kind))?.node ?? random.pick(nodes));
+  const fault = random.pick<PermanentFault>(['dead', 'dead', 'frozen', 'isolated', 'cannot send']);
+  return new Map(nodes.filter((node) => zones.get(node) === zone).map((node) => [node, fault]));
 }

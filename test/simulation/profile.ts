@@ -2,6 +2,7 @@ import { type RepairMode, repairModes } from '../../src/model/repair-mode.ts';
 import type { HintLimits } from '../../src/storage/debt-ledger.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 import type { FaultKind } from './faults.ts';
+import { zonedSizes } from './zone-faults.ts';
 
 /**
  * What one seed makes a cluster of, its clients and its faults. Each seed leaves most features out
@@ -10,6 +11,8 @@ import type { FaultKind } from './faults.ts';
  */
 export interface Profile {
   readonly nodes: number;
+  /** Whether the nodes run in three zones that fail as a whole. No seed chooses this by itself. */
+  readonly hasZones?: boolean;
   readonly replicationFactor: number;
   readonly mode: RepairMode;
   readonly keys: readonly number[];
@@ -56,7 +59,8 @@ const allKeys = [7, 8, 70, 130, 200, 255, 0];
 export function profileOf(seed: number, wanted: Partial<Profile> = {}): Profile {
   const random = new SeededRandom(seed * 2 + 1);
   const chance = (share: number) => random.fraction() < share;
-  const nodes = wanted.nodes ?? random.pick([1, 2, 3, 3, 3, 4, 4, 4, 5, 6, 8]);
+  const nodes =
+    wanted.nodes ?? random.pick(wanted.hasZones ? zonedSizes : [1, 2, 3, 3, 3, 4, 4, 4, 5, 6, 8]);
   const isLosingDisk = nodes >= 3 && chance(0.06);
   const kinds = faultKindsOf(random, nodes, isLosingDisk);
   const votes = new SeededRandom(seed * 2 + 3);
@@ -84,7 +88,7 @@ export function profileOf(seed: number, wanted: Partial<Profile> = {}): Profile 
     clockSkewMsMax: random.pick([0, 0, 100, 240]),
     clockDriftMax: chance(0.2) ? 0.02 : 0,
     faults: random.pick([0, 2, 4, 8]),
-    faultKinds: kinds,
+    faultKinds: wanted.hasZones ? [...kinds, 'relabel'] : kinds,
     faultMsMax: random.pick([300, 1_500, 4_000]),
     lingerMs: random.pick([0, 0, 2_000, 5_000]),
     conditional: votes.pick([0, 0.3, 0.3, 0.6, 0.8]),

@@ -13,6 +13,7 @@ import { type Profile, profileOf } from './profile.ts';
 import { TraceHash } from './trace-hash.ts';
 import { UnreliableNews } from './unreliable-news.ts';
 import { Watchers } from './watchers.ts';
+import { drawZones } from './zone-faults.ts';
 
 /**
  * One seed, one run, the same bit for bit each time: a cluster of real engines in virtual time,
@@ -84,6 +85,7 @@ export async function runSeed({ seed, ...options }: RunOptions): Promise<RunOutc
 export function clusterOf(seed: number, profile: Profile, random: SeededRandom): SimulatedCluster {
   return new SimulatedCluster({
     nodes: profile.nodes,
+    ...(profile.hasZones && { zones: drawZones(seed, profile) }),
     replicationFactor: Math.min(profile.replicationFactor, profile.nodes),
     mode: profile.mode,
     // The keys are numbers, which both put in the same places: only what walks through them differs.

@@ -422,12 +422,12 @@ export class ProcessCluster {
   }
 
   /** Starts a node that is not in the replicas file; settles when it is ready. */
-  async join(name: string, through: string): Promise<void> {
+  async join(name: string, through: string, ...flags: readonly string[]): Promise<void> {
     const [port = 0] = await freePorts(1);
     this.#ports.set(name, port);
     const place = `--data-dir=${this.directory(name)}`;
     const node = new CliProcess(
-      ['replica', name, String(port), `--join=${this.address(through)}`, place],
+      ['replica', name, String(port), `--join=${this.address(through)}`, place, ...flags],
       {},
     );
     this.#nodes.set(name, node);

@@ -17,6 +17,7 @@ import { beginChange } from '../../src/model/ring-change.ts';
 import { withNode } from '../../src/model/ring-nodes.ts';
 import { planLeave, type RingPlan } from '../../src/model/ring-plan.ts';
 import type { Value, VersionedValue } from '../../src/model/versioned-value.ts';
+import { zonesOf } from '../../src/model/zones.ts';
 import { type Disk, openDisk } from '../../src/node/disk.ts';
 import { Engine } from '../../src/node/engine.ts';
 import { MemoryDirectory } from '../../src/node/memory-directory.ts';
@@ -31,6 +32,8 @@ import { SeededRandom, SimulatedHost, SimulatedTime } from './simulated-time.ts'
 /** A cluster of real engines in virtual time on a virtual network: no process, no socket. */
 export interface SimulatedClusterOptions {
   readonly nodes?: number;
+  /** The zones of replica0, replica1 and so on, including nodes that join later. */
+  readonly zones?: readonly string[];
   readonly mode?: RepairMode;
   readonly seed?: number;
   readonly replicationFactor?: number;
@@ -85,12 +88,18 @@ export class SimulatedCluster {
       replicationFactor: options.replicationFactor ?? 3,
       owners: evenOwners(this.names),
       addresses: this.names.map(addressOf),
+      zones: zonesOf(this.names.map((name) => ({ name, zone: this.zoneOf(name) }))),
     });
   }
 
   /** All nodes, in the order in which they came. */
   get names(): readonly string[] {
     return this.#names;
+  }
+
+  /** The zone in which a node runs, whatever its label in the ring. */
+  zoneOf(node: string): string | undefined {
+    return this.#options.zones?.[Number(node.replace('replica', ''))];
   }
 
   static async start(options: SimulatedClusterOptions = {}): Promise<SimulatedCluster> {
@@ -124,7 +133,9 @@ export class SimulatedCluster {
   async join(node: string, by: string): Promise<void> {
     const { ringChanges } = this.engine(by);
     await ringChanges.decide((ring) => {
-      return ring.nodes.includes(node) ? undefined : withNode(ring, addressOf(node));
+      return ring.nodes.includes(node)
+        ? undefined
+        : withNode(ring, { ...addressOf(node), zone: this.zoneOf(node) });
     });
     await this.bootNewcomers();
   }
@@ -366,8 +377,8 @@ export class SimulatedCluster {
     return this.engine(by).ringChanges.decide((ring) => {
       const plan = ring.change ? undefined : planOf(ring);
       if (plan === undefined) return undefined;
-      const { id, command, owners, leaver } = plan;
-      return beginChange(ring, { id, command, owners, leaver, isPaused: false, without });
+      const { id, command, owners, leaver, zones } = plan;
+      return beginChange(ring, { id, command, owners, leaver, zones, isPaused: false, without });
     });
   }
 
