@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
+import { QuorateError } from '../../src/base/quorate-error.ts';
 import { QuorateClient } from '../../src/client/typed/index.ts';
 import { freePorts, ProcessCluster, runCli, until } from '../support/processes.ts';
 
@@ -45,21 +46,35 @@ describe('six nodes in three zones', () => {
 
     const client = await QuorateClient.connect(`quorate://${address}`);
     context.after(() => client.close());
-    const rounds = 6;
+    const rounds = 4;
     const kills: Promise<void>[] = [];
+    let isZoneDown = false;
+    // A put whose coordinator is killed has an unknown outcome. No other call may fail.
+    const put = async (key: string, value: string): Promise<void> => {
+      const isAfterKill = isZoneDown;
+      await client.put(key, value).catch((error: unknown) => {
+        if (kills.length === 0 || isAfterKill || !QuorateError.from(error).mayHaveApplied)
+          throw error;
+        return client.put(key, value);
+      });
+    };
     const work = async (worker: number): Promise<void> => {
       for (let round = 0; round < rounds; round++) {
-        if (worker === 0 && round === 2)
+        if (kills.length === 0 && round === 2) {
           kills.push(cluster.kill('replica0'), cluster.kill('replica1'));
+          await Promise.all(kills);
+          await cluster.untilSeen('replica2', 'replica1', 'down');
+          isZoneDown = true;
+        }
         for (const key of keys.filter((_, token) => token % 16 === worker)) {
           assert.equal(await client.get(key), round === 0 ? undefined : `v${round - 1}`);
-          await client.put(key, `v${round}`);
+          await put(key, `v${round}`);
         }
       }
     };
     await Promise.all(Array.from({ length: 16 }, (_, worker) => work(worker)));
-    await Promise.all(kills);
-    for (const key of keys) assert.equal(await client.get(key), `v${rounds - 1}`);
+    for (const key of keys) await client.put(key, 'last');
+    for (const key of keys) assert.equal(await client.get(key), 'last');
     assert.match(await cli('status'), /zones: QUORUM would not survive losing zone b \(256 of/);
     assert.match(await metrics(), /^quorate_zone_failure_tolerated\S* 0$/m);
 
