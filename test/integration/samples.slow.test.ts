@@ -35,6 +35,10 @@ import { freePorts, temporaryFolder, until, writeReplicas } from '../support/pro
 const notRun: readonly (readonly [page: string, begins: string, reason: string])[] = [
   ['docs/guide.md', 'grpcurl -plaintext', 'needs grpcurl'],
   ['docs/guide.md', 'quorate replica replica2', 'needs another machine'],
+  ['docs/containers.md', 'docker build', 'needs a container engine'],
+  ['docs/containers.md', 'docker compose', 'needs a container engine'],
+  ['docs/kubernetes.md', 'helm install', 'needs Kubernetes'],
+  ['docs/kubernetes.md', 'for n in', 'needs Kubernetes'],
   ['docs/architecture.md', '   grpcurl', 'a picture'],
   ['docs/operations.md', 'copies: replica2', 'is a line of an answer'],
   ['docs/operations.md', 'copies: none', 'is another'],

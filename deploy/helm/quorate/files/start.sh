@@ -1,0 +1,23 @@
+# Starts one pod's node. Founders use the replicas file; later pods join through a ready pod.
+set -eu
+config=/run/quorate/config
+
+if grep -q "^$POD_NAME " $config/replicas.txt; then
+  set -- $config/replicas.txt "$@"
+else
+  set -- --join "$SEED" --host "$POD_HOST" "$@"
+fi
+
+# The volume records the label, so a restart does not discard the rebuilt data. The node resumes an
+# interrupted rebuild without the flag, provided that it has created its state file.
+if [ -f "$config/rebuild-$POD_NAME" ]; then
+  label=$(cat "$config/rebuild-$POD_NAME")
+  applied=/var/lib/quorate/rebuild-labels
+  if ! grep -sqxF -- "$label" $applied || [ ! -e "$QUORATE_DATA_DIR/state" ]; then
+    printf '%s\n' "$label" >>$applied
+    sync $applied /var/lib/quorate
+    set -- "$@" --rebuild
+  fi
+fi
+
+exec quorate replica "$POD_NAME" 9090 "$@"

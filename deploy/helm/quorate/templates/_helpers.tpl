@@ -1,0 +1,48 @@
+{{- define "quorate.name" -}}
+{{ contains "quorate" .Release.Name | ternary .Release.Name (printf "%s-quorate" .Release.Name) }}
+{{- end }}
+
+{{- define "quorate.domain" -}}
+{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end }}
+
+{{- define "quorate.podDomain" -}}
+{{ include "quorate.name" . }}-peers.{{ include "quorate.domain" . }}
+{{- end }}
+
+{{/* Labels as a flow mapping. Takes a list of the root context and the component. */}}
+{{- define "quorate.labels" -}}
+{{ dict "app.kubernetes.io/name" "quorate" "app.kubernetes.io/instance" (first .).Release.Name "app.kubernetes.io/component" (last .) | toJson }}
+{{- end }}
+
+{{- define "quorate.image" -}}
+image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+{{- end }}
+
+{{- define "quorate.podSettings" -}}
+automountServiceAccountToken: false
+{{- /* Service links would define QUORATE_* variables, which are read as settings. */}}
+enableServiceLinks: false
+securityContext: {{ toJson .Values.podSecurityContext }}
+imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
+nodeSelector: {{ toJson .Values.nodeSelector }}
+tolerations: {{ toJson .Values.tolerations }}
+{{- end }}
+
+{{- define "quorate.containerSecurity" -}}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: { drop: [ALL] }
+{{- end }}
+
+{{- define "quorate.allowedHosts" -}}
+{{- $hosts := append .Values.allowedHosts "$(POD_HOST)" }}
+{{- range list "" "-ready" }}
+{{- $service := print (include "quorate.name" $) . }}
+{{- $qualified := print $service "." $.Release.Namespace }}
+{{- $hosts = concat $hosts (list $service $qualified (print $qualified ".svc") (print $service "." (include "quorate.domain" $))) }}
+{{- end }}
+{{- join "," $hosts }}
+{{- end }}

@@ -1,0 +1,89 @@
+image:
+  # No image is published: build the Dockerfile and push it to your registry.
+  repository: quorate
+  # Defaults to the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+# Run `quorate ring join` after raising this, and `quorate ring leave` BEFORE lowering it.
+replicas: 3
+
+# These four are fixed at installation. Pods beyond `founders` join the running cluster.
+founders: 3
+replicationFactor: 3
+clusterName: quorate
+clusterDomain: cluster.local
+
+# Pod name to any new label, such as `quorate-1: disk-2026-03`. The pod discards its data at its
+# next start and rebuilds from the other replicas, once per label.
+rebuild: {}
+
+# Fixed at installation.
+persistence:
+  size: 10Gi
+  storageClass: ""
+
+# The worker count and buffer quotas follow the limits.
+resources:
+  requests: { cpu: 500m, memory: 1Gi }
+  limits: { memory: 1Gi }
+
+# A pod is ready while it can serve every key at this level. With "", once it accepts requests.
+readinessConsistency: QUORUM
+
+# Use "::" on IPv6 clusters.
+listenAddress: 0.0.0.0
+# HTTP host names besides those of the Services, such as an Ingress host.
+allowedHosts: []
+# Additional variables, such as QUORATE_WORKERS or QUORATE_ZOOKEEPER_AUTH, in the pod spec's format.
+extraEnv: []
+
+service:
+  type: ClusterIP
+  annotations: {}
+
+tls:
+  # Secret with one POD.pem for each pod: key, certificate and CA.
+  secretName: ""
+users:
+  # Secret with users.txt. Requires TLS.
+  secretName: ""
+
+zookeeper:
+  # Runs one ZooKeeper server without a volume; nodes register again after it restarts.
+  enabled: false
+  image: zookeeper:3.9.3
+  # An existing ensemble instead: host:port[,host:port][/root].
+  servers: ""
+
+# ScheduleAnyway also installs on a laptop. Use DoNotSchedule in production.
+spread:
+  zones: ScheduleAnyway
+  hosts: ScheduleAnyway
+nodeSelector: {}
+tolerations: []
+podAnnotations: {}
+
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 1000
+  runAsGroup: 1000
+  fsGroup: 1000
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: { type: RuntimeDefault }
+
+serviceMonitor:
+  enabled: false
+  labels: {}
+  # With TLS: Secret with ca.crt, tls.crt and tls.key of a user.
+  secretName: ""
+
+backup:
+  enabled: false
+  schedule: "17 3 * * *"
+  retentionDays: 14
+  # An existing PersistentVolumeClaim for the exports.
+  claimName: ""
+  # With TLS: Secret with backup.pem, the certificate of an admin user.
+  secretName: ""

@@ -1,0 +1,189 @@
+import assert from 'node:assert/strict';
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, before, describe, it } from 'node:test';
+import { QuorateClient } from '../../src/client/typed/index.ts';
+import { outputOf } from '../support/installation.ts';
+import { secureValues } from './chart.ts';
+import { domain, Release } from './release.ts';
+import { createNetwork, hostsFile, image, scratch, volume } from './sandbox.ts';
+
+const service = `quorate.${domain}:9090`;
+const certificate = join(scratch, 'certificates/users/backup.pem');
+const keys = Array.from({ length: 100 }, (_, index) => `key:${index}`);
+const release = new Release(secureValues);
+
+function quorate(...args: readonly string[]): Promise<string> {
+  const env = { QUORATE_SERVER: service, QUORATE_CERTIFICATE: certificate, QUORATE_TIMEOUT: '10s' };
+  return outputOf(scratch, [join(image.root, 'opt/quorate/bin/quorate'), ...args], env);
+}
+
+async function createSecrets(): Promise<void> {
+  const lines = [0, 1, 2, 3].map((n) => `quorate-${n} quorate-${n}.quorate-peers.${domain} 9090\n`);
+  writeFileSync(join(scratch, 'replicas.txt'), lines.join(''));
+  await quorate('certificates', 'backup');
+  mkdirSync(join(scratch, 'certificates/accounts'));
+  writeFileSync(join(scratch, 'certificates/accounts/users.txt'), 'user backup admin\n');
+  await outputOf(scratch, [
+    'sh',
+    '-c',
+    `chgrp -R ${image.uid} certificates; chmod -R g+rX certificates`,
+  ]);
+}
+
+async function changeRing(...change: readonly string[]): Promise<void> {
+  const [, plan = ''] = /--commit (\S+)/.exec(await quorate('ring', ...change)) ?? [];
+  await quorate('ring', ...change, '--commit', plan);
+  await quorate('ring', 'status', '--watch');
+}
+
+async function restart(ordinal: number): Promise<void> {
+  await release.stop(ordinal);
+  release.start(ordinal);
+  await release.untilReady(ordinal);
+  await quorate('status', '--wait', '2m');
+}
+
+async function storedKeys(ordinal: number): Promise<readonly string[]> {
+  const entries = await quorate('entries', '--json', '-s', release.pod(ordinal).address);
+  return keys.filter((key) => entries.includes(`"${key}"`));
+}
+
+describe("the chart's pods with default values", () => {
+  const plain = new Release([]);
+  before(async () => {
+    createNetwork();
+    await outputOf(scratch, ['mount', '--bind', hostsFile, '/etc/hosts']);
+  });
+  after(() => plain.uninstall());
+
+  it('are live but not ready alone, then serve under the name of the Service', async () => {
+    await plain.apply();
+    await plain.start(0).until(() => plain.passes(0, 'livenessProbe'));
+    assert.equal(await plain.passes(0, 'readinessProbe'), false);
+    for (const ordinal of [1, 2]) plain.start(ordinal);
+    await plain.untilReady(0, 1, 2);
+    assert.equal((await plain.pod(1).exec(['quorate', 'put', 'greeting', 'hello'])).code, 0);
+    assert.match(await (await fetch(`http://${service}/v1/keys/greeting`)).text(), /hello/);
+  });
+
+  it('stay live but turn unready without a quorum', async () => {
+    await Promise.all([plain.stop(1), plain.stop(2)]);
+    await plain.pod(0).until(async () => !(await plain.passes(0, 'readinessProbe')));
+    assert.ok(await plain.passes(0, 'livenessProbe'));
+    await plain.stop(0);
+  });
+});
+
+let client: QuorateClient;
+
+async function expectEveryKey(): Promise<void> {
+  await quorate('status', '--wait', '2m');
+  for (const key of keys) assert.equal(await client.get(key), key);
+}
+
+/** Runs an operation while a client writes and reads, and allows no request to fail. */
+async function underLoad(operation: () => Promise<void>): Promise<number> {
+  let isDone = false;
+  let count = 0;
+  const failures: string[] = [];
+  const load = async () => {
+    for (; !isDone && failures.length < 10; count++) {
+      try {
+        await client.put(`load:${count % 50}`, String(count));
+        assert.equal(await client.get(`load:${count % 50}`), String(count));
+      } catch (error: unknown) {
+        failures.push(String(error));
+      }
+    }
+  };
+  await Promise.all([
+    load(),
+    operation().finally(() => {
+      isDone = true;
+    }),
+  ]);
+  assert.deepEqual(failures, []);
+  return 2 * count;
+}
+
+async function replaceVolume(ordinal: number): Promise<void> {
+  const claim = `data-quorate-${ordinal}`;
+  const stored = await storedKeys(ordinal);
+  assert.notDeepEqual(stored, []);
+  await release.stop(ordinal);
+  rmSync(volume(claim), { recursive: true });
+  await release.start(ordinal).expectExit(2);
+  assert.match(release.pod(ordinal).log, /--rebuild/);
+  await release.apply(`replicas=4,rebuild.quorate-${ordinal}=disk-2`);
+  release.start(ordinal);
+  await release.untilReady(ordinal);
+  await expectEveryKey();
+  assert.deepEqual(await storedKeys(ordinal), stored);
+  const discarded = () =>
+    readdirSync(join(volume(claim), 'data')).filter((name) => /^discarded/.test(name));
+  const afterRebuild = discarded();
+  await restart(ordinal);
+  assert.deepEqual(discarded(), afterRebuild);
+}
+
+describe("the chart's pods with TLS and users", () => {
+  after(async () => {
+    release.uninstall();
+    await client?.close();
+  });
+
+  it('found a cluster', async () => {
+    rmSync(join(scratch, 'volumes'), { recursive: true });
+    await createSecrets();
+    await release.apply();
+    for (const ordinal of [0, 1, 2]) release.start(ordinal);
+    await release.untilReady(0, 1, 2);
+    client = await QuorateClient.connect(`quorate://${service}`, { certificate });
+    for (const key of keys) await client.put(key, key);
+    await expectEveryKey();
+  });
+
+  it('scale up although DNS is late', async () => {
+    await release.apply('replicas=4');
+    const pod = release.start(3, { isDnsLate: true });
+    await pod.until(() => pod.log.includes('cannot join yet'));
+    release.publishNames();
+    await release.untilReady(3);
+    await changeRing('join', 'quorate-3');
+    await expectEveryKey();
+  });
+
+  it('restart in turn at new addresses without a failed request', async (t) => {
+    const count = await underLoad(async () => {
+      for (const ordinal of [3, 2, 1, 0]) await restart(ordinal);
+    });
+    t.diagnostic(`${count} requests`);
+  });
+
+  it("rebuild a founder's lost volume, once", () => replaceVolume(0));
+  it("rebuild a later pod's lost volume, once", () => replaceVolume(3));
+
+  it('start cold with one founder missing', async () => {
+    await Promise.all([0, 1, 2, 3].map((ordinal) => release.stop(ordinal)));
+    for (const ordinal of [1, 2, 3]) release.start(ordinal);
+    await release.untilReady(1, 2, 3);
+    release.start(0);
+    await release.untilReady(0);
+    await expectEveryKey();
+  });
+
+  it('scale down after a decommission', async () => {
+    await changeRing('leave', 'quorate-3');
+    await release.apply('replicas=3');
+    await release.stop(3);
+    await expectEveryKey();
+  });
+
+  it('are exported by the backup job', async () => {
+    await release.run('CronJob', 'backup').expectExit(0);
+    const folder = join(volume('exports-backup'), 'quorate-exports');
+    const text = readFileSync(join(folder, readdirSync(folder)[0] ?? ''), 'utf8');
+    for (const key of keys) assert.ok(text.includes(`"${key}"`), key);
+  });
+});
