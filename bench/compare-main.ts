@@ -25,6 +25,7 @@ const help = `npm run bench:compare -- [options]: compares Quorate with etcd and
   --json           print the result as JSON
 
 Uses the "etcd" and "h2load" on the path; if one is missing, its rows say so.
+These are microbenchmarks on 1 or 1,000 keys. For realistic loads, use npm run bench:workloads.
 `;
 
 const { values } = parseArgs({
@@ -43,7 +44,7 @@ const { values } = parseArgs({
 const columns: readonly Column<ComparePhase & Summary>[] = [
   { head: 'load from', cell: ({ tool }) => tool, isText: true },
   { head: 'in flight', cell: ({ inFlight }) => inFlight },
-  { head: 'keys', cell: ({ keys }) => keys },
+  { head: 'keys', cell: ({ keys }) => (keys === 1 ? 'single key' : keys) },
   { head: 'calls of', cell: ({ subject }) => subject, isText: true },
   { head: 'calls/s', cell: ({ callsPerSecond }) => callsPerSecond },
   { head: 'p50 ms', cell: ({ p50Ms }) => p50Ms, digits: 2 },
@@ -60,7 +61,7 @@ const columns: readonly Column<ComparePhase & Summary>[] = [
 const ratioColumns: readonly Column<CompareRatio>[] = [
   { head: 'load from', cell: ({ tool }) => tool, isText: true },
   { head: 'in flight', cell: ({ inFlight }) => inFlight },
-  { head: 'keys', cell: ({ keys }) => keys },
+  { head: 'keys', cell: ({ keys }) => (keys === 1 ? 'single key' : keys) },
   { head: 'ratio of', cell: ({ subject }) => subject, isText: true },
   { head: 'to', cell: ({ yardstick }) => yardstick, isText: true },
   { head: 'median', cell: ({ ratio }) => ratio ?? 'not measured', digits: 2 },
@@ -69,6 +70,7 @@ const ratioColumns: readonly Column<CompareRatio>[] = [
 const notes = `h2load and grpc-js: unary calls on 4 connections, each with this many in flight, to one coordinator of
 durable nodes, to the leader of three nodes of etcd on the same disk, or to a bare grpc-js server.
 h2load uses a single key, grpc-js 1,000 at random; the typed client has this many calls open in total, over all nodes.
+Quorate coalesces concurrent requests for one key, so single-key rows overstate its rate on many keys.
 lists: h2load again, each call a page of 1,000 keys with their values, so keys/s are a thousand times as many.
 conditional: this many callers write a key if it is unchanged, and again if it is not; with the typed client,
 and in transactions of etcd through grpc-js.

@@ -167,6 +167,6 @@ class Comparison {
 }
 
 function describe({ tool, inFlight, keys, subject }: ComparePhase): string {
-  const where = keys === 1 && tool !== 'h2load' ? ' on one key' : '';
+  const where = keys === 1 ? ' on a single key' : '';
   return `${subject}${where}, ${inFlight} in flight from ${tool}`;
 }

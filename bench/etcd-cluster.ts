@@ -3,23 +3,28 @@ import { join } from 'node:path';
 import { type Clock, sleep } from '../src/runtime/clock.ts';
 import { freePorts, host } from './free-ports.ts';
 
-/** Three nodes of the `etcd` on the path, with default settings, each with its own directory. */
+/** Nodes of the `etcd` on the path, with default settings, each with its own directory. */
 export interface EtcdCluster {
   /** The leader, as `host:port`: requests to it pass through no other node. */
   readonly leader: string;
+  /** All nodes, as `host:port`. */
+  readonly addresses: readonly string[];
   /** Such as `3.7.4`. */
   readonly version: string;
   readonly pids: () => readonly number[];
   stop(): Promise<void>;
 }
 
-const nodes = 3;
 const startMsMax = 15_000;
 const pollMs = 100;
 const quotaBytes = 8 * 2 ** 30;
 
 /** Starts them in a folder. @returns the reason if etcd is not installed or does not start. */
-export async function startEtcd(clock: Clock, folder: string): Promise<EtcdCluster | string> {
+export async function startEtcd(
+  clock: Clock,
+  folder: string,
+  nodes = 3,
+): Promise<EtcdCluster | string> {
   const ports = await freePorts(2 * nodes);
   const urlOf = (index: number) => `http://${host}:${ports[index]}`;
   const names = Array.from({ length: nodes }, (_none, index) => `etcd${index}`);
@@ -56,7 +61,8 @@ export async function startEtcd(clock: Clock, folder: string): Promise<EtcdClust
     if (leader !== -1 && !states.includes(undefined)) {
       const pids = () => [...running].flatMap(({ pid }) => pid ?? []);
       const version = states[leader]?.version ?? '';
-      return { leader: `${host}:${ports[leader]}`, version, pids, stop };
+      const addresses = ports.slice(0, nodes).map((port) => `${host}:${port}`);
+      return { leader: `${host}:${ports[leader]}`, addresses, version, pids, stop };
     }
     await sleep(clock, pollMs);
   }

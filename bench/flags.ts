@@ -1,3 +1,4 @@
+import { type ParseArgsConfig, parseArgs } from 'node:util';
 import { QuorateError } from '../src/base/quorate-error.ts';
 import { readWhole } from '../src/cli/readers.ts';
 import { parseChoice } from '../src/model/choices.ts';
@@ -11,6 +12,17 @@ const inFlightMax = 16_384;
 const rateMax = 1_000_000;
 const percentMax = 1_000;
 const numbersMax = 8;
+
+/** Parses the command line, reporting an unknown or incomplete flag as a usage error. */
+export function parseFlags<Config extends ParseArgsConfig>(
+  config: Config,
+): ReturnType<typeof parseArgs<Config>> {
+  try {
+    return parseArgs(config);
+  } catch (error: unknown) {
+    throw refused(error instanceof Error ? error.message : String(error));
+  }
+}
 
 /** Reads comma-separated words from a closed list. */
 export function readChoices<Word extends string>(

@@ -8,6 +8,7 @@ import {
 } from '../generated/quorate/v1/key_value.ts';
 import { QuorateError } from '../src/base/quorate-error.ts';
 import { type KeyCalls, keyCallsOf } from '../src/cli/bench/cluster-bench.ts';
+import type { LoadClient } from '../src/cli/bench/load.ts';
 import { channelOptions } from '../src/client/channel.ts';
 import { NodeClient } from '../src/client/node-client.ts';
 import { QuorateClient } from '../src/client/typed/index.ts';
@@ -21,7 +22,11 @@ import {
   quorateWriteIf,
 } from './conditional-calls.ts';
 import { fieldOf, tag } from './fields.ts';
-import type { LimitedClient } from './thread-load.ts';
+
+/** A client with a concurrency limit, which an open loop respects. */
+export interface LimitedClient extends LoadClient {
+  readonly inFlightMax: number;
+}
 
 /** Which nodes a load calls, and how. */
 export type Subject =

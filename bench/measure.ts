@@ -13,12 +13,13 @@ import { usageOf } from './node-usage.ts';
  */
 export async function measure<Phase>(
   phases: readonly Phase[],
-  { rounds, signal, say, describe, pidsOf, load }: Measuring<Phase>,
+  { rounds, signal, say, describe, pidsOf, load, reversesEvenRounds }: Measuring<Phase>,
 ): Promise<readonly Row<Phase>[]> {
   const rows = phases.map((phase) => ({ phase, samples: [] as Sample[], absent: 'interrupted' }));
   for (let round = 1; round <= rounds; round++) {
     const sofar = new Map<Phase, Sample>();
-    for (const [index, row] of rows.entries()) {
+    const ordered = reversesEvenRounds && round % 2 === 0 ? [...rows].reverse() : rows;
+    for (const [index, row] of ordered.entries()) {
       const pids = pidsOf(row.phase);
       const [clientBefore, serversBefore] = [process.cpuUsage(), usageOf(pids)];
       const figures = await load(row.phase, sofar);
@@ -35,6 +36,7 @@ export async function measure<Phase>(
         serverCpuMs: servers && serversBefore && servers.cpuMs - serversBefore.cpuMs,
         bytesMax: servers?.bytesMax,
         ownBytes: servers?.ownBytes,
+        ownBytesTotal: servers?.ownBytesTotal,
       };
       row.samples.push(sample);
       sofar.set(row.phase, sample);
@@ -46,6 +48,8 @@ export async function measure<Phase>(
 
 interface Measuring<Phase> {
   readonly rounds: number;
+  /** Alternates the order, so that one cluster's background work does not always slow the same row. */
+  readonly reversesEvenRounds?: boolean;
   readonly signal: AbortSignal;
   readonly say: (sentence: string) => void;
   readonly describe: (phase: Phase) => string;
@@ -85,6 +89,8 @@ export interface Sample extends Figures {
   /** Memory of the server that uses the most; see NodeUsage. */
   readonly bytesMax: number | undefined;
   readonly ownBytes: number | undefined;
+  /** Private memory of all server processes together. */
+  readonly ownBytesTotal?: number | undefined;
 }
 
 /** A phase with its samples, one from each round that reached it. */
@@ -120,6 +126,7 @@ export function summarize({ samples, absent }: Row<unknown>) {
     nodeCpuMicros: of(({ serverCpuMs, answers }) => serverCpuMs && (serverCpuMs * 1_000) / answers),
     nodeMebibytesMax: of(({ bytesMax }) => bytesMax && bytesMax / 2 ** 20),
     nodeOwnMebibytes: of(({ ownBytes }) => ownBytes && ownBytes / 2 ** 20),
+    clusterOwnMebibytes: of(({ ownBytesTotal }) => ownBytesTotal && ownBytesTotal / 2 ** 20),
     errors: Object.values(errorsByCode).reduce((total, count) => total + count, 0),
     errorsByCode,
     refusalP99Ms: of(({ refusalP99Ms }) => refusalP99Ms),

@@ -29,7 +29,9 @@ export function withDoors(pids: readonly number[]): readonly number[] {
 }
 
 /** @returns `undefined` if one of the processes is gone or there is no `/proc`. */
-export function usageOf(pids: readonly number[]): NodeUsage | undefined {
+export function usageOf(
+  pids: readonly number[],
+): (NodeUsage & { readonly ownBytesTotal: number }) | undefined {
   if (pids.length === 0) return undefined;
   try {
     const usages = pids.map((pid) =>
@@ -42,6 +44,7 @@ export function usageOf(pids: readonly number[]): NodeUsage | undefined {
       cpuMs: usages.reduce((sum, { cpuMs }) => sum + cpuMs, 0),
       bytesMax: Math.max(...usages.map(({ bytesMax }) => bytesMax)),
       ownBytes: Math.max(...usages.map(({ ownBytes }) => ownBytes)),
+      ownBytesTotal: usages.reduce((sum, { ownBytes }) => sum + ownBytes, 0),
     };
   } catch {
     return undefined;

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { QuorateError } from '../src/base/quorate-error.ts';
 import { LocalCluster } from '../src/cli/cluster/local-cluster.ts';
 import type { RepairMode } from '../src/model/choices.ts';
-import { formatHostPort, type NodeAddress, peerPortOffset } from '../src/model/node-address.ts';
+import { formatHostPort, type NodeAddress } from '../src/model/node-address.ts';
 import type { Clock } from '../src/runtime/clock.ts';
 import { freePorts, host } from './free-ports.ts';
 import { withDoors } from './node-usage.ts';
@@ -108,11 +108,8 @@ function launchEcho(port: number, valueBytes: number) {
   return { address: `${host}:${port}`, pids, ready, stop: () => child.kill('SIGKILL') };
 }
 
-/** Nodes that reach each other at these ports, and listen to clients as far below as is usual. */
-function replicasAt(peerPorts: readonly number[]): readonly NodeAddress[] {
-  return peerPorts.map((peerPort, index) => {
-    return { name: `replica${index}`, host, port: peerPort - peerPortOffset };
-  });
+function replicasAt(ports: readonly number[]): readonly NodeAddress[] {
+  return ports.map((port, index) => ({ name: `replica${index}`, host, port }));
 }
 
 interface ClusterOptions extends ServerOptions {

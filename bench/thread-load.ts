@@ -1,15 +1,10 @@
 import { LatencyHistogram } from '../src/cli/bench/latency-histogram.ts';
-import { type EndedCall, Load, type LoadClient } from '../src/cli/bench/load.ts';
+import { type EndedCall, Load } from '../src/cli/bench/load.ts';
 import type { Clock } from '../src/runtime/clock.ts';
 import type { Random } from '../src/runtime/random.ts';
 import { chooseKeys } from './key-choice.ts';
+import type { LimitedClient } from './load-clients.ts';
 import type { LoadSpec, ThreadOutcome } from './load-spec.ts';
-
-/** A client that an open loop can fill. */
-export interface LimitedClient extends LoadClient {
-  /** How many calls it can have open; an open loop respects that. */
-  readonly inFlightMax: number;
-}
 
 /** How long after the middle of a phase the calls count as later ones. */
 const settleMs = 2_000;

@@ -1,6 +1,5 @@
 /**
- * `npm run bench`, `bench:compare`, `bench:growth`, `bench:join` and `bench:watch`: prepares the checkout, then
- * measures own clusters, Quorate beside others, clusters of other sizes or that grow, or watches. Their options:
+ * `npm run bench` and `npm run bench:*`: builds the checkout and runs a benchmark. For its options:
  *
  *   node scripts/bench.js own --help
  */
@@ -8,7 +7,17 @@ import { prepare } from './prepare.js';
 import { fail } from './process.js';
 
 const [name] = process.argv.splice(2, 1);
-if (!['own', 'backup', 'compare', 'growth', 'join', 'locks', 'watch'].includes(name))
-  fail('say own, backup, compare, growth, join, locks or watch.', 2);
+const names = [
+  'own',
+  'backup',
+  'compare',
+  'growth',
+  'hot-key',
+  'join',
+  'locks',
+  'watch',
+  'workloads',
+];
+if (!names.includes(name)) fail(`name a benchmark: ${names.join(', ')}.`, 2);
 if (!(await prepare())) fail('not started: the sources do not compile, see above.');
 await import(`../dist/bench/${name}-main.js`);

@@ -426,7 +426,7 @@ const rules: readonly Rule[] = [
   {
     name: 'imports have no cycles',
     check: cycles,
-    files: src,
+    files: [...src, ...bench],
     planted: [{ path: 'model/bad.ts', text: "import { a } from './bad.ts';" }],
   },
   {

@@ -1,0 +1,98 @@
+/** Runs a durable cluster from any built checkout, with that build's defaults and typed client. */
+import { spawn } from 'node:child_process';
+import { existsSync, mkdtempSync, writeFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import { QuorateError } from '../src/base/quorate-error.ts';
+import type { QuorateClient } from '../src/client/typed/index.ts';
+import { sleep } from '../src/runtime/clock.ts';
+import { freePorts, host } from './free-ports.ts';
+import { withDoors } from './node-usage.ts';
+import type { RunScope } from './run-scope.ts';
+
+export interface BuildCluster {
+  readonly addresses: readonly string[];
+  readonly client: QuorateClient;
+  /** Process ids of the nodes and their workers. */
+  readonly pids: () => readonly number[];
+}
+
+interface BuildOptions {
+  readonly directory: string;
+  readonly nodes: number;
+  /** Extra node flags, separated by spaces. */
+  readonly flags: string;
+}
+
+/** The root directory of this checkout. */
+export const thisBuild: string = fileURLToPath(new URL('../../', import.meta.url));
+
+const logCharactersMax = 2_000;
+const readyMsMax = 30_000;
+const pollMs = 200;
+
+/** Starts the nodes and waits until a write reaches all replicas. @throws QuorateError */
+export async function startBuild(scope: RunScope, options: BuildOptions): Promise<BuildCluster> {
+  const program = resolve(options.directory, 'dist/src/cli/main.js');
+  if (!existsSync(program)) {
+    const message = `${options.directory} is not a built checkout: run "npm run build" there`;
+    throw new QuorateError('CONFIGURATION', {}, message);
+  }
+  const folder = mkdtempSync(join(scope.folder, 'cluster-'));
+  const ports = await freePorts(options.nodes);
+  const lines = ports.map((port, index) => `n${index} ${host} ${port}\n`);
+  writeFileSync(join(folder, 'replicas.txt'), lines.join(''));
+  const pids = await Promise.all(
+    ports.map((port, index) =>
+      startNode(scope, folder, [
+        ...[program, 'replica', `n${index}`, String(port), 'replicas.txt', `--data-dir=n${index}`],
+        ...(options.flags.match(/\S+/g) ?? []),
+      ]),
+    ),
+  );
+  const addresses = ports.map((port) => `${host}:${port}`);
+  const url = pathToFileURL(resolve(options.directory, 'dist/src/client/typed/index.js'));
+  const library: { QuorateClient: typeof QuorateClient } = await import(url.href);
+  const client = await library.QuorateClient.connect(`quorate://${addresses.join(',')}`);
+  scope.defer(() => client.close());
+  await waitForReplicas(scope, client);
+  return { addresses, client, pids: () => withDoors(pids) };
+}
+
+function startNode(scope: RunScope, cwd: string, args: readonly string[]): Promise<number> {
+  // Settings in the caller's environment would silently replace the defaults being measured.
+  const variables = Object.entries(process.env).filter(([name]) => !name.startsWith('QUORATE_'));
+  const child = spawn(process.execPath, args, {
+    cwd,
+    env: Object.fromEntries(variables),
+    detached: true,
+    // The node reports readiness over IPC, and exits when the channel closes.
+    stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
+  });
+  let log = '';
+  child.stderr?.on('data', (chunk: Buffer) => {
+    log = `${log}${chunk}`.slice(-logCharactersMax);
+  });
+  const closed = new Promise((settle) => child.once('close', settle));
+  scope.defer(() => child.kill('SIGKILL') && closed);
+  return new Promise((settle, reject) => {
+    child.once('message', () => settle(child.pid ?? 0));
+    child.once('error', reject);
+    child.once('close', () =>
+      reject(new QuorateError('CONFIGURATION', {}, `a node failed to start: ${log.trim()}`)),
+    );
+  });
+}
+
+async function waitForReplicas({ clock, signal }: RunScope, client: QuorateClient): Promise<void> {
+  const deadlineMs = clock.monotonicMs() + readyMsMax;
+  while (!signal.aborted) {
+    try {
+      await client.put('ready', 'yes', { consistency: 'ALL' });
+      return;
+    } catch (error: unknown) {
+      if (clock.monotonicMs() > deadlineMs) throw error;
+      await sleep(clock, pollMs);
+    }
+  }
+}

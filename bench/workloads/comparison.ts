@@ -1,0 +1,100 @@
+/** Starts equally sized Quorate and etcd clusters, loads the same keys, and measures them in turns. */
+import { Etcd3 } from 'etcd3';
+import { QuorateError } from '../../src/base/quorate-error.ts';
+import { formatCount } from '../../src/cli/progress-line.ts';
+import { say } from '../../src/cli/terminal.ts';
+import { startBuild, thisBuild } from '../build-cluster.ts';
+import { startEtcd } from '../etcd-cluster.ts';
+import { measure } from '../measure.ts';
+import type { RunScope } from '../run-scope.ts';
+import { goDriver } from './go-driver.ts';
+import { nodeDriver } from './node-driver.ts';
+import { type WorkloadResult, type WorkloadSettings, workloadResults } from './report.ts';
+import { type Contender, type Driver, scatteredKeys, workloads } from './workload.ts';
+
+const fillBatchKeys = 25_000;
+
+/** Runs the comparison. @throws QuorateError */
+export async function compareWorkloads(
+  scope: RunScope,
+  settings: WorkloadSettings,
+): Promise<readonly WorkloadResult[]> {
+  const { signal, random } = scope;
+  const { keys, seconds, rounds } = settings;
+  say('bench: preparing the clients');
+  const node = nodeDriver(scope);
+  const go = settings.clients.includes('grpc-go') ? await goDriver(scope) : undefined;
+  say('bench: starting the clusters');
+  const contenders = await startContenders(scope, settings);
+  for (const contender of contenders) await fill(go ?? node, contender, keys, signal);
+  const drivers = settings.clients.map((client) => ({
+    client,
+    driver: client === 'grpc-go' && go ? go : node,
+  }));
+  const choosers = {
+    uniform: scatteredKeys(random, 'uniform', keys),
+    zipf: scatteredKeys(random, 'zipf', keys),
+  };
+  say('bench: warming up');
+  const warmUp = {
+    workload: workloads['ycsb-a'],
+    callers: 64,
+    seconds: 3 * seconds,
+    nextKey: choosers.uniform,
+  };
+  for (const { driver } of drivers) {
+    for (const contender of contenders) if (!signal.aborted) await driver.run(contender, warmUp);
+  }
+  const phases = drivers.flatMap((driver) =>
+    settings.workloads.flatMap((workload) =>
+      settings.callers.flatMap((callers) =>
+        contenders.map((contender) => ({ ...driver, workload, callers, contender })),
+      ),
+    ),
+  );
+  const rows = await measure(phases, {
+    ...{ rounds, signal, say, reversesEvenRounds: true },
+    describe: ({ contender, client, workload, callers }) =>
+      `${contender.name}, ${client}, ${workload}, ${callers} in flight`,
+    pidsOf: ({ contender }) => contender.pids(),
+    load: ({ driver, contender, workload: name, callers }) => {
+      const workload = workloads[name];
+      const nextKey = choosers[workload.distribution];
+      return driver.run(contender, { workload, callers, seconds, nextKey });
+    },
+  });
+  return workloadResults(rows);
+}
+
+async function startContenders(
+  scope: RunScope,
+  { nodes, variants }: WorkloadSettings,
+): Promise<readonly Contender[]> {
+  const etcd = await startEtcd(scope.clock, scope.folder, nodes);
+  if (typeof etcd === 'string') throw new QuorateError('CONFIGURATION', {}, etcd);
+  scope.defer(() => etcd.stop());
+  const etcd3 = new Etcd3({ hosts: [...etcd.addresses] });
+  scope.defer(() => etcd3.close());
+  const contenders: Contender[] = [];
+  for (const flags of new Set(['', ...variants])) {
+    const cluster = await startBuild(scope, { directory: thisBuild, nodes, flags });
+    contenders.push({ ...cluster, name: `Quorate ${flags}`.trim(), store: 'quorate' });
+  }
+  const client = {
+    get: (key: string) => etcd3.get(key).string(),
+    put: (key: string, value: string) => etcd3.put(key).value(value).exec(),
+  };
+  return [...contenders, { ...etcd, name: `etcd ${etcd.version}`, store: 'etcd', client }];
+}
+
+async function fill(
+  driver: Driver,
+  contender: Contender,
+  keys: number,
+  signal: AbortSignal,
+): Promise<void> {
+  for (let done = 0; done < keys && !signal.aborted; done += fillBatchKeys) {
+    say(`bench: loading ${contender.name}: ${formatCount(done)} of ${formatCount(keys)} keys`);
+    await driver.fill(contender, done, Math.min(fillBatchKeys, keys - done));
+  }
+}

@@ -1,0 +1,63 @@
+/** Builds and controls the grpc-go load generator. Keys are drawn here, as for the Node.js clients. */
+import { execFile, spawn } from 'node:child_process';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { promisify } from 'node:util';
+import { QuorateError } from '../../src/base/quorate-error.ts';
+import { formatErrors } from '../../src/cli/bench/columns.ts';
+import { sleep } from '../../src/runtime/clock.ts';
+import { thisBuild } from '../build-cluster.ts';
+import type { Figures } from '../measure.ts';
+import type { RunScope } from '../run-scope.ts';
+import { type Contender, type Driver, fillCallers, value, workloads } from './workload.ts';
+
+const keysDrawnPerSecond = 100_000;
+const fillAttemptsMax = 5;
+const fillBackoffMs = 1_000;
+
+/** Starts the generator. @throws QuorateError if it cannot be built. */
+export async function goDriver(scope: RunScope): Promise<Driver> {
+  const child = spawn(await build(scope), { stdio: ['pipe', 'pipe', 'inherit'], detached: true });
+  scope.defer(() => child.kill('SIGKILL'));
+  // A failure of the generator is reported below, when its output ends.
+  child.on('error', () => undefined);
+  child.stdin.on('error', () => undefined);
+  const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
+  const send = async ({ store, addresses }: Contender, job: object): Promise<Figures> => {
+    child.stdin.write(`${JSON.stringify({ store, addresses, value, ...job })}\n`);
+    const line = await lines.next();
+    if (line.done) throw new QuorateError('INTERNAL', {}, 'the grpc-go load generator exited');
+    return JSON.parse(line.value) as Figures;
+  };
+  return {
+    async fill(contender, firstKey, count) {
+      const sequence = Array.from({ length: count }, (_none, index) => firstKey + index);
+      const job = { ...workloads.put, callers: fillCallers, seconds: 0, sequence };
+      for (let attempt = 1; !scope.signal.aborted; attempt++) {
+        const { answers, errors } = await send(contender, job);
+        if (answers === count) return;
+        if (attempt === fillAttemptsMax) {
+          const message = `cannot load keys into ${contender.name}: ${formatErrors(errors)}`;
+          throw new QuorateError('INTERNAL', {}, message);
+        }
+        await sleep(scope.clock, fillBackoffMs);
+      }
+    },
+    run(contender, { workload, callers, seconds, nextKey }) {
+      const sequence = Array.from({ length: Math.ceil(seconds * keysDrawnPerSecond) }, nextKey);
+      return send(contender, { ...workload, callers, seconds, sequence });
+    },
+  };
+}
+
+async function build({ folder, signal }: RunScope): Promise<string> {
+  const program = join(folder, 'grpc-go-load');
+  const cwd = join(thisBuild, 'bench/workloads/grpc-go');
+  try {
+    await promisify(execFile)('go', ['build', '-buildvcs=false', '-o', program], { cwd, signal });
+    return program;
+  } catch (error: unknown) {
+    const message = `cannot build the grpc-go client; install Go 1.25 or later, or use --clients node (${String(error)})`;
+    throw new QuorateError('CONFIGURATION', {}, message, { cause: error });
+  }
+}

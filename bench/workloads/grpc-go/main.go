@@ -1,0 +1,173 @@
+// Load generator for `npm run bench:workloads`: unary grpc-go calls spread over all nodes.
+// It reads JSON jobs from stdin and writes one JSON result per line to stdout.
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/encoding/protowire"
+)
+
+type job struct {
+	Store           string
+	Addresses       []string
+	Callers         int
+	Seconds         float64 // Zero visits each entry of Sequence once.
+	Sequence        []int   // Key numbers, repeated if the job outlasts them.
+	Value           string
+	ReadShare       float64
+	ReadBeforeWrite bool
+}
+
+type result struct {
+	Answers        int            `json:"answers"`
+	CallsPerSecond float64        `json:"callsPerSecond"`
+	P50Ms          float64        `json:"p50Ms,omitempty"`
+	P99Ms          float64        `json:"p99Ms,omitempty"`
+	Errors         map[string]int `json:"errors"`
+	Wrong          int            `json:"wrong"`
+}
+
+// Requests set only the key and value, so both stores use their default consistency.
+var apis = map[string]struct {
+	put, get   string
+	key, value protowire.Number
+}{
+	"quorate": {"/quorate.v1.KeyValueService/Put", "/quorate.v1.KeyValueService/Get", 2, 4},
+	"etcd":    {"/etcdserverpb.KV/Put", "/etcdserverpb.KV/Range", 1, 2},
+}
+
+const (
+	connectionsPerNode = 2
+	operationTimeout   = 10 * time.Second
+)
+
+var errWrongValue = errors.New("wrong value")
+
+// Connections stay open between jobs, so handshakes are not measured.
+var pool = map[string][]*grpc.ClientConn{}
+
+// rawCodec passes encoded messages through, which avoids generated code for either store.
+type rawCodec struct{}
+
+func (rawCodec) Marshal(v any) ([]byte, error)   { return v.([]byte), nil }
+func (rawCodec) Unmarshal(b []byte, v any) error { *v.(*[]byte) = b; return nil }
+func (rawCodec) Name() string                    { return "proto" }
+
+func connect(addresses []string) (all []*grpc.ClientConn) {
+	for _, address := range addresses {
+		for len(pool[address]) < connectionsPerNode {
+			conn, err := grpc.NewClient(address, grpc.WithNoProxy(),
+				grpc.WithTransportCredentials(insecure.NewCredentials()),
+				grpc.WithDefaultCallOptions(grpc.ForceCodec(rawCodec{})))
+			must(err)
+			pool[address] = append(pool[address], conn)
+		}
+		all = append(all, pool[address]...)
+	}
+	return all
+}
+
+func appendField(to []byte, number protowire.Number, text string) []byte {
+	return protowire.AppendString(protowire.AppendTag(to, number, protowire.BytesType), text)
+}
+
+func (j *job) operate(conn *grpc.ClientConn, key int) error {
+	ctx, cancel := context.WithTimeout(context.Background(), operationTimeout)
+	defer cancel()
+	api := apis[j.Store]
+	request := appendField(nil, api.key, fmt.Sprintf("bench:%06d", key))
+	var response []byte
+	isRead := rand.Float64() < j.ReadShare
+	if isRead || j.ReadBeforeWrite {
+		if err := conn.Invoke(ctx, api.get, request, &response); err != nil {
+			return err
+		}
+		if !bytes.Contains(response, []byte(j.Value)) {
+			return errWrongValue
+		}
+	}
+	if isRead {
+		return nil
+	}
+	return conn.Invoke(ctx, api.put, appendField(request, api.value, j.Value), &response)
+}
+
+func (j *job) run() result {
+	conns := connect(j.Addresses)
+	total := result{Errors: map[string]int{}}
+	var latenciesMs []float64
+	var mutex sync.Mutex
+	record := func(latency time.Duration, err error) {
+		mutex.Lock()
+		defer mutex.Unlock()
+		switch err {
+		case nil:
+			latenciesMs = append(latenciesMs, latency.Seconds()*1000)
+		case errWrongValue:
+			total.Wrong++
+		default:
+			total.Errors[status.Code(err).String()]++
+		}
+	}
+	begin := time.Now()
+	isDone := func(index int64) bool {
+		if j.Seconds == 0 {
+			return int(index) >= len(j.Sequence)
+		}
+		return time.Since(begin).Seconds() >= j.Seconds
+	}
+	var next atomic.Int64
+	var group sync.WaitGroup
+	for range j.Callers {
+		group.Go(func() {
+			for index := next.Add(1) - 1; !isDone(index); index = next.Add(1) - 1 {
+				start := time.Now()
+				err := j.operate(conns[rand.N(len(conns))], j.Sequence[int(index)%len(j.Sequence)])
+				record(time.Since(start), err)
+			}
+		})
+	}
+	group.Wait()
+	total.Answers = len(latenciesMs)
+	total.CallsPerSecond = float64(total.Answers) / time.Since(begin).Seconds()
+	if total.Answers > 0 {
+		slices.Sort(latenciesMs)
+		total.P50Ms, total.P99Ms = latenciesMs[total.Answers/2], latenciesMs[total.Answers*99/100]
+	}
+	return total
+}
+
+func must(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+func main() {
+	input, output := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
+	for {
+		var next job
+		err := input.Decode(&next)
+		if err == io.EOF {
+			return
+		}
+		must(err)
+		must(output.Encode(next.run()))
+	}
+}

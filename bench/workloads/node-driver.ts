@@ -1,0 +1,57 @@
+import { figuresOf } from '../../src/cli/bench/cluster-bench.ts';
+import { Load, type LoadClient } from '../../src/cli/bench/load.ts';
+import type { Random } from '../../src/runtime/random.ts';
+import type { RunScope } from '../run-scope.ts';
+import {
+  type Driver,
+  fillCallers,
+  type StoreClient,
+  value,
+  type Workload,
+  workloads,
+} from './workload.ts';
+
+/** Generates load as a Node.js service does: all callers share one client on one thread. */
+export function nodeDriver({ clock, random, signal }: RunScope): Driver {
+  return {
+    async fill({ client }, firstKey, count) {
+      const load = new Load(clock, { signal });
+      await load.callEach(
+        [workloadClient(random, client, workloads.put)],
+        fillCallers,
+        firstKey,
+        count,
+      );
+      // Throws if a key could not be written.
+      load.outcome();
+    },
+    async run({ client }, { workload, callers, seconds, nextKey }) {
+      const load = new Load(clock, { signal });
+      await load.callFor(
+        [workloadClient(random, client, workload)],
+        callers,
+        seconds * 1_000,
+        nextKey,
+      );
+      return figuresOf(load.outcome());
+    },
+  };
+}
+
+/** Performs one operation of the workload per call, and checks the value of each read. */
+export function workloadClient(
+  random: Pick<Random, 'fraction'>,
+  client: StoreClient,
+  { readShare, readBeforeWrite }: Workload,
+): LoadClient {
+  return {
+    async call(rawKey) {
+      // Without its binary prefix the key is `bench:000123`, as in the Go generator.
+      const key = rawKey.toString('latin1', 2);
+      const isRead = random.fraction() < readShare;
+      if ((isRead || readBeforeWrite) && (await client.get(key)) !== value) return false;
+      if (!isRead) await client.put(key, value);
+      return true;
+    },
+  };
+}

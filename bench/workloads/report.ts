@@ -1,0 +1,84 @@
+/** Turns the samples of the etcd comparison into results and a Markdown page. */
+import type { Column } from '../../src/cli/bench/columns.ts';
+import { formatCount } from '../../src/cli/progress-line.ts';
+import { markdownTable } from '../markdown-table.ts';
+import { type Row, ratioTo, type Summary, summarize } from '../measure.ts';
+import { summaryColumns, summaryNotes } from '../summary-columns.ts';
+import { type ClientName, type Contender, value, type WorkloadName } from './workload.ts';
+
+export interface WorkloadSettings {
+  readonly keys: number;
+  readonly nodes: number;
+  readonly rounds: number;
+  readonly seconds: number;
+  readonly callers: readonly number[];
+  readonly clients: readonly ClientName[];
+  readonly workloads: readonly WorkloadName[];
+  /** Node flags of additional Quorate clusters. */
+  readonly variants: readonly string[];
+}
+
+interface Scenario {
+  readonly client: ClientName;
+  readonly workload: WorkloadName;
+  readonly callers: number;
+}
+
+export interface WorkloadResult extends Scenario, Summary {
+  readonly cluster: string;
+  /** Median of the per-round throughput ratios to etcd; absent for etcd itself. */
+  readonly ratio: number | undefined;
+}
+
+export const clientTitles: Readonly<Record<ClientName, string>> = {
+  'grpc-go': 'Go: grpc-go for both stores',
+  node: 'Node.js: typed client and etcd3',
+};
+
+/** Summarizes each measured row and compares it with etcd in the same scenario. */
+export function workloadResults(
+  rows: readonly Row<Scenario & { readonly contender: Pick<Contender, 'name' | 'store'> }>[],
+): readonly WorkloadResult[] {
+  const etcdRows = rows.filter(({ phase }) => phase.contender.store === 'etcd');
+  return rows
+    .filter(({ samples }) => samples.length > 0)
+    .map((row) => {
+      const { client, workload, callers, contender } = row.phase;
+      const etcd = etcdRows.find(
+        ({ phase }) =>
+          phase.client === client && phase.workload === workload && phase.callers === callers,
+      );
+      const ratio = row === etcd ? undefined : ratioTo(row, etcd);
+      return { client, workload, callers, cluster: contender.name, ratio, ...summarize(row) };
+    });
+}
+
+const columns: readonly Column<WorkloadResult>[] = [
+  { head: 'workload', cell: ({ workload }) => workload, isText: true },
+  { head: 'callers', cell: ({ callers }) => callers },
+  { head: 'cluster', cell: ({ cluster }) => cluster, isText: true },
+  { head: '× etcd', cell: ({ ratio }) => ratio, digits: 2 },
+  ...summaryColumns,
+];
+
+/** Formats one table per client, followed by the method. */
+export function formatWorkloads(
+  settings: WorkloadSettings,
+  results: readonly WorkloadResult[],
+): string {
+  const { keys, nodes, rounds, seconds } = settings;
+  const tables = settings.clients.map((name) => {
+    const rows = results.filter(({ client }) => client === name);
+    return `## ${clientTitles[name]}\n\n${markdownTable(columns, rows)}`;
+  });
+  return `${tables.join('\n\n')}
+
+## Method
+
+- Each cluster has ${nodes} durable nodes and ${keys === 1 ? 'a single key' : `${formatCount(keys)} keys`} with ${value.length}-byte values. Clients use all nodes.
+- Flags and consistency levels are the defaults unless shown. etcd has a larger storage quota and logs only errors.
+- put and get use uniformly random keys. The YCSB mixes use Zipfian keys (exponent 0.99): A has 50% reads and 50% writes, B 95% reads and 5% writes, and F 50% reads and 50% read-modify-writes (a get, then an unconditional put).
+- Each caller waits for its response, and every value read is checked.
+- Each row is measured for ${rounds} × ${seconds} s. Clusters take turns, in reverse order every second round.
+${summaryNotes()}`;
+}

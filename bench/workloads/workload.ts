@@ -1,0 +1,71 @@
+/** The operation mixes of the etcd comparison, and the interface of the clients that run them. */
+import type { Random } from '../../src/runtime/random.ts';
+import { chooseKeys, type Distribution } from '../key-choice.ts';
+import type { Figures } from '../measure.ts';
+
+export const workloadNames = ['put', 'get', 'ycsb-a', 'ycsb-b', 'ycsb-f'] as const;
+export type WorkloadName = (typeof workloadNames)[number];
+
+export const clientNames = ['grpc-go', 'node'] as const;
+export type ClientName = (typeof clientNames)[number];
+
+export interface Workload {
+  readonly readShare: number;
+  /** YCSB's read-modify-write: a get and an unconditional put, counted as one operation. */
+  readonly readBeforeWrite: boolean;
+  readonly distribution: Distribution;
+}
+
+export const workloads: Readonly<Record<WorkloadName, Workload>> = {
+  put: { readShare: 0, readBeforeWrite: false, distribution: 'uniform' },
+  get: { readShare: 1, readBeforeWrite: false, distribution: 'uniform' },
+  'ycsb-a': { readShare: 0.5, readBeforeWrite: false, distribution: 'zipf' },
+  'ycsb-b': { readShare: 0.95, readBeforeWrite: false, distribution: 'zipf' },
+  'ycsb-f': { readShare: 0.5, readBeforeWrite: true, distribution: 'zipf' },
+};
+
+export const value: string = 'v'.repeat(100);
+
+/** The calls that a workload makes through a Node.js client. */
+export interface StoreClient {
+  get(key: string): Promise<unknown>;
+  put(key: string, value: string): Promise<unknown>;
+}
+
+/** A running cluster under test. */
+export interface Contender {
+  readonly name: string;
+  readonly store: 'quorate' | 'etcd';
+  readonly addresses: readonly string[];
+  readonly client: StoreClient;
+  readonly pids: () => readonly number[];
+}
+
+/** Generates load with one kind of client. */
+export interface Driver {
+  /** Writes `count` consecutive keys. @throws QuorateError if a key cannot be written. */
+  fill(contender: Contender, firstKey: number, count: number): Promise<void>;
+  run(contender: Contender, job: Job): Promise<Figures>;
+}
+
+interface Job {
+  readonly workload: Workload;
+  readonly callers: number;
+  readonly seconds: number;
+  readonly nextKey: () => number;
+}
+
+export const fillCallers = 256;
+export const keysMax = 10_000_000;
+/** A prime above `keysMax`, so multiplying by it permutes the keys. */
+const scatterPrime = 179_424_673;
+
+/** Chooses key numbers. As in YCSB, popular keys are scattered instead of sharing a storage page. */
+export function scatteredKeys(
+  random: Random,
+  distribution: Distribution,
+  keys: number,
+): () => number {
+  const nextRank = chooseKeys(random, distribution, keys);
+  return () => (nextRank() * scatterPrime) % keys;
+}

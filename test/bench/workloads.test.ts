@@ -1,0 +1,97 @@
+/** Operation mixes, ratios and reports of the workload and hot-key benchmarks. */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { loadHotKey, sustainedRate } from '../../bench/hot-key-load.ts';
+import { markdownTable } from '../../bench/markdown-table.ts';
+import { measure } from '../../bench/measure.ts';
+import { withRunScope } from '../../bench/run-scope.ts';
+import { drawChart } from '../../bench/workloads/chart.ts';
+import { workloadClient } from '../../bench/workloads/node-driver.ts';
+import { workloadResults } from '../../bench/workloads/report.ts';
+import { value, workloads } from '../../bench/workloads/workload.ts';
+import { benchKey } from '../../src/cli/bench/load.ts';
+
+describe('the workload benchmark', () => {
+  const mixes = [
+    ['put', 0, 100],
+    ['get', 100, 0],
+    ['ycsb-a', 50, 50],
+    ['ycsb-b', 95, 5],
+    ['ycsb-f', 100, 50],
+  ] as const;
+  for (const [name, gets, puts] of mixes) {
+    it(`makes ${gets} gets and ${puts} puts in 100 operations of ${name}`, async ({ mock }) => {
+      const store = { get: mock.fn(async () => value), put: mock.fn(async () => undefined) };
+      for (let index = 0; index < 100; index++) {
+        const client = workloadClient({ fraction: () => index / 100 }, store, workloads[name]);
+        assert.equal(await client.call(benchKey(index)), true);
+      }
+      assert.deepEqual([store.get.mock.callCount(), store.put.mock.callCount()], [gets, puts]);
+    });
+  }
+
+  it('counts a missing key as a wrong result', async ({ mock }) => {
+    const store = { get: mock.fn(async () => undefined), put: async () => undefined };
+    assert.equal(
+      await workloadClient({ fraction: () => 0 }, store, workloads.get).call(benchKey(7)),
+      false,
+    );
+    assert.deepEqual(store.get.mock.calls[0]?.arguments, ['bench:000007']);
+  });
+
+  it('alternates the order, takes ratios within rounds, and charts them to scale', async () => {
+    const contenders = [
+      { name: 'Quorate <a>', store: 'quorate' },
+      { name: 'etcd', store: 'etcd' },
+    ] as const;
+    const rates = [100, 200, 600, 300];
+    const phases = contenders.map(
+      (contender) => ({ client: 'node', workload: 'put', callers: 1, contender }) as const,
+    );
+    const rows = await measure(phases, {
+      rounds: 2,
+      reversesEvenRounds: true,
+      signal: new AbortController().signal,
+      say: () => undefined,
+      describe: () => '',
+      pidsOf: () => [],
+      load: async () => ({ answers: 1, callsPerSecond: rates.shift() ?? 0, errors: {}, wrong: 0 }),
+    });
+    const results = workloadResults(rows);
+    assert.deepEqual(
+      results.map(({ ratio }) => ratio),
+      [0.5, undefined],
+    );
+    assert.match(
+      drawChart(results),
+      /Quorate &#60;a&#62;.*width="65".*>200 \(0\.50×\)<.*width="130".*>400</s,
+    );
+  });
+
+  it('escapes pipes in Markdown cells', () => {
+    const table = markdownTable([{ head: 'name', cell: String, isText: true }], ['a|b']);
+    assert.equal(table, '| name |\n| ---- |\n| a\\|b |');
+  });
+});
+
+describe('the hot-key benchmark', () => {
+  it('separates successes, errors, and repeated or impossible counts', async () => {
+    const counts = [1, 2, 2, 9];
+    const stop = new AbortController();
+    const increment = async () => {
+      const count = counts.shift();
+      if (count !== undefined) return { value: count };
+      stop.abort();
+      throw Object.assign(new Error('busy'), { code: 'OVERLOADED' });
+    };
+    const { answers, wrong, errors } = await withRunScope(stop.signal, (scope) =>
+      loadHotKey(scope, increment, { kind: 'closed', inFlight: 1, durationMs: 60_000 }),
+    );
+    assert.deepEqual([answers, wrong, errors], [2, 2, { OVERLOADED: 1 }]);
+  });
+
+  it('excludes the first half and the drain from the sustained rate', () => {
+    assert.equal(sustainedRate([90, 90, 4, 6, 90], 400), 50);
+    assert.equal(sustainedRate([90], 400), 0);
+  });
+});
