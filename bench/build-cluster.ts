@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { QuorateError } from '../src/base/quorate-error.ts';
-import type { QuorateClient } from '../src/client/typed/index.ts';
+import type { QuorateClient } from '../src/client/index.ts';
 import { sleep } from '../src/runtime/clock.ts';
 import { freePorts, host } from './free-ports.ts';
 import { withDoors } from './node-usage.ts';
@@ -51,7 +51,7 @@ export async function startBuild(scope: RunScope, options: BuildOptions): Promis
     ),
   );
   const addresses = ports.map((port) => `${host}:${port}`);
-  const url = pathToFileURL(resolve(options.directory, 'dist/src/client/typed/index.js'));
+  const url = pathToFileURL(resolve(options.directory, 'dist/src/client/index.js'));
   const library: { QuorateClient: typeof QuorateClient } = await import(url.href);
   const client = await library.QuorateClient.connect(`quorate://${addresses.join(',')}`);
   scope.defer(() => client.close());

@@ -2,10 +2,10 @@
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import { type Column, layOut } from '../src/cli/bench/columns.ts';
-import { formatCount } from '../src/cli/progress-line.ts';
-import { readNumber, readWhole } from '../src/cli/readers.ts';
-import { formatTable } from '../src/cli/table.ts';
-import { say } from '../src/cli/terminal.ts';
+import { formatCount } from '../src/cli/framework/progress-line.ts';
+import { readNumber, readWhole } from '../src/cli/framework/readers.ts';
+import { formatTable } from '../src/cli/framework/table.ts';
+import { say } from '../src/cli/framework/terminal.ts';
 import { SystemClock } from '../src/runtime/system-clock.ts';
 import { compare } from './compare.ts';
 import { type ComparePhase, type CompareRatio, ratiosOf, tools } from './compare-plan.ts';

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { envelope } from '../src/api/http/envelopes.ts';
+import { envelope } from '../src/server/api/request/envelopes.ts';
 import type { Clock } from '../src/runtime/clock.ts';
 import {
   type Addresses,

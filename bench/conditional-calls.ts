@@ -1,5 +1,5 @@
 import { BinaryWriter } from '@bufbuild/protobuf/wire';
-import type { QuorateClient } from '../src/client/typed/index.ts';
+import type { QuorateClient } from '../src/client/index.ts';
 import { fieldOf, numberOf, numberTag, tag } from './fields.ts';
 
 /** Writes a key if it is still the version that was seen last; `undefined` means "if it is absent". */

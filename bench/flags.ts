@@ -1,6 +1,6 @@
 import { type ParseArgsConfig, parseArgs } from 'node:util';
 import { QuorateError } from '../src/base/quorate-error.ts';
-import { readWhole } from '../src/cli/readers.ts';
+import { readWhole } from '../src/cli/framework/readers.ts';
 import { parseChoice } from '../src/model/choices.ts';
 import { unaryInFlightMax } from './load-clients.ts';
 import type { Intensity, OpenIntensity } from './own-plan.ts';

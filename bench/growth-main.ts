@@ -1,9 +1,9 @@
 /** The command line of `npm run bench:growth`; see {@link help}. */
 import { parseArgs } from 'node:util';
 import { QuorateError } from '../src/base/quorate-error.ts';
-import { readNumber, readWhole } from '../src/cli/readers.ts';
-import { say } from '../src/cli/terminal.ts';
-import { NodeClient } from '../src/client/node-client.ts';
+import { readNumber, readWhole } from '../src/cli/framework/readers.ts';
+import { say } from '../src/cli/framework/terminal.ts';
+import { NodeClient } from '../src/client/transport/node-client.ts';
 import { type Clock, sleep } from '../src/runtime/clock.ts';
 import { SystemClock } from '../src/runtime/system-clock.ts';
 import { readNumbers } from './flags.ts';

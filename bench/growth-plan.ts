@@ -1,5 +1,5 @@
 import { type Column, layOut } from '../src/cli/bench/columns.ts';
-import { formatTable } from '../src/cli/table.ts';
+import { formatTable } from '../src/cli/framework/table.ts';
 import type { OwnResult } from './own-plan.ts';
 
 /** How cost grows: clusters that differ in one respect at a time. Pure. */

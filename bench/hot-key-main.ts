@@ -1,7 +1,7 @@
 /** The command line of `npm run bench:hot-key`; see {@link help}. */
 import type { Column } from '../src/cli/bench/columns.ts';
-import { readNumber, readWhole } from '../src/cli/readers.ts';
-import { say } from '../src/cli/terminal.ts';
+import { readNumber, readWhole } from '../src/cli/framework/readers.ts';
+import { say } from '../src/cli/framework/terminal.ts';
 import { type BuildCluster, startBuild, thisBuild } from './build-cluster.ts';
 import { parseFlags, readNumbers } from './flags.ts';
 import { loadHotKey } from './hot-key-load.ts';

@@ -1,4 +1,4 @@
-import { ProgressLine } from '../src/cli/progress-line.ts';
+import { ProgressLine } from '../src/cli/framework/progress-line.ts';
 import type { Clock } from '../src/runtime/clock.ts';
 import type { Distribution } from './key-choice.ts';
 import type { Subject } from './load-clients.ts';

@@ -1,5 +1,5 @@
 /** Workers that contend for locks, next to unrelated calls on the same clients. */
-import { type QuorateClient, QuorateError } from '../src/client/typed/index.ts';
+import { type QuorateClient, QuorateError } from '../src/client/index.ts';
 import { type Clock, sleep } from '../src/runtime/clock.ts';
 
 export interface LockLoadOptions {

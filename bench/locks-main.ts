@@ -1,8 +1,8 @@
 /** The command line of `npm run bench:locks`; see {@link help}. */
 import { parseArgs } from 'node:util';
-import { readWhole } from '../src/cli/readers.ts';
-import { say } from '../src/cli/terminal.ts';
-import { QuorateClient } from '../src/client/typed/index.ts';
+import { readWhole } from '../src/cli/framework/readers.ts';
+import { say } from '../src/cli/framework/terminal.ts';
+import { QuorateClient } from '../src/client/index.ts';
 import { SystemClock } from '../src/runtime/system-clock.ts';
 import { isLockLoadSound, LockLoad } from './lock-load.ts';
 import { runMain } from './main.ts';

@@ -1,5 +1,5 @@
 import { QuorateError } from '../src/base/quorate-error.ts';
-import { say } from '../src/cli/terminal.ts';
+import { say } from '../src/cli/framework/terminal.ts';
 
 /**
  * What the benchmarks' command lines have in common: they print help or their result, explain an

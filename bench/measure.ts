@@ -1,6 +1,6 @@
 import { figuresOf } from '../src/cli/bench/cluster-bench.ts';
 import { LatencyHistogram } from '../src/cli/bench/latency-histogram.ts';
-import { formatCount } from '../src/cli/progress-line.ts';
+import { formatCount } from '../src/cli/framework/progress-line.ts';
 import { type KillFigures, medianKill } from './kill-figures.ts';
 import type { ThreadOutcome } from './load-spec.ts';
 import { median, medianOf } from './median.ts';

@@ -2,11 +2,11 @@
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import { type Column, formatErrors, layOut } from '../src/cli/bench/columns.ts';
-import { usageError } from '../src/cli/exit-code.ts';
-import { readNumber, readWhole } from '../src/cli/readers.ts';
-import { formatTable } from '../src/cli/table.ts';
-import { readZookeeperTarget } from '../src/cli/target.ts';
-import { say } from '../src/cli/terminal.ts';
+import { usageError } from '../src/cli/framework/exit-code.ts';
+import { readNumber, readWhole } from '../src/cli/framework/readers.ts';
+import { formatTable } from '../src/cli/framework/table.ts';
+import { readZookeeperTarget } from '../src/cli/framework/target.ts';
+import { say } from '../src/cli/framework/terminal.ts';
 import { consistencyLevels, parseMode } from '../src/model/choices.ts';
 import { SystemClock } from '../src/runtime/system-clock.ts';
 import { readChoice, readChoices, readIntensities } from './flags.ts';

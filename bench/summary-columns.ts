@@ -1,6 +1,6 @@
 import { availableParallelism, cpus } from 'node:os';
 import { type Column, formatErrors } from '../src/cli/bench/columns.ts';
-import { formatCount } from '../src/cli/progress-line.ts';
+import { formatCount } from '../src/cli/framework/progress-line.ts';
 import type { Summary } from './measure.ts';
 
 /** Throughput, latency, memory and failures. Failure columns appear only if something failed. */

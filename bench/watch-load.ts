@@ -6,7 +6,7 @@ import {
   WatchResponse,
 } from '../generated/quorate/v1/key_value.ts';
 import { QuorateError } from '../src/base/quorate-error.ts';
-import { channelOptions } from '../src/client/channel.ts';
+import { channelOptions } from '../src/client/transport/channel.ts';
 import type { Clock } from '../src/runtime/clock.ts';
 
 /** One watcher in this many takes its news apart: the others would only cost the machine time. */

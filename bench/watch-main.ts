@@ -2,10 +2,10 @@
 import { createHistogram } from 'node:perf_hooks';
 import { parseArgs } from 'node:util';
 import { type Column, layOut } from '../src/cli/bench/columns.ts';
-import { readNumber, readWhole } from '../src/cli/readers.ts';
-import { formatTable } from '../src/cli/table.ts';
-import { say } from '../src/cli/terminal.ts';
-import { QuorateClient } from '../src/client/typed/index.ts';
+import { readNumber, readWhole } from '../src/cli/framework/readers.ts';
+import { formatTable } from '../src/cli/framework/table.ts';
+import { say } from '../src/cli/framework/terminal.ts';
+import { QuorateClient } from '../src/client/index.ts';
 import { type Clock, sleep } from '../src/runtime/clock.ts';
 import { SystemClock } from '../src/runtime/system-clock.ts';
 import { readChoice } from './flags.ts';

@@ -1,8 +1,8 @@
 /** The command line of `npm run bench:workloads`; see {@link help}. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { readNumber, readWhole } from '../src/cli/readers.ts';
-import { say } from '../src/cli/terminal.ts';
+import { readNumber, readWhole } from '../src/cli/framework/readers.ts';
+import { say } from '../src/cli/framework/terminal.ts';
 import { parseFlags, readChoices, readNumbers } from './flags.ts';
 import { runMain } from './main.ts';
 import { withRunScope } from './run-scope.ts';

@@ -1,6 +1,6 @@
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import uPlot from 'uplot';
-import type { ActivityPoint } from '../src/api/dashboard/dashboard-state.ts';
+import type { ActivityPoint } from '../src/server/api/http/routes/dashboard-state.ts';
 import { dotsOf, parted, smoothed } from './activity-columns.ts';
 
 interface ChartProps {

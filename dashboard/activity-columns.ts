@@ -1,4 +1,4 @@
-import type { ActivityPoint } from '../src/api/dashboard/dashboard-state.ts';
+import type { ActivityPoint } from '../src/server/api/http/routes/dashboard-state.ts';
 
 /** One line of a chart, a value for each second. uPlot joins what `undefined` parts, and not what `null` does. */
 type Column = readonly (number | null | undefined)[];

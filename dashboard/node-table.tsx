@@ -1,5 +1,5 @@
-import type { DashboardState } from '../src/api/dashboard/dashboard-state.ts';
-import { clockApartMsMax } from '../src/model/clock-monitor.ts';
+import type { DashboardState } from '../src/server/api/http/routes/dashboard-state.ts';
+import { clockApartMsMax } from '../src/server/protocol/clock-monitor.ts';
 import { formatHostPort } from '../src/model/node-address.ts';
 import { formatBytes, formatCount, formatMs, formatSpan } from './format.ts';
 import { nodeColour } from './node-colour.ts';

@@ -1,5 +1,5 @@
 import { useEffect, useState } from 'preact/hooks';
-import type { DashboardState } from '../src/api/dashboard/dashboard-state.ts';
+import type { DashboardState } from '../src/server/api/http/routes/dashboard-state.ts';
 import { formatHostPort } from '../src/model/node-address.ts';
 import { ActivityChart } from './activity-chart.tsx';
 import { formatCount, formatMs, formatSpan } from './format.ts';

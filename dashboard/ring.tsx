@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import type { DashboardState } from '../src/api/dashboard/dashboard-state.ts';
+import type { DashboardState } from '../src/server/api/http/routes/dashboard-state.ts';
 import { formatCount } from './format.ts';
 import { nodeColour } from './node-colour.ts';
 import type { FoundKey } from './page.tsx';

@@ -3,6 +3,7 @@
  * what to do instead. A rule is a pure function from files to findings, and is tried on a planted
  * bad file as well: a rule that cannot fail is a defect.
  */
+import { forbiddenImports, layerOrder, packageHomes, purePath } from './layers.ts';
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
@@ -13,56 +14,6 @@ import { fileURLToPath } from 'node:url';
 import { types } from 'node:util';
 
 const require = createRequire(import.meta.url);
-
-const ground = ['base', 'runtime', 'model'];
-const engine = [...ground, 'agreement', 'storage', 'replica', 'cluster', 'coordinator', 'healing'];
-
-/** What each folder of src/ may import: other folders, or one file as folder/name. */
-const mayImport: Record<string, readonly string[]> = {
-  base: [],
-  runtime: ['base', 'model'],
-  model: ['base'],
-  certificates: ground,
-  agreement: ['base', 'model'],
-  storage: [...ground, 'agreement'],
-  replica: [...ground, 'agreement', 'storage'],
-  cluster: ground,
-  coordinator: [...ground, 'agreement'],
-  healing: [...ground, 'agreement', 'storage', 'coordinator/ports'],
-  wire: ['base', 'model', 'cluster/frames', 'generated'],
-  api: [...ground, 'certificates', 'wire', 'generated'],
-  // Where a cluster's nodes are is read by who wrote it.
-  client: [...ground, 'certificates', 'cluster/zookeeper', 'wire', 'generated'],
-  node: [...engine, 'certificates', 'wire', 'api', 'generated'],
-  testing: [...ground, 'storage', 'wire', 'client', 'node'],
-  cli: [...ground, 'certificates', 'client', 'node'],
-};
-
-/** Where each package from npm is wrapped: paths in src/ that begin like this, and no others. */
-const packageHomes: Record<string, readonly string[]> = {
-  '@bufbuild/protobuf': ['wire/'],
-  '@grpc/grpc-js': [
-    'api/',
-    'certificates/secure-credentials',
-    'client/',
-    'node/peer-stream',
-    'runtime/grpc-resolver',
-  ],
-  '@grpc/reflection': ['api/'],
-  'grpc-health-check': ['api/'],
-  '@node-rs/crc32': ['storage/'],
-  lmdb: ['storage/'],
-  'sorted-btree': ['storage/sorted-map'],
-  'node-zookeeper-client': ['cluster/zookeeper'],
-  pino: ['runtime/'],
-  yargs: ['cli/command-parser'],
-  'csv-parse': ['cli/backup/formats/csv'],
-  dotenv: ['cli/backup/formats/env'],
-  'cli-table3': ['cli/table'],
-};
-
-/** Paths in src/ that decide and do not act: no promises, nothing of Node. */
-const purePath = /^(model|agreement)\/|^coordinator\/(.*-core|replica-plan)\.ts$/;
 
 /** What only runtime/ may touch, with what the others use. */
 const ambient: readonly { readonly pattern: RegExp; readonly instead: string }[] = [
@@ -141,25 +92,15 @@ function folderOf(path: string): string {
 }
 
 function layers(files: readonly SourceFile[]): Findings {
-  return files.flatMap((file) => {
-    const folder = folderOf(file.path);
-    const allowed = mayImport[folder];
-    if (allowed === undefined) {
-      return [`${file.path}:1 src/${folder} is not in the table of layers: add it there`];
-    }
-    return importsOf(file.text)
+  const layerOf = (path: string) => layerOrder.indexOf(dirname(path));
+  const matches = (path: string, pattern: string) => new RegExp(`^(${pattern})`).test(path);
+  return files.flatMap(({ path, text }) => {
+    if (layerOf(path) === -1) return [`${path}:1 is in an unknown folder: add it to test/layers.ts`];
+    return importsOf(text)
       .filter(({ specifier }) => specifier.startsWith('.'))
-      .map(({ specifier, line }) => ({ line, target: resolveImport(file.path, specifier) }))
-      .filter(({ target }) => {
-        const isAllowed = [folder, ...allowed].some(
-          (entry) => target.startsWith(`${entry}/`) || target === `${entry}.ts`,
-        );
-        return !isAllowed;
-      })
-      .map(
-        ({ target, line }) =>
-          `${file.path}:${line} ${folder} may not import ${target}, only ${allowed.join(', ') || 'itself'}: declare an interface beside its consumer`,
-      );
+      .map(({ specifier, line }) => ({ line, target: resolveImport(path, specifier) }))
+      .filter(({ target }) => layerOf(target) > layerOf(path) || forbiddenImports.some(([from, to]) => matches(path, from) && matches(target, to)))
+      .map(({ target, line }) => `${path}:${line} may not import ${target}: declare an interface beside its consumer`);
   });
 }
 
@@ -385,11 +326,11 @@ const rules: readonly Rule[] = [
     planted: [
       { path: 'base/bad.ts', text: "import { a } from '../model/ring.ts';" },
       { path: 'model/bad.ts', text: "import {\n  a,\n} from '../runtime/clock.ts';" },
-      { path: 'healing/bad.ts', text: "import type { A } from '../coordinator/coordinator.ts';" },
-      { path: 'coordinator/bad.ts', text: "export { a } from '../../generated/a.ts';" },
-      { path: 'cli/bad.ts', text: "const a = await import('../api/server.ts');" },
-      { path: 'client/bad.ts', text: "import '../node/node.ts';" },
-      { path: 'api/bad.ts', text: "import type { A } from '../coordinator/coordinator.ts';" },
+      { path: 'server/repair/bad.ts', text: "import type { A } from '../coordinator/coordinator.ts';" },
+      { path: 'server/coordinator/bad.ts', text: "export { a } from '../../../generated/a.ts';" },
+      { path: 'cli/bad.ts', text: "const a = await import('../server/api/server.ts');" },
+      { path: 'client/bad.ts', text: "import '../server/node/node.ts';" },
+      { path: 'server/api/bad.ts', text: "import type { A } from '../coordinator/coordinator.ts';" },
       { path: 'novelty/bad.ts', text: 'export const a = 1;' },
     ],
   },
@@ -418,8 +359,8 @@ const rules: readonly Rule[] = [
     check: purity,
     files: src,
     planted: [
-      { path: 'coordinator/read-core.ts', text: 'async function read() {}' },
-      { path: 'coordinator/replica-plan.ts', text: 'const a = await b;' },
+      { path: 'server/coordinator/quorum/read-core.ts', text: 'async function read() {}' },
+      { path: 'server/coordinator/plan/replica-plan.ts', text: 'const a = await b;' },
       { path: 'model/bad.ts', text: "import { createHash } from 'node:crypto';" },
     ],
   },
@@ -506,6 +447,10 @@ const rules: readonly Rule[] = [
 ];
 
 describe('the source', () => {
+ it('has no import cycles in bench/ and dashboard/', () => {
+ assert.deepEqual([...cycles(bench), ...cycles(dashboard)], []);
+});
+
   for (const { name, check, files } of rules) {
     it(name, () => {
       const findings = check(files);
@@ -526,7 +471,7 @@ describe('the rules', () => {
   }
 
   it('gives the line of an import that spans several', () => {
-    const text = "/** Header. */\nimport {\n  a,\n} from '../api/a.ts';\n";
+    const text = "/** Header. */\nimport {\n  a,\n} from '../server/api/a.ts';\n";
     assert.match(layers([{ path: 'model/bad.ts', text }])[0] ?? '', /^model\/bad\.ts:4 /);
   });
 
@@ -537,8 +482,8 @@ describe('the rules', () => {
 
   it('accepts what the tables allow', () => {
     const file = {
-      path: 'healing/good.ts',
-      text: "import type { A } from '../coordinator/ports.ts';\nimport { b } from './b.ts';\n",
+      path: 'server/repair/good.ts',
+      text: "import type { A } from '../protocol/ports.ts';\nimport { b } from './b.ts';\n",
     };
     assert.deepEqual([...layers([file]), ...packages([file])], []);
   });

@@ -1,5 +1,5 @@
 /** Draws throughput as SVG bar charts: a row of panels per client, and a panel per caller count. */
-import { formatCount } from '../../src/cli/progress-line.ts';
+import { formatCount } from '../../src/cli/framework/progress-line.ts';
 import { clientTitles, type WorkloadResult } from './report.ts';
 
 const margin = 16;

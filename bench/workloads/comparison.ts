@@ -1,8 +1,8 @@
 /** Starts equally sized Quorate and etcd clusters, loads the same keys, and measures them in turns. */
 import { Etcd3 } from 'etcd3';
 import { QuorateError } from '../../src/base/quorate-error.ts';
-import { formatCount } from '../../src/cli/progress-line.ts';
-import { say } from '../../src/cli/terminal.ts';
+import { formatCount } from '../../src/cli/framework/progress-line.ts';
+import { say } from '../../src/cli/framework/terminal.ts';
 import { startBuild, thisBuild } from '../build-cluster.ts';
 import { startEtcd } from '../etcd-cluster.ts';
 import { measure } from '../measure.ts';

@@ -1,6 +1,6 @@
 /** Turns the samples of the etcd comparison into results and a Markdown page. */
 import type { Column } from '../../src/cli/bench/columns.ts';
-import { formatCount } from '../../src/cli/progress-line.ts';
+import { formatCount } from '../../src/cli/framework/progress-line.ts';
 import { markdownTable } from '../markdown-table.ts';
 import { type Row, ratioTo, type Summary, summarize } from '../measure.ts';
 import { summaryColumns, summaryNotes } from '../summary-columns.ts';

@@ -4,23 +4,23 @@
  */
 
 import { QuorateError } from '../base/quorate-error.ts';
-import { settingsOfEnvironment } from '../model/settings.ts';
+import { settingsOfEnvironment } from '../server/config/settings.ts';
 import { benchCommand } from './bench/bench-command.ts';
-import { certificatesCommand } from './certificates-command.ts';
-import { clientCommands } from './client-commands.ts';
-import { clusterCommand } from './cluster-command.ts';
-import { runWords } from './command-line.ts';
-import { compactCommand } from './compact-command.ts';
-import { completionCommand } from './completion-command.ts';
+import { certificatesCommand } from './commands/certificates-command.ts';
+import { clientCommands } from './commands/client-commands.ts';
+import { clusterCommand } from './commands/cluster-command.ts';
+import { runWords } from './framework/command-line.ts';
+import { compactCommand } from './commands/compact-command.ts';
+import { completionCommand } from './commands/completion-command.ts';
 import { consoleCommand } from './console/console-command.ts';
-import { describeError, type ExitCode, exitCodeOf, exitCodes, exitCodesHelp } from './exit-code.ts';
-import { lockCommand } from './lock-command.ts';
-import { migrateCommand } from './migrate-command.ts';
-import { replicaCommand } from './replica-command.ts';
-import { commandLineSession } from './session.ts';
-import { say } from './terminal.ts';
-import { userCommand } from './user-command.ts';
-import { versionCommand } from './version-command.ts';
+import { describeError, type ExitCode, exitCodeOf, exitCodes, exitCodesHelp } from './framework/exit-code.ts';
+import { lockCommand } from './commands/lock-command.ts';
+import { migrateCommand } from './commands/migrate-command.ts';
+import { replicaCommand } from './commands/replica-command.ts';
+import { commandLineSession } from './framework/session.ts';
+import { say } from './framework/terminal.ts';
+import { userCommand } from './commands/user-command.ts';
+import { versionCommand } from './commands/version-command.ts';
 
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   if (error.code === 'EPIPE') process.exit();

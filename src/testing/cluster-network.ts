@@ -1,6 +1,6 @@
 import { assert } from '../base/assert.ts';
 import type { NodeAddress } from '../model/node-address.ts';
-import type { NodePorts } from '../node/quorate-node.ts';
+import type { NodePorts } from '../server/node/quorate-node.ts';
 import type { Clock } from '../runtime/clock.ts';
 import { loopback, ProxiedLink } from './proxied-link.ts';
 

@@ -1,9 +1,9 @@
 import { QuorateError } from '../base/quorate-error.ts';
-import type { ConnectOptions, Key } from '../client/typed/key-view.ts';
-import { QuorateClient } from '../client/typed/quorate-client.ts';
+import type { ConnectOptions, Key } from '../client/keys/key-view.ts';
+import { QuorateClient } from '../client/quorate-client.ts';
 import { formatHostPort } from '../model/node-address.ts';
 import type { Ring } from '../model/ring.ts';
-import { nodeRing } from '../node/node-ring.ts';
+import { nodeRing } from '../server/node/node-ring.ts';
 import { type Clock, sleep } from '../runtime/clock.ts';
 import { drawId } from '../runtime/random.ts';
 import { SystemClock } from '../runtime/system-clock.ts';

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import type { RepairMode } from '../model/repair-mode.ts';
-import { MemoryDirectory } from '../node/memory-directory.ts';
-import { QuorateNode } from '../node/quorate-node.ts';
+import { MemoryDirectory } from '../server/node/memory-directory.ts';
+import { QuorateNode } from '../server/node/quorate-node.ts';
 import { silentLogger } from '../runtime/logger.ts';
 import { drawId } from '../runtime/random.ts';
 import { SystemClock } from '../runtime/system-clock.ts';

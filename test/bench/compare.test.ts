@@ -6,7 +6,7 @@ import { parseH2load } from '../../bench/h2load.ts';
 import { bareCalls } from '../../bench/load-clients.ts';
 import type { Sample } from '../../bench/measure.ts';
 import { GetRequest, PutRequest } from '../../generated/quorate/v1/key_value.ts';
-import { envelope } from '../../src/api/http/envelopes.ts';
+import { envelope } from '../../src/server/api/request/envelopes.ts';
 
 function sample(callsPerSecond: number): Sample {
   const cpu = { clientCpuMs: 1, serverCpuMs: 1, bytesMax: undefined, ownBytes: undefined };

@@ -2,11 +2,11 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import { banner } from '../../src/cli/cluster/banner.ts';
-import { describeError, exitCodeOf } from '../../src/cli/exit-code.ts';
-import { formatTokens } from '../../src/cli/hints-command.ts';
-import { formatTable } from '../../src/cli/table.ts';
-import { shorten, visible, visibleLines } from '../../src/cli/terminal.ts';
-import { nearest } from '../../src/model/suggestion.ts';
+import { describeError, exitCodeOf } from '../../src/cli/framework/exit-code.ts';
+import { formatTokens } from '../../src/cli/commands/hints-command.ts';
+import { formatTable } from '../../src/cli/framework/table.ts';
+import { shorten, visible, visibleLines } from '../../src/cli/framework/terminal.ts';
+import { nearest } from '../../src/server/config/suggestion.ts';
 
 describe('exit codes', () => {
   it('tell what a script does next', () => {

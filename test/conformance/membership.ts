@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, it } from 'node:test';
-import type { Membership } from '../../src/cluster/membership.ts';
+import type { Membership } from '../../src/server/membership/membership.ts';
 
 /** A membership under test, and the way to end what it started. */
 export interface MembershipUnderTest {

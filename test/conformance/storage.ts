@@ -14,7 +14,7 @@ import {
   recordBytes,
   type VersionedValue,
 } from '../../src/model/versioned-value.ts';
-import type { Storage } from '../../src/storage/storage.ts';
+import type { Storage } from '../../src/server/storage/records/storage.ts';
 import {
   arbitraryKey,
   arbitraryRecord,

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, it } from 'node:test';
 import fc from 'fast-check';
 import { compareBytes, encodeText, formatHex } from '../../src/base/bytes.ts';
-import type { Change, Entry, Tables } from '../../src/storage/tables.ts';
+import type { Change, Entry, Tables } from '../../src/server/storage/tables/tables.ts';
 import { arbitraryKey } from '../model/samples.ts';
 
 const all = { start: new Uint8Array(), limit: Number.MAX_SAFE_INTEGER, bytesMax: 2 ** 40 };

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, it } from 'node:test';
-import { ZookeeperError } from '../../src/cluster/zookeeper/zookeeper-error.ts';
-import type { ZookeeperSession } from '../../src/cluster/zookeeper/zookeeper-session.ts';
+import { ZookeeperError } from '../../src/zookeeper/zookeeper-error.ts';
+import type { ZookeeperSession } from '../../src/zookeeper/zookeeper-session.ts';
 
 /** A ZooKeeper, fake or real, and the ways to wait under its clock. */
 export interface ZookeeperUnderTest {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { after, before, describe, it } from 'node:test';
-import { QuorateClient } from '../../src/client/typed/index.ts';
+import { QuorateClient } from '../../src/client/index.ts';
 import { checkout, execute, outputOf } from '../support/installation.ts';
 import { until } from '../support/processes.ts';
 import { zookeeperInstallation } from '../support/zookeeper.ts';

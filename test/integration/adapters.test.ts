@@ -16,7 +16,7 @@ import { sessionStore } from '../../src/client/adapters/express-session.ts';
 import { keyvStore } from '../../src/client/adapters/keyv.ts';
 import { runCoordinator } from '../../src/client/adapters/node-cron.ts';
 import { unstorageDriver } from '../../src/client/adapters/unstorage.ts';
-import type { QuorateClient } from '../../src/client/typed/index.ts';
+import type { QuorateClient } from '../../src/client/index.ts';
 import { TestCluster } from '../../src/testing/index.ts';
 import { nextUncaught } from '../support/uncaught.ts';
 

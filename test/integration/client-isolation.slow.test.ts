@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { isLockLoadSound, LockLoad } from '../../bench/lock-load.ts';
-import type { QuorateClient } from '../../src/client/typed/index.ts';
+import type { QuorateClient } from '../../src/client/index.ts';
 import { SystemClock } from '../../src/runtime/system-clock.ts';
 import { TestCluster } from '../../src/testing/index.ts';
 

@@ -2,14 +2,14 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { ChannelCredentials } from '@grpc/grpc-js';
-import { parseIdentity } from '../../src/certificates/identity.ts';
-import { secured } from '../../src/certificates/proof.ts';
-import { SecureCredentials } from '../../src/certificates/secure-credentials.ts';
-import type { ResponseFrame } from '../../src/cluster/frames.ts';
+import { parseIdentity } from '../../src/tls/identity.ts';
+import { secured } from '../../src/tls/proof.ts';
+import { SecureCredentials } from '../../src/tls/secure-credentials.ts';
+import type { ResponseFrame } from '../../src/server/peers/codecs/frames.ts';
 import { peerPortOf } from '../../src/model/node-address.ts';
-import { GrpcDialer } from '../../src/node/peer-stream.ts';
+import { GrpcDialer } from '../../src/server/node/peer-stream.ts';
 import { readTextFile } from '../../src/runtime/text-file.ts';
-import { dataOf, helloOf } from '../cluster/fake-streams.ts';
+import { dataOf, helloOf } from '../server/peers/fake-streams.ts';
 import { clusterName, SecureCluster } from '../support/secure-cluster.ts';
 
 describe('the port for nodes', () => {

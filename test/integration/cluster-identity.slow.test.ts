@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { it } from 'node:test';
-import { QuorateClient } from '../../src/client/typed/index.ts';
+import { QuorateClient } from '../../src/client/index.ts';
 import {
   type CliProcess,
   freePorts,

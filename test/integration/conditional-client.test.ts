@@ -1,7 +1,7 @@
 /** Conditional writes and recipes of `quorate/client` against real nodes. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
-import { json, type QuorateClient, text } from '../../src/client/typed/index.ts';
+import { json, type QuorateClient, text } from '../../src/client/index.ts';
 import { TestCluster } from '../../src/testing/index.ts';
 
 for (const pipelining of [true, false]) {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import type { LocalZookeeper } from '../../src/cli/cluster/local-zookeeper.ts';
-import { QuorateClient } from '../../src/client/typed/index.ts';
+import { QuorateClient } from '../../src/client/index.ts';
 import {
   CliProcess,
   freePorts,

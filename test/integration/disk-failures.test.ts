@@ -6,8 +6,8 @@ import { createInterface } from 'node:readline';
 import { after, describe, it } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { SystemClock } from '../../src/runtime/system-clock.ts';
-import { DurableStorage } from '../../src/storage/durable-storage.ts';
-import { LmdbTables } from '../../src/storage/lmdb-tables.ts';
+import { DurableStorage } from '../../src/server/storage/records/durable-storage.ts';
+import { LmdbTables } from '../../src/server/storage/tables/lmdb-tables.ts';
 import { numberKey, textRecord, versionAt } from '../model/samples.ts';
 import {
   errnos,
@@ -22,7 +22,7 @@ import { temporaryFolder } from '../support/processes.ts';
  * What LMDB and its binding do on a disk that is really full, and when calls of the system fail.
  * The first needs the right to mount a small file system, the second a C compiler; where they are
  * missing the tests say so, and the same rules are tested with faults handed in, in
- * test/storage/group-commit.test.ts.
+ * test/server/storage/tables/group-commit.test.ts.
  */
 const folder = temporaryFolder();
 after(folder.remove);

@@ -1,9 +1,9 @@
-/** Nodes whose doors are processes of their own. What doors answer is compared in test/api/direct-calls.test.ts. */
+/** Nodes whose doors are processes of their own. What doors answer is compared in test/server/api/grpc/direct-calls.test.ts. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { QuorateClient } from '../../src/client/typed/index.ts';
+import { QuorateClient } from '../../src/client/index.ts';
 import { NumberLoad } from '../support/number-load.ts';
 import { isRunning, type ProcessCluster, startCluster, until } from '../support/processes.ts';
 

@@ -5,7 +5,7 @@ import { text } from 'node:stream/consumers';
 import { describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { QuorateError } from '../../src/base/quorate-error.ts';
-import type { NodeClient } from '../../src/client/node-client.ts';
+import type { NodeClient } from '../../src/client/transport/node-client.ts';
 import { startCluster, until } from '../support/processes.ts';
 import { RawRpc } from '../support/raw-rpc.ts';
 

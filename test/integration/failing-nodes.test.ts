@@ -3,7 +3,7 @@ import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
 import { QuorateError } from '../../src/base/quorate-error.ts';
-import { NodeClient } from '../../src/client/node-client.ts';
+import { NodeClient } from '../../src/client/transport/node-client.ts';
 import {
   errnos,
   failingCall,

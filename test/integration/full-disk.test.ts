@@ -12,7 +12,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import { QuorateClient } from '../../src/client/typed/index.ts';
+import { QuorateClient } from '../../src/client/index.ts';
 import { unmount, whyNotMounted } from '../support/failing-calls.ts';
 import { freePorts, ProcessCluster, runCli, temporaryFolder, until } from '../support/processes.ts';
 

@@ -5,7 +5,7 @@ import { describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { QuorateError } from '../../src/base/quorate-error.ts';
-import type { NodeClient } from '../../src/client/node-client.ts';
+import type { NodeClient } from '../../src/client/transport/node-client.ts';
 import { type greedyKinds, largeKey } from '../support/greedy-clients.ts';
 import { type ProcessCluster, startCluster } from '../support/processes.ts';
 

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import type { Key } from '../../src/client/typed/key-view.ts';
-import { QuorateClient } from '../../src/client/typed/quorate-client.ts';
+import type { Key } from '../../src/client/keys/key-view.ts';
+import { QuorateClient } from '../../src/client/quorate-client.ts';
 import { type ProcessCluster, runCli, startCluster } from '../support/processes.ts';
 
 describe('a key', () => {

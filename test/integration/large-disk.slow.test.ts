@@ -3,12 +3,12 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
 import { encodeText } from '../../src/base/bytes.ts';
-import { NodeClient } from '../../src/client/node-client.ts';
+import { NodeClient } from '../../src/client/transport/node-client.ts';
 import { clockAtMs } from '../../src/model/version.ts';
 import { SystemClock } from '../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../src/runtime/system-random.ts';
-import { DataDirectory } from '../../src/storage/directory/data-directory.ts';
-import { DurableStorage } from '../../src/storage/durable-storage.ts';
+import { DataDirectory } from '../../src/server/storage/directory/data-directory.ts';
+import { DurableStorage } from '../../src/server/storage/records/durable-storage.ts';
 import {
   type CliProcess,
   freePorts,

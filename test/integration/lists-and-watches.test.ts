@@ -1,7 +1,7 @@
 /** Lists and watches as any gRPC client sees them: requests and answers in JSON, over the contract. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
-import { callDynamically } from '../../src/client/dynamic-call.ts';
+import { callDynamically } from '../../src/client/transport/dynamic-call.ts';
 import { TestCluster } from '../../src/testing/test-cluster.ts';
 
 interface Entry {

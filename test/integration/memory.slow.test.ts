@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
-import type { NodeClient } from '../../src/client/node-client.ts';
+import type { NodeClient } from '../../src/client/transport/node-client.ts';
 import { byFirstByte, type ProcessCluster, startCluster } from '../support/processes.ts';
 
 const puts = process.env['QUORATE_TEST_LONG'] ? 200_000 : 10_000;

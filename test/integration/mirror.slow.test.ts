@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
-import type { QuorateClient } from '../../src/client/typed/index.ts';
+import type { QuorateClient } from '../../src/client/index.ts';
 import { TestCluster } from '../../src/testing/index.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 

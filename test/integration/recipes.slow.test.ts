@@ -10,7 +10,7 @@ import { once } from 'node:events';
 import { describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { QuorateClient, QuorateError } from '../../src/client/typed/index.ts';
+import { QuorateClient, QuorateError } from '../../src/client/index.ts';
 import { type ProcessCluster, startCluster, until } from '../support/processes.ts';
 import type { WorkerNews, WorkerOrder } from '../support/recipe-worker.ts';
 import { SeededRandom } from '../support/simulated-time.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { QuorateClient } from '../../src/client/typed/index.ts';
+import { QuorateClient } from '../../src/client/index.ts';
 import { byFirstByte, runCli, startCluster, until } from '../support/processes.ts';
 
 /** From here on the nodes go by keys. */

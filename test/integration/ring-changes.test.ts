@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../src/base/quorate-error.ts';
-import { QuorateClient } from '../../src/client/typed/index.ts';
+import { QuorateClient } from '../../src/client/index.ts';
 import { type ProcessCluster, runCli, startCluster, until } from '../support/processes.ts';
 
 const keys = Array.from({ length: 200 }, (_, index) => String(index));

@@ -18,7 +18,7 @@ import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from
 import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { NodeClient } from '../../src/client/node-client.ts';
+import { NodeClient } from '../../src/client/transport/node-client.ts';
 import {
   commentedOutput,
   isProgram,

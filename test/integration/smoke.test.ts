@@ -1,7 +1,7 @@
 /** The fast suite's end-to-end test: three node processes with data on disk and default flags. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
-import { QuorateClient } from '../../src/client/typed/index.ts';
+import { QuorateClient } from '../../src/client/index.ts';
 import { type ProcessCluster, runCli, startCluster } from '../support/processes.ts';
 
 describe('a real cluster', () => {

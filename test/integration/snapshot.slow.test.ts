@@ -3,11 +3,11 @@ import assert from 'node:assert/strict';
 import { cpSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import type { NodeClient } from '../../src/client/node-client.ts';
+import type { NodeClient } from '../../src/client/transport/node-client.ts';
 import { SystemClock } from '../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../src/runtime/system-random.ts';
-import { DataDirectory } from '../../src/storage/directory/data-directory.ts';
-import { DurableStorage } from '../../src/storage/durable-storage.ts';
+import { DataDirectory } from '../../src/server/storage/directory/data-directory.ts';
+import { DurableStorage } from '../../src/server/storage/records/durable-storage.ts';
 import { keyFromWire } from '../../src/wire/key-form.ts';
 import { type ProcessCluster, runCli, startCluster } from '../support/processes.ts';
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { after, before, describe, it } from 'node:test';
-import type { QuorateClient } from '../../src/client/typed/index.ts';
+import type { QuorateClient } from '../../src/client/index.ts';
 import { TestCluster } from '../../src/testing/index.ts';
 import { temporaryFolder, until } from '../support/processes.ts';
 

@@ -1,7 +1,7 @@
 /** One typed client while its nodes are killed and started again. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
-import { QuorateClient, QuorateError } from '../../src/client/typed/index.ts';
+import { QuorateClient, QuorateError } from '../../src/client/index.ts';
 import { keys, NumberLoad } from '../support/number-load.ts';
 import { type ProcessCluster, startCluster, until } from '../support/processes.ts';
 

@@ -9,7 +9,7 @@ import {
   QuorateClient,
   QuorateError,
   text,
-} from '../../src/client/typed/index.ts';
+} from '../../src/client/index.ts';
 import { TestCluster } from '../../src/testing/index.ts';
 
 interface User {

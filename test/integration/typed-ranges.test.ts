@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
-import { json, type QuorateClient, text } from '../../src/client/typed/index.ts';
+import { json, type QuorateClient, text } from '../../src/client/index.ts';
 import { TestCluster } from '../../src/testing/index.ts';
 
 let cluster: TestCluster;

@@ -6,7 +6,7 @@ import { after, before, describe, it } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { BinaryWriter } from '@bufbuild/protobuf/wire';
 import fc from 'fast-check';
-import { QuorateClient } from '../../src/client/typed/index.ts';
+import { QuorateClient } from '../../src/client/index.ts';
 import { type ProcessCluster, runCli, startCluster } from '../support/processes.ts';
 
 const arrayOf = (element: string, count: number) => `[${Array(count).fill(element).join()}]`;

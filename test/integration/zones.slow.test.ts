@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../src/base/quorate-error.ts';
-import { QuorateClient } from '../../src/client/typed/index.ts';
+import { QuorateClient } from '../../src/client/index.ts';
 import { freePorts, ProcessCluster, runCli, until } from '../support/processes.ts';
 
 /** One key on each token. */

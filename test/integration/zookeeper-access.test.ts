@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import { after, before, describe, it } from 'node:test';
-import { codeOf } from '../cluster/zookeeper-fixture.ts';
+import { codeOf } from '../zookeeper/zookeeper-fixture.ts';
 import { CliProcess, until } from '../support/processes.ts';
 import { zookeeperInstallation } from '../support/zookeeper.ts';
 import { createSession, ZookeeperCluster } from '../support/zookeeper-cluster.ts';

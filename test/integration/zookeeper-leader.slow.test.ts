@@ -6,9 +6,9 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { LeaderElection } from '../../src/cluster/zookeeper/leader-election.ts';
-import { ZookeeperError } from '../../src/cluster/zookeeper/zookeeper-error.ts';
-import type { ZookeeperSession } from '../../src/cluster/zookeeper/zookeeper-session.ts';
+import { LeaderElection } from '../../src/server/membership/leader-election.ts';
+import { ZookeeperError } from '../../src/zookeeper/zookeeper-error.ts';
+import type { ZookeeperSession } from '../../src/zookeeper/zookeeper-session.ts';
 import { silentLogger } from '../../src/runtime/logger.ts';
 import { until } from '../support/processes.ts';
 import { zookeeperInstallation } from '../support/zookeeper.ts';

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { encodeMember } from '../../src/cluster/zookeeper/znode-data.ts';
-import { ZookeeperMembership } from '../../src/cluster/zookeeper/zookeeper-membership.ts';
-import type { ZookeeperSession } from '../../src/cluster/zookeeper/zookeeper-session.ts';
+import { encodeMember } from '../../src/zookeeper/znode-data.ts';
+import { ZookeeperMembership } from '../../src/server/membership/zookeeper-membership.ts';
+import type { ZookeeperSession } from '../../src/zookeeper/zookeeper-session.ts';
 import { silentLogger } from '../../src/runtime/logger.ts';
 import { SystemClock } from '../../src/runtime/system-clock.ts';
 import { contextOf, ringOf } from '../support/node-context.ts';

@@ -1,6 +1,6 @@
 /**
  * Sessions with a real ZooKeeper in real time, stopped, killed, restarted, emptied. Where there is
- * no ZooKeeper all this is skipped, loudly; test/cluster/zookeeper-session.test.ts has the same
+ * no ZooKeeper all this is skipped, loudly; test/zookeeper/zookeeper-session.test.ts has the same
  * on the fake.
  */
 import assert from 'node:assert/strict';
@@ -12,11 +12,11 @@ import type {
   OpenConnection,
   OpenedSession,
   ServerAddress,
-} from '../../src/cluster/zookeeper/connection.ts';
-import type { SessionChange } from '../../src/cluster/zookeeper/session-keeper.ts';
-import { clientConnections } from '../../src/cluster/zookeeper/zookeeper-connection.ts';
-import { ZookeeperMembership } from '../../src/cluster/zookeeper/zookeeper-membership.ts';
-import { ZookeeperSession } from '../../src/cluster/zookeeper/zookeeper-session.ts';
+} from '../../src/zookeeper/connection.ts';
+import type { SessionChange } from '../../src/zookeeper/session-keeper.ts';
+import { clientConnections } from '../../src/zookeeper/zookeeper-connection.ts';
+import { ZookeeperMembership } from '../../src/server/membership/zookeeper-membership.ts';
+import { ZookeeperSession } from '../../src/zookeeper/zookeeper-session.ts';
 import { silentLogger } from '../../src/runtime/logger.ts';
 import { SystemClock } from '../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../src/runtime/system-random.ts';

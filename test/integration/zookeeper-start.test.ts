@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { afterEach, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { QuorateError } from '../../src/base/quorate-error.ts';
-import type { ZookeeperSession } from '../../src/cluster/zookeeper/zookeeper-session.ts';
+import type { ZookeeperSession } from '../../src/zookeeper/zookeeper-session.ts';
 import { until } from '../support/processes.ts';
 import { zookeeperInstallation } from '../support/zookeeper.ts';
 import { isLong, ZookeeperCluster } from '../support/zookeeper-cluster.ts';

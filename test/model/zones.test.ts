@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { parseReplicas } from '../../src/model/replicas-file.ts';
+import { parseReplicas } from '../../src/server/config/replicas-file.ts';
 import type { Ring } from '../../src/model/ring.ts';
 import {
   abortChange,
@@ -8,8 +8,8 @@ import {
   endChange,
   isTurnedBack,
   moveOn,
-} from '../../src/model/ring-change.ts';
-import { withNode } from '../../src/model/ring-nodes.ts';
+} from '../../src/server/ring/ring-change.ts';
+import { withNode } from '../../src/server/ring/ring-nodes.ts';
 import { ringOfOrigin } from '../../src/model/ring-origin.ts';
 import {
   planBalance,
@@ -18,11 +18,11 @@ import {
   planMove,
   planReplace,
   type RingPlan,
-} from '../../src/model/ring-plan.ts';
-import { formatRing, parseRing } from '../../src/model/ring-text.ts';
-import { planZones, zoneWarning } from '../../src/model/zone-plan.ts';
+} from '../../src/server/ring/ring-plan.ts';
+import { formatRing, parseRing } from '../../src/server/ring/ring-text.ts';
+import { planZones, zoneWarning } from '../../src/server/ring/zone-plan.ts';
 import { parseZones } from '../../src/model/zones.ts';
-import { nodeRing } from '../../src/node/node-ring.ts';
+import { nodeRing } from '../../src/server/node/node-ring.ts';
 
 /** Nodes n0, n1, ... with one letter each for the zone, or `-` for none. */
 function ringIn(layout: string, replicationFactor = 3): Ring {

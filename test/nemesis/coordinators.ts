@@ -1,5 +1,5 @@
 import { QuorateError, type QuorateErrorCode } from '../../src/base/quorate-error.ts';
-import type { NodeClient } from '../../src/client/node-client.ts';
+import type { NodeClient } from '../../src/client/transport/node-client.ts';
 import type { ConsistencyLevel } from '../../src/model/consistency-level.ts';
 import type { SeededRandom } from '../support/simulated-time.ts';
 

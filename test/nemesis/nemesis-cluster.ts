@@ -1,7 +1,7 @@
 import { rmSync } from 'node:fs';
 import { formatHex } from '../../src/base/bytes.ts';
 import type { LocalZookeeper } from '../../src/cli/cluster/local-zookeeper.ts';
-import type { ClusterAnswer } from '../../src/client/answers.ts';
+import type { ClusterAnswer } from '../../src/client/transport/answers.ts';
 import { peerPortOffset } from '../../src/model/node-address.ts';
 import { keyFromWire, spellingToWire } from '../../src/wire/key-form.ts';
 import { freePorts, ProcessCluster } from '../support/processes.ts';

@@ -1,4 +1,4 @@
-import { formatTable } from '../../src/cli/table.ts';
+import { formatTable } from '../../src/cli/framework/table.ts';
 import type { TimedCall } from './load.ts';
 
 /** What a run came to: one row for each kind of time, all figures of calls at QUORUM. */

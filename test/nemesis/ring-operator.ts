@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ClusterAnswer } from '../../src/client/answers.ts';
-import type { NodeClient } from '../../src/client/node-client.ts';
+import type { ClusterAnswer } from '../../src/client/transport/answers.ts';
+import type { NodeClient } from '../../src/client/transport/node-client.ts';
 import type { RingAction, RingWish } from '../../src/wire/cluster-form.ts';
 import { until } from '../support/processes.ts';
 import type { SeededRandom } from '../support/simulated-time.ts';

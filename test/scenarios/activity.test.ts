@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import type { Handlers } from '../../src/api/engine.ts';
-import { ActivityHistory } from '../../src/api/metrics/activity-history.ts';
-import { CallCounts } from '../../src/api/metrics/call-counts.ts';
+import type { Handlers } from '../../src/server/api/request/engine.ts';
+import { ActivityHistory } from '../../src/server/api/metrics/activity-history.ts';
+import { CallCounts } from '../../src/server/api/metrics/call-counts.ts';
 import { encodeText } from '../../src/base/bytes.ts';
-import { keyHandlers } from '../../src/node/handlers/key-handlers.ts';
+import { keyHandlers } from '../../src/server/handlers/key-handlers.ts';
 import { SimulatedCluster } from '../support/simulated-cluster.ts';
 
 describe('what clients ask of a cluster', () => {

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { consistencyLevels } from '../../src/model/consistency-level.ts';
-import { DurableStorage } from '../../src/storage/durable-storage.ts';
-import { MemoryTables } from '../../src/storage/memory-tables.ts';
+import { DurableStorage } from '../../src/server/storage/records/durable-storage.ts';
+import { MemoryTables } from '../../src/server/storage/tables/memory-tables.ts';
 import { SimulatedCluster, textValue } from '../support/simulated-cluster.ts';
 
 const hourMs = 3_600_000;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { beforeEach, describe, it } from 'node:test';
-import { noFloors } from '../../src/model/floor-clocks.ts';
-import type { ReplicaReply, ReplicaRequest } from '../../src/model/replica-messages.ts';
+import { noFloors } from '../../src/server/protocol/floor-clocks.ts';
+import type { ReplicaReply, ReplicaRequest } from '../../src/server/protocol/replica-messages.ts';
 import { TokenSet } from '../../src/model/token-set.ts';
 import { clockAtMs, floorVersion } from '../../src/model/version.ts';
 import { type Logger, silentLogger } from '../../src/runtime/logger.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { bytesToMapKey } from '../../src/base/bytes.ts';
 import { formatVersion } from '../../src/model/version.ts';
-import type { Storage } from '../../src/storage/storage.ts';
+import type { Storage } from '../../src/server/storage/records/storage.ts';
 import { SimulatedCluster, textValue } from '../support/simulated-cluster.ts';
 
 /** By key the version that a node holds. */

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { everything } from '../../src/model/key-range.ts';
-import { areTokensSettled, resumeChange } from '../../src/model/ring-change.ts';
+import { areTokensSettled, resumeChange } from '../../src/server/ring/ring-change.ts';
 import { SimulatedCluster, textValue } from '../support/simulated-cluster.ts';
 
 const keys = Array.from({ length: 32 }, (_, index) => index * 8);

@@ -7,7 +7,7 @@ import type { PackedRecord } from '../../src/model/packed-records.ts';
 import { byteOrderedPartitioner, hashPartitioner } from '../../src/model/partitioner.ts';
 import type { ListQuery } from '../../src/model/range-request.ts';
 import type { KeyedRecord } from '../../src/model/versioned-value.ts';
-import { rangeHandlers } from '../../src/node/handlers/range-handlers.ts';
+import { rangeHandlers } from '../../src/server/handlers/range-handlers.ts';
 import { SimulatedCluster, textOf, textValue } from '../support/simulated-cluster.ts';
 
 const all: ListQuery = {

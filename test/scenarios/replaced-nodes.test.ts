@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { ChangeRingRequest, ChangeRingRequest_Action } from '../../generated/quorate/v1/cluster.ts';
-import { planJoin, planReplace } from '../../src/model/ring-plan.ts';
+import { planJoin, planReplace } from '../../src/server/ring/ring-plan.ts';
 import { handlersOf } from '../support/cluster-handlers.ts';
 import { SimulatedCluster } from '../support/simulated-cluster.ts';
 

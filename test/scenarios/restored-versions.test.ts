@@ -4,8 +4,8 @@ import type { Entry } from '../../generated/quorate/v1/cluster.ts';
 import { type Attempt, unheardAttempt } from '../../src/model/attempt.ts';
 import type { Condition } from '../../src/model/condition.ts';
 import { compareVersions, formatVersion, type Version } from '../../src/model/version.ts';
-import { exportEntries } from '../../src/node/handlers/export-handler.ts';
-import { importEntries } from '../../src/node/handlers/import-handler.ts';
+import { exportEntries } from '../../src/server/handlers/export-handler.ts';
+import { importEntries } from '../../src/server/handlers/import-handler.ts';
 import { SimulatedCluster, type SimulatedClusterOptions } from '../support/simulated-cluster.ts';
 
 const minuteMs = 60_000;

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { StaticMembership } from '../../src/cluster/membership.ts';
+import { StaticMembership } from '../../src/server/membership/membership.ts';
 import { evenOwners, type Ring, type RingView } from '../../src/model/ring.ts';
 import {
   abortChange,
   canDoWithout,
   isTurnedBack,
   resumeChange,
-} from '../../src/model/ring-change.ts';
+} from '../../src/server/ring/ring-change.ts';
 import type { VersionedValue } from '../../src/model/versioned-value.ts';
 import {
   SimulatedCluster,

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { knownRingOf } from '../../src/client/typed/routes.ts';
+import { knownRingOf } from '../../src/client/routing/routes.ts';
 import { type Release, unannouncedRelease } from '../../src/model/capabilities.ts';
-import { headlineOf } from '../../src/model/headline.ts';
+import { headlineOf } from '../../src/server/status/headline.ts';
 import { ringActions } from '../../src/wire/cluster-form.ts';
 import { handlersOf } from '../support/cluster-handlers.ts';
 import { SimulatedCluster } from '../support/simulated-cluster.ts';

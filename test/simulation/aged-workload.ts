@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { encodeText } from '../../src/base/bytes.ts';
-import type { QuorateClient } from '../../src/client/typed/quorate-client.ts';
+import type { QuorateClient } from '../../src/client/quorate-client.ts';
 import { type SimulatedCluster, textOf } from '../support/simulated-cluster.ts';
 
 interface Session {

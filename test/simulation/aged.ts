@@ -6,7 +6,7 @@
  * lives through a GC round. Now and then a node dies for hours or days, and the others restart.
  */
 import assert from 'node:assert/strict';
-import type { QuorateClient } from '../../src/client/typed/quorate-client.ts';
+import type { QuorateClient } from '../../src/client/quorate-client.ts';
 import { rangeOfPrefix } from '../../src/model/key-range.ts';
 import { hashPartitioner } from '../../src/model/partitioner.ts';
 import { silentLogger } from '../../src/runtime/logger.ts';

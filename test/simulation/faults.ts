@@ -1,6 +1,6 @@
 import { evenOwners, type Ring } from '../../src/model/ring.ts';
-import { abortChange, isTurnedBack } from '../../src/model/ring-change.ts';
-import { planJoin } from '../../src/model/ring-plan.ts';
+import { abortChange, isTurnedBack } from '../../src/server/ring/ring-change.ts';
+import { planJoin } from '../../src/server/ring/ring-plan.ts';
 import type { SimulatedCluster } from '../support/simulated-cluster.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 import type { Profile } from './profile.ts';

@@ -1,5 +1,5 @@
 import { QuorateError } from '../../src/base/quorate-error.ts';
-import type { QuorateClient } from '../../src/client/typed/quorate-client.ts';
+import type { QuorateClient } from '../../src/client/quorate-client.ts';
 import type { SimulatedTime } from '../support/simulated-time.ts';
 import { probes } from './probes.ts';
 

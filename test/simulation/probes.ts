@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import type { QuorateClient } from '../../src/client/typed/quorate-client.ts';
+import type { QuorateClient } from '../../src/client/quorate-client.ts';
 import type { SimulatedTime } from '../support/simulated-time.ts';
 
 export interface ProbeContext {

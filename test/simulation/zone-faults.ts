@@ -3,7 +3,7 @@
  * is unaffected.
  */
 import type { Ring } from '../../src/model/ring.ts';
-import { planZones } from '../../src/model/zone-plan.ts';
+import { planZones } from '../../src/server/ring/zone-plan.ts';
 import type { SimulatedCluster } from '../support/simulated-cluster.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 import type { Fault } from './faults.ts';

@@ -1,6 +1,6 @@
 import { Console } from 'node:console';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { QuorateClient } from '../../src/client/typed/quorate-client.ts';
+import { QuorateClient } from '../../src/client/quorate-client.ts';
 import { until } from '../support/processes.ts';
 import { CallLog } from './call-log.ts';
 import { type Deployment, nodeNames } from './deployment.ts';

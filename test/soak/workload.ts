@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { QuorateError } from '../../src/base/quorate-error.ts';
-import type { QuorateClient } from '../../src/client/typed/quorate-client.ts';
+import type { QuorateClient } from '../../src/client/quorate-client.ts';
 import { until } from '../support/processes.ts';
 import { type CallLog, WrongResult } from './call-log.ts';
 import type { Counter } from './verdict.ts';

@@ -1,4 +1,4 @@
-import { clusterHandlers } from '../../src/node/handlers/cluster-handlers.ts';
+import { clusterHandlers } from '../../src/server/handlers/cluster-handlers.ts';
 import type { SimulatedCluster } from './simulated-cluster.ts';
 
 /** What answers ClusterService at a node of a simulated cluster. */

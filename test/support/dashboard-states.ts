@@ -2,11 +2,11 @@ import {
   type ActivityPoint,
   type DashboardState,
   dashboardState,
-} from '../../src/api/dashboard/dashboard-state.ts';
+} from '../../src/server/api/http/routes/dashboard-state.ts';
 import { hashPartitioner } from '../../src/model/partitioner.ts';
 import { evenOwners, Ring } from '../../src/model/ring.ts';
-import { beginChange, moveOn, tokensLeft, tokensMoving } from '../../src/model/ring-change.ts';
-import { planLeave } from '../../src/model/ring-plan.ts';
+import { beginChange, moveOn, tokensLeft, tokensMoving } from '../../src/server/ring/ring-change.ts';
+import { planLeave } from '../../src/server/ring/ring-plan.ts';
 import type { ClusterAnswer, NodeAnswer } from '../../src/wire/cluster-form.ts';
 import { clusterAnswer, nodeAnswer } from './cluster-answer.ts';
 

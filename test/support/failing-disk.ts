@@ -2,8 +2,8 @@ import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { encodeText } from '../../src/base/bytes.ts';
 import { SystemClock } from '../../src/runtime/system-clock.ts';
-import { LmdbTables } from '../../src/storage/lmdb-tables.ts';
-import { StorageError } from '../../src/storage/storage-error.ts';
+import { LmdbTables } from '../../src/server/storage/tables/lmdb-tables.ts';
+import { StorageError } from '../../src/server/storage/tables/storage-error.ts';
 
 /**
  * A process of its own that writes before, while and after calls of the system fail, and prints

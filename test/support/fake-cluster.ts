@@ -9,13 +9,13 @@ import {
   type WatchResponse,
 } from '../../generated/quorate/v1/key_value.ts';
 import { QuorateError } from '../../src/base/quorate-error.ts';
-import type { ClusterAnswer, GetAnswer } from '../../src/client/answers.ts';
-import type { PipelineEvents, PipelineStream } from '../../src/client/pipeline-stream.ts';
-import type { Connection } from '../../src/client/typed/attempt.ts';
-import { CallingView } from '../../src/client/typed/calling-view.ts';
-import { Calls, type CallsInit } from '../../src/client/typed/calls.ts';
-import { text } from '../../src/client/typed/codec.ts';
-import type { KeyView } from '../../src/client/typed/key-view.ts';
+import type { ClusterAnswer, GetAnswer } from '../../src/client/transport/answers.ts';
+import type { PipelineEvents, PipelineStream } from '../../src/client/transport/pipeline-stream.ts';
+import type { Connection } from '../../src/client/routing/attempt.ts';
+import { CallingView } from '../../src/client/keys/calling-view.ts';
+import { Calls, type CallsInit } from '../../src/client/routing/calls.ts';
+import { text } from '../../src/client/keys/codec.ts';
+import type { KeyView } from '../../src/client/keys/key-view.ts';
 import { errorToWire } from '../../src/wire/error-status.ts';
 import { clusterAnswer, nodeAnswer } from './cluster-answer.ts';
 import { FakeAnswers } from './fake-answers.ts';

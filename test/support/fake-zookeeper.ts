@@ -1,5 +1,5 @@
 import { createServer, type Server, type Socket } from 'node:net';
-import type { OpenSocket } from '../../src/cluster/zookeeper/zookeeper-connection.ts';
+import type { OpenSocket } from '../../src/zookeeper/zookeeper-connection.ts';
 import type { Clock, Timer } from '../../src/runtime/clock.ts';
 import { FakeRefusal, type FakeWatcher, FakeZnodes } from './fake-znodes.ts';
 import { MemorySocket, type ServerEnd } from './memory-socket.ts';

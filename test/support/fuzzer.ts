@@ -1,7 +1,7 @@
 import { type ClientHttp2Session, connect as connectHttp2 } from 'node:http2';
 import { connect } from 'node:net';
 import { PutRequest } from '../../generated/quorate/v1/key_value.ts';
-import { envelope, headBytes } from '../../src/api/http/envelopes.ts';
+import { envelope, headBytes } from '../../src/server/api/request/envelopes.ts';
 import { methods } from '../../src/wire/methods.ts';
 import type { SeededRandom } from './simulated-time.ts';
 

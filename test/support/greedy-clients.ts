@@ -6,7 +6,7 @@
  */
 import { type ClientHttp2Session, connect } from 'node:http2';
 import { GetRequest, PipelineRequest } from '../../generated/quorate/v1/key_value.ts';
-import { envelope } from '../../src/api/http/envelopes.ts';
+import { envelope } from '../../src/server/api/request/envelopes.ts';
 
 /** The key that they ask for. */
 export const largeKey = 'large';

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { formatHex } from '../../src/base/bytes.ts';
 import { QuorateError } from '../../src/base/quorate-error.ts';
-import type { NodeClient } from '../../src/client/node-client.ts';
+import type { NodeClient } from '../../src/client/transport/node-client.ts';
 import { problemsOf } from '../checkers/check-history.ts';
 import type { Call } from '../checkers/history.ts';
 import { type ProcessCluster, until } from './processes.ts';

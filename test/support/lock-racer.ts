@@ -9,7 +9,7 @@ import { closeSync, openSync, readdirSync, renameSync, rmSync, symlinkSync } fro
 import { join } from 'node:path';
 import { SystemClock } from '../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../src/runtime/system-random.ts';
-import { DirectoryLock } from '../../src/storage/directory/directory-lock.ts';
+import { DirectoryLock } from '../../src/server/storage/directory/directory-lock.ts';
 
 const [mode, directory = '', rounds = '0'] = process.argv.slice(2);
 const system = new SystemClock();

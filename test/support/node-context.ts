@@ -2,12 +2,12 @@ import { fail } from 'node:assert/strict';
 import { byteOrderedPartitioner } from '../../src/model/partitioner.ts';
 import { evenOwners, Ring } from '../../src/model/ring.ts';
 import { allTokens } from '../../src/model/token-set.ts';
-import type { ArrivalRounds } from '../../src/replica/replica.ts';
+import type { ArrivalRounds } from '../../src/server/replica/replica.ts';
 import type { Clock } from '../../src/runtime/clock.ts';
 import { silentLogger } from '../../src/runtime/logger.ts';
-import type { NodeContext } from '../../src/runtime/node-context.ts';
-import { DurableRing, noKeptRing } from '../../src/storage/durable-ring.ts';
-import { MemoryStateFile } from '../../src/storage/state-file.ts';
+import type { NodeContext } from '../../src/server/protocol/node-context.ts';
+import { DurableRing, noKeptRing } from '../../src/server/storage/state/durable-ring.ts';
+import { MemoryStateFile } from '../../src/server/storage/state/state-file.ts';
 import { SeededRandom } from './simulated-time.ts';
 
 /** An even ring of these nodes: three replicas for each token, and a key's first byte is its token. */

@@ -1,4 +1,4 @@
-import { type QuorateClient, QuorateError } from '../../src/client/typed/index.ts';
+import { type QuorateClient, QuorateError } from '../../src/client/index.ts';
 import { until } from './processes.ts';
 
 /** The keys that it writes. */

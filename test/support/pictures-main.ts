@@ -3,7 +3,7 @@ import { constants, setPriority } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { QuorateClient } from '../../src/client/typed/index.ts';
+import { QuorateClient } from '../../src/client/index.ts';
 import { SystemRandom } from '../../src/runtime/system-random.ts';
 import { launchBrowser } from './browser.ts';
 import { CliProcess } from './processes.ts';

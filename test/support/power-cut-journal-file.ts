@@ -1,5 +1,5 @@
 import type { Clock } from '../../src/runtime/clock.ts';
-import type { JournalFile } from '../../src/storage/journal.ts';
+import type { JournalFile } from '../../src/server/storage/tables/journal.ts';
 
 /** The file of a journal whose power can be cut: a write under way leaves some of its sectors then. */
 export class PowerCutJournalFile implements JournalFile {

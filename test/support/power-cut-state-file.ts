@@ -1,5 +1,5 @@
 import type { Clock } from '../../src/runtime/clock.ts';
-import type { StateFile } from '../../src/storage/state-file.ts';
+import type { StateFile } from '../../src/server/storage/state/state-file.ts';
 
 /**
  * A state file whose power can be cut: a write that was under way then is lost, or there by chance,

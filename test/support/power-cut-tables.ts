@@ -1,7 +1,7 @@
 import type { Clock } from '../../src/runtime/clock.ts';
-import { MemoryTables } from '../../src/storage/memory-tables.ts';
-import { StorageError } from '../../src/storage/storage-error.ts';
-import { type Change, tableNames } from '../../src/storage/tables.ts';
+import { MemoryTables } from '../../src/server/storage/tables/memory-tables.ts';
+import { StorageError } from '../../src/server/storage/tables/storage-error.ts';
+import { type Change, tableNames } from '../../src/server/storage/tables/tables.ts';
 
 /**
  * A disk whose power can be cut: what was not flushed is gone then, or there by chance if its flush

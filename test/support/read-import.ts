@@ -1,9 +1,9 @@
 import { writeFileSync } from 'node:fs';
 import { ImportReport } from '../../src/cli/backup/import-report.ts';
 import { ImportSource, type SourceOptions } from '../../src/cli/backup/import-source.ts';
-import { textOf } from '../../src/cli/key-value-output.ts';
-import type { ImportedEntry } from '../../src/client/answers.ts';
-import { formatKey } from '../../src/model/key-spelling.ts';
+import { textOf } from '../../src/cli/framework/key-value-output.ts';
+import type { ImportedEntry } from '../../src/client/transport/answers.ts';
+import { formatKey } from '../../src/server/config/key-spelling.ts';
 
 /** Writes a file and reads it as `quorate import` does. */
 export async function readImport(

@@ -5,7 +5,7 @@
  *   node recipe-worker.js URL locks CLIENTS TTL_MS      adds to a number that the parent keeps, under a lock
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type HeldLock, QuorateClient, QuorateError } from '../../src/client/typed/index.ts';
+import { type HeldLock, QuorateClient, QuorateError } from '../../src/client/index.ts';
 
 /** What the parent is told. */
 export type WorkerNews =

@@ -1,7 +1,7 @@
 import { encodeText } from '../../src/base/bytes.ts';
 import { rangeOfPrefix } from '../../src/model/key-range.ts';
 import type { WatchNews } from '../../src/model/range-request.ts';
-import type { Engine } from '../../src/node/engine.ts';
+import type { Engine } from '../../src/server/node/engine.ts';
 import { textOf } from './simulated-cluster.ts';
 
 /** Keeps a copy of a prefix by resuming a watch from its last position, and disconnects once current. */

@@ -1,4 +1,4 @@
-import { type Membership, StaticMembership } from '../../src/cluster/membership.ts';
+import { type Membership, StaticMembership } from '../../src/server/membership/membership.ts';
 import type { Release } from '../../src/model/capabilities.ts';
 import type { ConsistencyLevel } from '../../src/model/consistency-level.ts';
 import { everything } from '../../src/model/key-range.ts';
@@ -13,18 +13,18 @@ import type {
   WriteResult,
 } from '../../src/model/request.ts';
 import { evenOwners, Ring, type RingView } from '../../src/model/ring.ts';
-import { beginChange } from '../../src/model/ring-change.ts';
-import { withNode } from '../../src/model/ring-nodes.ts';
-import { planLeave, type RingPlan } from '../../src/model/ring-plan.ts';
+import { beginChange } from '../../src/server/ring/ring-change.ts';
+import { withNode } from '../../src/server/ring/ring-nodes.ts';
+import { planLeave, type RingPlan } from '../../src/server/ring/ring-plan.ts';
 import type { Value, VersionedValue } from '../../src/model/versioned-value.ts';
 import { zonesOf } from '../../src/model/zones.ts';
-import { type Disk, openDisk } from '../../src/node/disk.ts';
-import { Engine } from '../../src/node/engine.ts';
-import { MemoryDirectory } from '../../src/node/memory-directory.ts';
+import { type Disk, openDisk } from '../../src/server/node/disk.ts';
+import { Engine } from '../../src/server/node/engine.ts';
+import { MemoryDirectory } from '../../src/server/node/memory-directory.ts';
 import type { Clock } from '../../src/runtime/clock.ts';
 import { type Logger, silentLogger } from '../../src/runtime/logger.ts';
-import type { NodeContext } from '../../src/runtime/node-context.ts';
-import { defaultHintLimits, type HintLimits } from '../../src/storage/debt-ledger.ts';
+import type { NodeContext } from '../../src/server/protocol/node-context.ts';
+import { defaultHintLimits, type HintLimits } from '../../src/server/hinted-handoff/debt-ledger.ts';
 import { type FlushMs, SimulatedDisk } from './simulated-disk.ts';
 import { SimulatedNetwork } from './simulated-network.ts';
 import { SeededRandom, SimulatedHost, SimulatedTime } from './simulated-time.ts';

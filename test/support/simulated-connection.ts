@@ -5,16 +5,16 @@ import type {
   WatchRequest,
   WatchResponse,
 } from '../../generated/quorate/v1/key_value.ts';
-import type { Handlers, StreamHandler } from '../../src/api/engine.ts';
-import { Outbox } from '../../src/api/outbox.ts';
-import { PipelineSession } from '../../src/api/pipeline-session.ts';
+import type { Handlers, StreamHandler } from '../../src/server/api/request/engine.ts';
+import { Outbox } from '../../src/server/api/request/outbox.ts';
+import { PipelineSession } from '../../src/server/api/grpc/pipeline-session.ts';
 import { QuorateError } from '../../src/base/quorate-error.ts';
-import type { ClusterAnswer } from '../../src/client/answers.ts';
-import type { PipelineEvents, PipelineStream } from '../../src/client/pipeline-stream.ts';
-import type { Connection } from '../../src/client/typed/attempt.ts';
-import { keyHandlers } from '../../src/node/handlers/key-handlers.ts';
-import { rangeHandlers } from '../../src/node/handlers/range-handlers.ts';
-import { reportingFailures } from '../../src/node/handlers/reporting-failures.ts';
+import type { ClusterAnswer } from '../../src/client/transport/answers.ts';
+import type { PipelineEvents, PipelineStream } from '../../src/client/transport/pipeline-stream.ts';
+import type { Connection } from '../../src/client/routing/attempt.ts';
+import { keyHandlers } from '../../src/server/handlers/key-handlers.ts';
+import { rangeHandlers } from '../../src/server/handlers/range-handlers.ts';
+import { reportingFailures } from '../../src/server/handlers/reporting-failures.ts';
 import { silentLogger } from '../../src/runtime/logger.ts';
 import { clusterAnswer } from '../../src/wire/cluster-form.ts';
 import { type Method, methods } from '../../src/wire/methods.ts';

@@ -1,11 +1,11 @@
 import { encodeText } from '../../src/base/bytes.ts';
-import type { OpenDirectory } from '../../src/node/disk.ts';
+import type { OpenDirectory } from '../../src/server/node/disk.ts';
 import type { Clock } from '../../src/runtime/clock.ts';
-import { metaKeys } from '../../src/storage/directory/identity.ts';
-import { type KeptRing, lostRing, noKeptRing } from '../../src/storage/durable-ring.ts';
-import { findCorruptRow, metaRows } from '../../src/storage/meta-rows.ts';
-import { initialNodeState, type NodeState, noProvenance } from '../../src/storage/node-state.ts';
-import { type Change, tableNames } from '../../src/storage/tables.ts';
+import { metaKeys } from '../../src/server/storage/directory/identity.ts';
+import { type KeptRing, lostRing, noKeptRing } from '../../src/server/storage/state/durable-ring.ts';
+import { findCorruptRow, metaRows } from '../../src/server/storage/tables/meta-rows.ts';
+import { initialNodeState, type NodeState, noProvenance } from '../../src/server/storage/state/node-state.ts';
+import { type Change, tableNames } from '../../src/server/storage/tables/tables.ts';
 import { PowerCutStateFile } from './power-cut-state-file.ts';
 import { PowerCutTables } from './power-cut-tables.ts';
 import type { SeededRandom } from './simulated-time.ts';

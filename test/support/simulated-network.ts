@@ -4,7 +4,7 @@ import type {
   FrameHandlers,
   RequestFrame,
   ResponseFrame,
-} from '../../src/cluster/frames.ts';
+} from '../../src/server/peers/codecs/frames.ts';
 import type { SimulatedHost, SimulatedTime } from './simulated-time.ts';
 
 /**

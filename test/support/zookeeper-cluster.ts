@@ -4,10 +4,10 @@
  */
 import assert from 'node:assert/strict';
 import type { LocalZookeeper } from '../../src/cli/cluster/local-zookeeper.ts';
-import type { ClusterAnswer } from '../../src/client/answers.ts';
-import type { NodeClient } from '../../src/client/node-client.ts';
-import { clientConnections } from '../../src/cluster/zookeeper/zookeeper-connection.ts';
-import { ZookeeperSession } from '../../src/cluster/zookeeper/zookeeper-session.ts';
+import type { ClusterAnswer } from '../../src/client/transport/answers.ts';
+import type { NodeClient } from '../../src/client/transport/node-client.ts';
+import { clientConnections } from '../../src/zookeeper/zookeeper-connection.ts';
+import { ZookeeperSession } from '../../src/zookeeper/zookeeper-session.ts';
 import type { RepairMode } from '../../src/model/repair-mode.ts';
 import { silentLogger } from '../../src/runtime/logger.ts';
 import { SystemClock } from '../../src/runtime/system-clock.ts';

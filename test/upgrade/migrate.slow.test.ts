@@ -15,13 +15,13 @@ import {
   type MigrationComponents,
   type MigrationOptions,
   migrate,
-} from '../../src/node/migration/migrate.ts';
+} from '../../src/server/migration/migrate.ts';
 import { SystemRandom } from '../../src/runtime/system-random.ts';
-import { DataDirectory } from '../../src/storage/directory/data-directory.ts';
-import { ownRun } from '../../src/storage/directory/process-life.ts';
-import { encodeHint, hintRowKey } from '../../src/storage/hint-row.ts';
-import { LmdbTables } from '../../src/storage/lmdb-tables.ts';
-import type { Change } from '../../src/storage/tables.ts';
+import { DataDirectory } from '../../src/server/storage/directory/data-directory.ts';
+import { ownRun } from '../../src/server/storage/directory/process-life.ts';
+import { encodeHint, hintRowKey } from '../../src/server/storage/records/hint-row.ts';
+import { LmdbTables } from '../../src/server/storage/tables/lmdb-tables.ts';
+import type { Change } from '../../src/server/storage/tables/tables.ts';
 import { runCli } from '../support/processes.ts';
 import { fixtureNodes, fixtureTimeMs, GoldenFixture, readAll } from './golden-fixture.ts';
 import { migratedReadings } from './migrated-readings.ts';

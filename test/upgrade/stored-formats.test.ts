@@ -7,11 +7,11 @@ import {
   decodeStatus,
   encodeMember,
   encodeStatus,
-} from '../../src/cluster/zookeeper/znode-data.ts';
+} from '../../src/zookeeper/znode-data.ts';
 import { ringOfOrigin } from '../../src/model/ring-origin.ts';
-import { formatRing, parseRing } from '../../src/model/ring-text.ts';
-import { decodeIdentity, encodeIdentity } from '../../src/storage/directory/identity.ts';
-import { tableNames } from '../../src/storage/tables.ts';
+import { formatRing, parseRing } from '../../src/server/ring/ring-text.ts';
+import { decodeIdentity, encodeIdentity } from '../../src/server/storage/directory/identity.ts';
+import { tableNames } from '../../src/server/storage/tables/tables.ts';
 
 const origin = 'epoch=1 partitioner=hash replication-factor=1 owners=0-127:a,128-255:b';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { QuorateError } from '../../src/base/quorate-error.ts';
-import { type QuorateClient, text } from '../../src/client/typed/index.ts';
+import { type QuorateClient, text } from '../../src/client/index.ts';
 import type { Call } from '../checkers/history.ts';
 import { linearizabilityOf } from '../checkers/linearizability.ts';
 import { until } from '../support/processes.ts';

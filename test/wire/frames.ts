@@ -6,10 +6,10 @@ import type {
   LinkRequest,
   RequestFrame,
   ResponseFrame,
-} from '../../src/cluster/frames.ts';
+} from '../../src/server/peers/codecs/frames.ts';
 import { RecordPacker } from '../../src/model/packed-records.ts';
 import { layOutRecord } from '../../src/model/record-layout.ts';
-import type { ReplicaReply, ReplicaRequest } from '../../src/model/replica-messages.ts';
+import type { ReplicaReply, ReplicaRequest } from '../../src/server/protocol/replica-messages.ts';
 import { clockMax } from '../../src/model/version.ts';
 import { arbitraryKey, arbitraryRecord, arbitraryVersion } from '../model/samples.ts';
 import { ringOf } from '../support/node-context.ts';

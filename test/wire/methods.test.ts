@@ -6,7 +6,7 @@ import { describe, it } from 'node:test';
 import { createFileRegistry, fromBinary } from '@bufbuild/protobuf';
 import { FileDescriptorSetSchema } from '@bufbuild/protobuf/wkt';
 import { QuorateError } from '../../src/base/quorate-error.ts';
-import { callDynamically, dynamicMethods } from '../../src/client/dynamic-call.ts';
+import { callDynamically, dynamicMethods } from '../../src/client/transport/dynamic-call.ts';
 import { fileDescriptorSet } from '../../src/wire/descriptors.ts';
 import { methods } from '../../src/wire/methods.ts';
 

@@ -10,13 +10,13 @@ import {
   writeSync,
 } from 'node:fs';
 import { QuorateError } from '../../base/quorate-error.ts';
-import type { EntryAnswer, ImportedEntry } from '../../client/answers.ts';
-import type { KeySpelling } from '../../model/key-spelling.ts';
-import { entryFromFields, type Fields } from '../entry-line.ts';
-import { usageError } from '../exit-code.ts';
-import { ExportTotals, isEdited } from './export-format.ts';
+import type { EntryAnswer, ImportedEntry } from '../../client/transport/answers.ts';
+import type { KeySpelling } from '../../server/config/key-spelling.ts';
+import { entryFromFields, type Fields } from '../framework/entry-line.ts';
+import { usageError } from '../framework/exit-code.ts';
+import { ExportTotals, isEdited } from './formats/export-format.ts';
 import { parseRecord } from './formats/json-record.ts';
-import { isBlank, linesOf } from './lines.ts';
+import { isBlank, linesOf } from './formats/lines.ts';
 
 /** The complete records of an unfinished export. */
 interface Written {

@@ -1,8 +1,8 @@
-import type { ImportOutcome } from '../../client/node-client.ts';
-import { type ExitCode, exitCodes } from '../exit-code.ts';
-import type { Rows } from '../table.ts';
-import { visible } from '../terminal.ts';
-import { type ImportRecord, noVersion } from './import-item.ts';
+import type { ImportOutcome } from '../../client/transport/node-client.ts';
+import { type ExitCode, exitCodes } from '../framework/exit-code.ts';
+import type { Rows } from '../framework/table.ts';
+import { visible } from '../framework/terminal.ts';
+import { type ImportRecord, noVersion } from './formats/import-item.ts';
 
 const namedLinesMax = 20;
 const warningsMax = 300;

@@ -1,6 +1,6 @@
 import { compareBytes } from '../../base/bytes.ts';
-import { checkEntry } from '../../client/check-entry.ts';
-import { ExportTotals } from './export-format.ts';
+import { checkEntry } from '../../client/transport/check-entry.ts';
+import { ExportTotals } from './formats/export-format.ts';
 import { readCsv } from './formats/csv.ts';
 import { type ColumnOptions, findLayout } from './formats/csv-layout.ts';
 import { detectFormat } from './formats/detect-format.ts';
@@ -9,15 +9,15 @@ import { readConsul, readEtcd, readJson } from './formats/json-document.ts';
 import { readJsonLines } from './formats/json-lines.ts';
 import type { LegacyOptions } from './formats/legacy-export.ts';
 import { readListOutput } from './formats/list-output.ts';
-import type { ImportFormat } from './import-flags.ts';
-import { ImportInput } from './import-input.ts';
+import type { ImportFormat } from './formats/import-flags.ts';
+import { ImportInput } from './formats/import-input.ts';
 import {
   type ImportItem,
   keyBytes,
   noVersion,
   type ReadContext,
   UnreadableInput,
-} from './import-item.ts';
+} from './formats/import-item.ts';
 import type { ImportReport } from './import-report.ts';
 
 /** How to read an input; see `import-flags.ts`. */

@@ -1,10 +1,10 @@
 import { bytesToMapKey } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
-import type { ImportMode, NodeClient } from '../../client/node-client.ts';
-import { formatKey } from '../../model/key-spelling.ts';
+import type { ImportMode, NodeClient } from '../../client/transport/node-client.ts';
+import { formatKey } from '../../server/config/key-spelling.ts';
 import { type Clock, sleep } from '../../runtime/clock.ts';
-import { describeError, type ExitCode, exitCodes, usageError } from '../exit-code.ts';
-import { type ImportItem, type ImportRecord, keyBytes, noVersion } from './import-item.ts';
+import { describeError, type ExitCode, exitCodes, usageError } from '../framework/exit-code.ts';
+import { type ImportItem, type ImportRecord, keyBytes, noVersion } from './formats/import-item.ts';
 import type { ImportReport } from './import-report.ts';
 
 interface ImporterComponents {

@@ -1,7 +1,7 @@
-import type { QuorateClient } from '../../client/typed/index.ts';
+import type { QuorateClient } from '../../client/index.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Random } from '../../runtime/random.ts';
-import { formatCount, ProgressLine, type ProgressStream } from '../progress-line.ts';
+import { formatCount, ProgressLine, type ProgressStream } from '../framework/progress-line.ts';
 import { LatencyHistogram } from './latency-histogram.ts';
 import { Load, type LoadOutcome } from './load.ts';
 

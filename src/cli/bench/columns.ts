@@ -1,4 +1,4 @@
-import { formatCount } from '../progress-line.ts';
+import { formatCount } from '../framework/progress-line.ts';
 
 /** A column of a benchmark's result. Columns that are empty in every row are left out. */
 export interface Column<Result> {

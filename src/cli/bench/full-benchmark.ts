@@ -4,9 +4,9 @@
  *
  * @deprecated Use `npm run bench` for these flags.
  */
-import type { Flag, ValuesOf } from '../command.ts';
-import { type ExitCode, exitCodes, usageError } from '../exit-code.ts';
-import { credentialFlags, kebab, optional, toggle } from '../flags.ts';
+import type { Flag, ValuesOf } from '../framework/command.ts';
+import { type ExitCode, exitCodes, usageError } from '../framework/exit-code.ts';
+import { credentialFlags, kebab, optional, toggle } from '../framework/flags.ts';
 
 const runnerUrl = new URL('../../../bench/own-main.js', import.meta.url);
 

@@ -1,5 +1,5 @@
-import { formatHostPort, type NodeAddress } from '../../model/replicas-file.ts';
-import { countOf } from '../progress-line.ts';
+import { formatHostPort, type NodeAddress } from '../../server/config/replicas-file.ts';
+import { countOf } from '../framework/progress-line.ts';
 import { adminName, type LocalSecurity } from './local-security.ts';
 
 /** What people read once a cluster runs: where it is, what to try, and what it is not. */

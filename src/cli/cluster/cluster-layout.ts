@@ -3,12 +3,12 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type NodeAddress, portMax } from '../../model/node-address.ts';
-import type { ValuesOf } from '../command.ts';
-import { type DataPlace, rootDefault } from '../data-flags.ts';
-import { usageError } from '../exit-code.ts';
-import { optional } from '../flags.ts';
-import { readPort, readWhole } from '../readers.ts';
-import { portDefault, replicasFile, replicasPath } from '../target.ts';
+import type { ValuesOf } from '../framework/command.ts';
+import { type DataPlace, rootDefault } from '../framework/data-flags.ts';
+import { usageError } from '../framework/exit-code.ts';
+import { optional } from '../framework/flags.ts';
+import { readPort, readWhole } from '../framework/readers.ts';
+import { portDefault, replicasFile, replicasPath } from '../framework/target.ts';
 
 const nodesDefault = 4;
 const nodesMax = 32;

@@ -1,7 +1,7 @@
 import { createServer } from 'node:net';
 import type { QuorateError } from '../../base/quorate-error.ts';
 import { formatHostPort, type NodeAddress, peerPortOf } from '../../model/node-address.ts';
-import { usageError } from '../exit-code.ts';
+import { usageError } from '../framework/exit-code.ts';
 import type { ClusterLayout } from './cluster-layout.ts';
 
 /**

@@ -2,8 +2,8 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import type { QuorateError } from '../../base/quorate-error.ts';
-import { usageError } from '../exit-code.ts';
-import { warningPrefix } from '../session.ts';
+import { usageError } from '../framework/exit-code.ts';
+import { warningPrefix } from '../framework/session.ts';
 
 /**
  * One node as a child process. The child has its own process group, so that Ctrl-C in a terminal

@@ -1,8 +1,8 @@
-import type { Credentials } from '../../client/credentials.ts';
-import { NodeClient } from '../../client/node-client.ts';
-import { formatHostPort, type NodeAddress } from '../../model/replicas-file.ts';
+import type { Credentials } from '../../client/transport/credentials.ts';
+import { NodeClient } from '../../client/transport/node-client.ts';
+import { formatHostPort, type NodeAddress } from '../../server/config/replicas-file.ts';
 import { type Clock, sleep } from '../../runtime/clock.ts';
-import { usageError } from '../exit-code.ts';
+import { usageError } from '../framework/exit-code.ts';
 import { LaunchedNode } from './launched-node.ts';
 
 /**

@@ -1,10 +1,10 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { CertificateFolder } from '../../certificates/certificate-folder.ts';
-import { hashOf, makeSecret } from '../../certificates/secret.ts';
-import type { Credentials } from '../../client/credentials.ts';
-import type { NodeAddress } from '../../model/replicas-file.ts';
-import { withUser } from '../../model/users-file.ts';
+import { CertificateFolder } from '../../tls/certificate-folder.ts';
+import { hashOf, makeSecret } from '../../tls/secret.ts';
+import type { Credentials } from '../../client/transport/credentials.ts';
+import type { NodeAddress } from '../../server/config/replicas-file.ts';
+import { withUser } from '../../server/config/users-file.ts';
 import { replaceFile } from '../../runtime/replace-file.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { SystemRandom } from '../../runtime/system-random.ts';

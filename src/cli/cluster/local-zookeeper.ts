@@ -4,7 +4,7 @@ import { connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { type Clock, sleep } from '../../runtime/clock.ts';
-import { usageError } from '../exit-code.ts';
+import { usageError } from '../framework/exit-code.ts';
 
 /**
  * A ZooKeeper server on this machine, for tests and local clusters. Finds an installation, starts

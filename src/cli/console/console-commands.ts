@@ -1,10 +1,10 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import { consistencyLevels, parseChoice, parseLevel } from '../../model/choices.ts';
-import { type Command, defineCommand } from '../command.ts';
-import { entryLines } from '../entries-command.ts';
-import { exitCodes, usageError } from '../exit-code.ts';
-import { optional, required } from '../flags.ts';
-import { readTarget } from '../target.ts';
+import { type Command, defineCommand } from '../framework/command.ts';
+import { entryLines } from '../commands/entries-command.ts';
+import { exitCodes, usageError } from '../framework/exit-code.ts';
+import { optional, required } from '../framework/flags.ts';
+import { readTarget } from '../framework/target.ts';
 import type { ConsoleSession } from './console-session.ts';
 
 /** The commands that only a console has, because they are about the console itself. */

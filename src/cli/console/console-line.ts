@@ -1,10 +1,10 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import { consistencyLevels } from '../../model/choices.ts';
-import { clientCommands } from '../client-commands.ts';
-import type { Command, Word } from '../command.ts';
-import { runWords } from '../command-line.ts';
-import { describeError, type ExitCode, exitCodeOf, exitCodes, usageError } from '../exit-code.ts';
-import { visible } from '../terminal.ts';
+import { clientCommands } from '../commands/client-commands.ts';
+import type { Command, Word } from '../framework/command.ts';
+import { runWords } from '../framework/command-line.ts';
+import { describeError, type ExitCode, exitCodeOf, exitCodes, usageError } from '../framework/exit-code.ts';
+import { visible } from '../framework/terminal.ts';
 import { consoleCommands } from './console-commands.ts';
 import type { ConsoleSession } from './console-session.ts';
 import { splitWords } from './console-words.ts';

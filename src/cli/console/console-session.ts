@@ -1,13 +1,13 @@
 import { QuorateError } from '../../base/quorate-error.ts';
-import { type Coordinator, nameOf, type OnMoved } from '../../client/coordinator.ts';
-import { type Credentials, credentialsOf } from '../../client/credentials.ts';
-import type { Seed } from '../../client/typed/seeds.ts';
+import { type Coordinator, nameOf, type OnMoved } from '../framework/coordinator.ts';
+import { type Credentials, credentialsOf } from '../../client/transport/credentials.ts';
+import type { Seed } from '../../client/routing/seeds.ts';
 import type { ConsistencyLevel } from '../../model/choices.ts';
-import { formatHostPort } from '../../model/replicas-file.ts';
-import type { Settings } from '../../model/settings.ts';
+import { formatHostPort } from '../../server/config/replicas-file.ts';
+import type { Settings } from '../../server/config/settings.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
-import type { AskArgs, Call, Session } from '../session.ts';
-import { describeMove, givenTarget } from '../target.ts';
+import type { AskArgs, Call, Session } from '../framework/session.ts';
+import { describeMove, givenTarget } from '../framework/target.ts';
 
 /**
  * What a console gives its commands: a level, and one coordinator to which it stays connected.

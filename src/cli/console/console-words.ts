@@ -1,5 +1,5 @@
-import type { Word } from '../command.ts';
-import { usageError } from '../exit-code.ts';
+import type { Word } from '../framework/command.ts';
+import { usageError } from '../framework/exit-code.ts';
 
 /**
  * Splits a console line into words. Words end at white space unless they are quoted. Double

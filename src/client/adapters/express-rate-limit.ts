@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { keyBytesMax } from '../../base/limits.ts';
 import { dateAt } from '../../runtime/format-time.ts';
-import type { QuorateClient } from '../typed/quorate-client.ts';
+import type { QuorateClient } from '../quorate-client.ts';
 import { ttlOf } from './lifetime.ts';
 import { type OptionalView, prefixView } from './prefix-view.ts';
 

@@ -1,7 +1,7 @@
 import { QuorateError } from '../../base/quorate-error.ts';
-import { type AnyValue, text } from '../typed/codec.ts';
-import { mapInBatches } from '../typed/many-keys.ts';
-import type { QuorateClient } from '../typed/quorate-client.ts';
+import { type AnyValue, text } from '../keys/codec.ts';
+import { mapInBatches } from '../keys/many-keys.ts';
+import type { QuorateClient } from '../quorate-client.ts';
 import { KeyvNamespaces, keyvLayout } from './keyv-namespaces.ts';
 import { ttlOf } from './lifetime.ts';
 

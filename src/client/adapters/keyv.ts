@@ -1,5 +1,5 @@
 /** What `quorate/keyv` exports: a store for Keyv. */
-import type { AnyValue } from '../typed/codec.ts';
+import type { AnyValue } from '../keys/codec.ts';
 import { type KeyvClient, KeyvEntries } from './keyv-entries.ts';
 
 /**

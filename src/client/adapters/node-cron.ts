@@ -1,4 +1,4 @@
-import type { QuorateClient } from '../typed/quorate-client.ts';
+import type { QuorateClient } from '../quorate-client.ts';
 
 /** What `quorate/node-cron` exports: one process runs a job that many have on their schedule. */
 

@@ -1,7 +1,7 @@
 import { QuorateError } from '../../base/quorate-error.ts';
-import { text } from '../typed/codec.ts';
-import type { KeyView } from '../typed/key-view.ts';
-import type { QuorateClient } from '../typed/quorate-client.ts';
+import { text } from '../keys/codec.ts';
+import type { KeyView } from '../keys/key-view.ts';
+import type { QuorateClient } from '../quorate-client.ts';
 
 /** `view` is optional because released adapters accepted wrappers and fakes without it. */
 export type OptionalView = Partial<Pick<QuorateClient, 'view'>>;

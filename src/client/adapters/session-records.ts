@@ -1,6 +1,6 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { Clock } from '../../runtime/clock.ts';
-import type { QuorateClient } from '../typed/quorate-client.ts';
+import type { QuorateClient } from '../quorate-client.ts';
 import { ttlOf } from './lifetime.ts';
 
 /** The fields of a session that determine its lifetime. */

@@ -1,7 +1,7 @@
 import { types } from 'node:util';
 import { dateAt } from '../../runtime/format-time.ts';
-import { type AnyValue, text } from '../typed/codec.ts';
-import type { QuorateClient } from '../typed/quorate-client.ts';
+import { type AnyValue, text } from '../keys/codec.ts';
+import type { QuorateClient } from '../quorate-client.ts';
 import { ttlOf } from './lifetime.ts';
 import { type OnChange, watchStorage } from './unstorage-watch.ts';
 

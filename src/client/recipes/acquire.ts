@@ -1,5 +1,5 @@
 import { QuorateError } from '../../base/quorate-error.ts';
-import { abortWith, onAbort } from '../on-abort.ts';
+import { abortWith, onAbort } from '../transport/on-abort.ts';
 import type { RecipeContext } from './context.ts';
 import type { Lease } from './lease.ts';
 import { LockContender, type LockWaiter } from './lock-contender.ts';

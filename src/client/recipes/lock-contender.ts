@@ -1,5 +1,5 @@
 import { QuorateError } from '../../base/quorate-error.ts';
-import { pause, restMs } from '../typed/backoff.ts';
+import { pause, restMs } from '../routing/backoff.ts';
 import type { RecipeContext } from './context.ts';
 import { create } from './create.ts';
 import { Lease } from './lease.ts';

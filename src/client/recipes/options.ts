@@ -1,7 +1,7 @@
 /** Validation rules for the options of the recipes. */
 
 import { timerMsMax } from '../../base/limits.ts';
-import { type Rule, type Rules, signal, ttlMs } from '../typed/checked-arguments.ts';
+import { type Rule, type Rules, signal, ttlMs } from '../keys/checked-arguments.ts';
 import type { ClaimOptions } from './claim.ts';
 import type { LeadOptions } from './lead.ts';
 import { leaseMsMin } from './lease.ts';

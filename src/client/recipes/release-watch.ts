@@ -1,4 +1,4 @@
-import { pause, restMs } from '../typed/backoff.ts';
+import { pause, restMs } from '../routing/backoff.ts';
 import type { RecipeContext } from './context.ts';
 
 /** Wakes the local waiters of a lock when its key becomes absent. They all share one watch. */

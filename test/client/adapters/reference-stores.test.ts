@@ -11,7 +11,7 @@ import { rateLimitStore } from '../../../src/client/adapters/express-rate-limit.
 import { sessionStore } from '../../../src/client/adapters/express-session.ts';
 import { keyvStore } from '../../../src/client/adapters/keyv.ts';
 import { unstorageDriver } from '../../../src/client/adapters/unstorage.ts';
-import type { QuorateClient } from '../../../src/client/typed/index.ts';
+import type { QuorateClient } from '../../../src/client/index.ts';
 import { TestCluster } from '../../../src/testing/index.ts';
 
 let cluster: TestCluster;

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import { acquire } from '../../../src/client/recipes/acquire.ts';
 import type { RecipeContext } from '../../../src/client/recipes/context.ts';
 import { lock } from '../../../src/client/recipes/lock.ts';
-import { pause } from '../../../src/client/typed/backoff.ts';
+import { pause } from '../../../src/client/routing/backoff.ts';
 import { MemoryKeys } from '../../support/memory-keys.ts';
 
 const queueKey = 'lock:a#quorate-waiters';

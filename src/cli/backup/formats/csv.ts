@@ -2,7 +2,7 @@
 import { CsvError, parse } from 'csv-parse';
 import { decodeText } from '../../../base/bytes.ts';
 import { quote } from '../../../base/quote.ts';
-import type { ImportedEntry } from '../../../client/answers.ts';
+import type { ImportedEntry } from '../../../client/transport/answers.ts';
 import {
   type ImportItem,
   itemOf,
@@ -11,8 +11,8 @@ import {
   type ReadContext,
   tooLong,
   UnreadableInput,
-} from '../import-item.ts';
-import { recordBytesMax } from '../lines.ts';
+} from './import-item.ts';
+import { recordBytesMax } from './lines.ts';
 import { type CsvLayout, csvOptions } from './csv-layout.ts';
 import { expiryFields, normalizeName, readExpiry } from './expiry.ts';
 

@@ -5,8 +5,8 @@
  */
 import { parse } from 'dotenv';
 import { decodeText } from '../../../base/bytes.ts';
-import type { ImportedEntry } from '../../../client/answers.ts';
-import { type ImportItem, newEntry, notUtf8, type ReadContext } from '../import-item.ts';
+import type { ImportedEntry } from '../../../client/transport/answers.ts';
+import { type ImportItem, newEntry, notUtf8, type ReadContext } from './import-item.ts';
 
 /** The start of an assignment, up to its value. */
 export const assignment = /^[ \t]*(?:export[ \t]+)?([\w.:/-]+)[ \t]*=[ \t]*/;

@@ -1,15 +1,15 @@
 /** Reads a JSON document: an object, an array of records, or a dump of etcd or Consul. */
 import { decodeText } from '../../../base/bytes.ts';
-import type { ImportedEntry } from '../../../client/answers.ts';
-import type { KeySpelling } from '../../../model/key-spelling.ts';
-import { type Fields, parseBase64 } from '../../entry-line.ts';
+import type { ImportedEntry } from '../../../client/transport/answers.ts';
+import type { KeySpelling } from '../../../server/config/key-spelling.ts';
+import { type Fields, parseBase64 } from '../../framework/entry-line.ts';
 import {
   type ImportItem,
   itemOf,
   newEntry,
   type ReadContext,
   UnreadableInput,
-} from '../import-item.ts';
+} from './import-item.ts';
 import { firstCharacter, type JsonText, membersOf } from './json-members.ts';
 import { pairEntry, parseRecord, readRecord, scalarText } from './json-record.ts';
 

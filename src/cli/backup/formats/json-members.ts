@@ -3,8 +3,8 @@
  * separately, which bounds the heap, gives errors a line number, and keeps long numbers exact.
  */
 import { decodeText } from '../../../base/bytes.ts';
-import { notUtf8, UnreadableInput } from '../import-item.ts';
-import { isWhitespace, lineFeed, recordBytesMax } from '../lines.ts';
+import { notUtf8, UnreadableInput } from './import-item.ts';
+import { isWhitespace, lineFeed, recordBytesMax } from './lines.ts';
 
 /** The text of a JSON value, and the line on which it starts. */
 export interface JsonText {

@@ -2,10 +2,10 @@
 import { decodeText } from '../../../base/bytes.ts';
 import { valueBytesMax } from '../../../base/limits.ts';
 import { quote } from '../../../base/quote.ts';
-import type { ImportedEntry, PlainValue } from '../../../client/answers.ts';
+import type { ImportedEntry, PlainValue } from '../../../client/transport/answers.ts';
 import { hasTooManyElements } from '../../../model/json-weight.ts';
-import { entryFromFields, type Fields } from '../../entry-line.ts';
-import { exportFormat, hasChecksum, isEdited } from '../export-format.ts';
+import { entryFromFields, type Fields } from '../../framework/entry-line.ts';
+import { exportFormat, hasChecksum, isEdited } from './export-format.ts';
 import {
   newEntry,
   notUtf8,
@@ -13,8 +13,8 @@ import {
   type ReadContext,
   tooLong,
   UnreadableInput,
-} from '../import-item.ts';
-import { recordBytesMax } from '../lines.ts';
+} from './import-item.ts';
+import { recordBytesMax } from './lines.ts';
 import { expiryFields, normalizeName, readExpiry } from './expiry.ts';
 import { type JsonText, membersOf } from './json-members.ts';
 

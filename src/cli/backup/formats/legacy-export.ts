@@ -5,16 +5,16 @@
  * apart by the spelling, token and order of their keys, and finds the keys that would collide.
  */
 import { bytesToMapKey, compareBytes } from '../../../base/bytes.ts';
-import type { ImportedEntry } from '../../../client/answers.ts';
-import { formatKey } from '../../../model/key-spelling.ts';
-import { mapLegacyKey } from '../../../model/legacy-keys.ts';
+import type { ImportedEntry } from '../../../client/transport/answers.ts';
+import { formatKey } from '../../../server/config/key-spelling.ts';
+import { mapLegacyKey } from '../../../server/config/legacy-keys.ts';
 import { murmur3 } from '../../../model/murmur3.ts';
 import { byteOrderedPartitioner, hashPartitioner } from '../../../model/partitioner.ts';
-import { entryFromFields, type Fields, formerTextPrefix } from '../../entry-line.ts';
-import { hasChecksum } from '../export-format.ts';
-import type { ImportInput } from '../import-input.ts';
-import { type ImportRecord, keyBytes, type ReadContext } from '../import-item.ts';
-import { linesOf } from '../lines.ts';
+import { entryFromFields, type Fields, formerTextPrefix } from '../../framework/entry-line.ts';
+import { hasChecksum } from './export-format.ts';
+import type { ImportInput } from './import-input.ts';
+import { type ImportRecord, keyBytes, type ReadContext } from './import-item.ts';
+import { linesOf } from './lines.ts';
 import { parseRecord } from './json-record.ts';
 
 export interface LegacyOptions {

@@ -3,7 +3,7 @@
  * some values irreversibly. Those values are rejected.
  */
 import { decodeText } from '../../../base/bytes.ts';
-import type { ImportedEntry } from '../../../client/answers.ts';
+import type { ImportedEntry } from '../../../client/transport/answers.ts';
 import {
   type ImportItem,
   itemOf,
@@ -11,8 +11,8 @@ import {
   notUtf8,
   type ReadContext,
   tooLong,
-} from '../import-item.ts';
-import { isBlank, linesOf } from '../lines.ts';
+} from './import-item.ts';
+import { isBlank, linesOf } from './lines.ts';
 
 /** A table row: a key padded to 24 characters, two spaces, and the value. */
 export const tableRow = /^(\S.{23,}?) {2}(.*)$/s;

@@ -1,0 +1,122 @@
+/**
+ * Export format 2: the lines of `entry-line.ts`, with fields that reveal edits and truncation.
+ *
+ * Every record has `format` and a `checksum` of its fields. The last record also has `total`: the
+ * number of records and the sum of their checksums. There is no header or trailer line, so earlier
+ * releases can import the file, and it stays valid when sorted or concatenated with another export.
+ * The export of an empty cluster is one line with only `format` and `total`.
+ */
+import { createHash } from 'node:crypto';
+import type { EntryAnswer } from '../../../client/transport/answers.ts';
+import { entryFields, type Fields } from '../../framework/entry-line.ts';
+import { countOf } from '../../framework/progress-line.ts';
+
+export const exportFormat = 2;
+
+const coveredFields = [
+  'format',
+  'key',
+  'token',
+  'tombstone',
+  'kind',
+  'value',
+  'text',
+  'version',
+  'writeTime',
+  'expireTime',
+];
+const checksumDigits = 16;
+
+/** Whether a line has any field that format 2 introduced. */
+export function hasChecksum(fields: Fields): boolean {
+  const isExportLine = 'tombstone' in fields || 'token' in fields || !('key' in fields);
+  return isExportLine && ('format' in fields || 'checksum' in fields);
+}
+
+/** Whether a record differs from what was exported. */
+export function isEdited(fields: Fields): boolean {
+  try {
+    return hasChecksum(fields) && fields['checksum'] !== checksumOf(fields);
+  } catch {
+    // A field is nested too deeply to serialize.
+    return true;
+  }
+}
+
+function checksumOf(fields: Fields): string {
+  const covered = JSON.stringify(coveredFields.map((name) => fields[name]));
+  return createHash('sha256').update(covered).digest('hex').slice(0, checksumDigits);
+}
+
+/** Tracks the records of an export while it is written or read. */
+export class ExportTotals {
+  readonly #found = { records: 0, sum: 0n };
+  #declared: { records: number; sum: bigint } | undefined;
+
+  /** Whether any line of format 2 has been seen. */
+  get isVerifiable(): boolean {
+    return this.#found.records > 0 || this.#declared !== undefined;
+  }
+
+  /** Why the lines so far are not a complete export, if they are not. */
+  get problem(): string | undefined {
+    if (!this.isVerifiable) return undefined;
+    const { records, sum } = this.#found;
+    const found = countOf(records, 'record');
+    if (this.#declared === undefined) return `it is truncated after ${found}`;
+    if (this.#declared.records !== records) {
+      return `it has ${found}, but was exported with ${countOf(this.#declared.records, 'record')}`;
+    }
+    const isSame = BigInt.asUintN(64, this.#declared.sum - sum) === 0n;
+    return isSame ? undefined : 'some of its records were replaced';
+  }
+
+  /** Counts a line that was read. */
+  add(fields: Fields): void {
+    if (!hasChecksum(fields)) return;
+    if ('key' in fields) {
+      this.#found.records++;
+      this.#found.sum += parseChecksum(fields['checksum']);
+    }
+    if (!('total' in fields)) return;
+    const total: Fields = Object(fields['total']);
+    this.#declared ??= { records: 0, sum: 0n };
+    this.#declared.records += typeof total['records'] === 'number' ? total['records'] : 0;
+    this.#declared.sum += parseChecksum(total['checksum']);
+  }
+
+  /** Formats and counts a record. */
+  formatLine(entry: EntryAnswer): string {
+    const unsigned = { ...entryFields(entry), format: exportFormat };
+    const fields = { ...unsigned, checksum: checksumOf(unsigned) };
+    this.add(fields);
+    return JSON.stringify(fields);
+  }
+
+  /** Adds the total to the last line; `line` is `undefined` for an empty export. */
+  formatLastLine(line: string | undefined): string {
+    const { records, sum } = this.#found;
+    const checksum = BigInt.asUintN(64, sum).toString(16).padStart(checksumDigits, '0');
+    const fields: Fields = line === undefined ? { format: exportFormat } : JSON.parse(line);
+    return JSON.stringify({ ...fields, total: { records, checksum } });
+  }
+}
+
+/** The lines of a complete export. */
+export async function* exportLines(
+  batches: AsyncIterable<readonly EntryAnswer[]> | Iterable<readonly EntryAnswer[]>,
+): AsyncIterable<string> {
+  const totals = new ExportTotals();
+  let last: string | undefined;
+  for await (const entries of batches) {
+    for (const entry of entries) {
+      if (last !== undefined) yield last;
+      last = totals.formatLine(entry);
+    }
+  }
+  yield totals.formatLastLine(last);
+}
+
+function parseChecksum(text: unknown): bigint {
+  return typeof text === 'string' && /^[0-9a-f]{16}$/.test(text) ? BigInt(`0x${text}`) : 0n;
+}

@@ -1,0 +1,60 @@
+/** The flags of `quorate import` that describe its input. */
+import { quote } from '../../../base/quote.ts';
+import { parseBoolean, parseChoice } from '../../../model/choices.ts';
+import { parseKey } from '../../../server/config/key-spelling.ts';
+import { usageError } from '../../framework/exit-code.ts';
+import { optional, optionalList, preset, toggle } from '../../framework/flags.ts';
+import { readWhole } from '../../framework/readers.ts';
+import { keyBytes } from './import-item.ts';
+
+const formats = ['jsonl', 'json', 'csv', 'tsv', 'env', 'etcd', 'consul', 'list'] as const;
+export type ImportFormat = (typeof formats)[number];
+
+const formatAliases = new Map([
+  ['ndjson', 'jsonl'],
+  ['export', 'jsonl'],
+  ['dotenv', 'env'],
+  ['.env', 'env'],
+]);
+const lineMax = 999_999_999;
+
+export const inputFlags = {
+  format: optional(`${formats.join(', ')} [default: detected]`, (text) =>
+    parseChoice(formatAliases.get(text.toLowerCase()) ?? text, formats, 'format'),
+  ),
+  encoding: optional('such as windows-1252 [default: UTF-8 or UTF-16, detected]', parseEncoding),
+  keyColumn: optional('the header of the CSV column with the keys', String),
+  valueColumn: optional('the header of the CSV column with the values', String),
+  prefix: optional('import only the keys that begin with this', parsePrefix),
+  fromLine: preset(
+    '1',
+    'skip the lines before this one, which an earlier import has stored',
+    (text) => readWhole(text, '--from-line', 1, lineMax),
+  ),
+  allowIncomplete: toggle('accept an empty file, or an export with missing records'),
+  legacyKeys: optional(
+    'yes if the export stores number keys as bytes [default: detected]',
+    (text) => parseBoolean(text, '--legacy-keys'),
+  ),
+  numberPrefix: {
+    ...optionalList(
+      'view prefixes that had number keys in such an export, as prefix[,prefix]',
+      (text) => text.split(',').map(parsePrefix),
+    ),
+    isRepeatable: true,
+  } as const,
+};
+
+function parsePrefix(text: string): Uint8Array {
+  return keyBytes(parseKey(text));
+}
+
+function parseEncoding(label: string): string {
+  try {
+    return new TextDecoder(label).encoding;
+  } catch {
+    throw usageError(
+      `unknown encoding ${quote(label)}: use a name such as windows-1252 or shift_jis`,
+    );
+  }
+}

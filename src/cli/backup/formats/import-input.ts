@@ -1,0 +1,157 @@
+import { createReadStream, statSync } from 'node:fs';
+import { type FileHandle, mkdtemp, open, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { pipeline, Readable } from 'node:stream';
+import { createGunzip } from 'node:zlib';
+import { QuorateError } from '../../../base/quorate-error.ts';
+import { toUtf8Stream } from '../../../runtime/text-encoding.ts';
+import { usageError } from '../../framework/exit-code.ts';
+import { UnreadableInput } from './import-item.ts';
+
+const headBytes = 64 * 1024;
+const mebibyte = 1024 * 1024;
+
+/** A file, pipe or stdin as a stream of UTF-8, decompressed if it is gzip. */
+export class ImportInput {
+  /** The name in messages. */
+  readonly name: string;
+  /** The start of the text, for format detection. Set by {@link open}. */
+  head = '';
+  readonly #path: string;
+  readonly #encoding: string | undefined;
+  /** `undefined` for a pipe. */
+  readonly #fileBytes: number | undefined;
+  #readBytes = 0;
+  #source: Readable | undefined;
+  #unread: AsyncIterable<Buffer> | undefined;
+  #spool: FileHandle | undefined;
+
+  /** @throws QuorateError CONFIGURATION if there is no such file. */
+  constructor(path: string, encoding?: string) {
+    this.#path = path === '/dev/stdin' ? '-' : path;
+    this.#encoding = encoding;
+    this.name = this.#path === '-' ? 'stdin' : path;
+    if (this.#path === '-') return;
+    const status = statSync(path, { throwIfNoEntry: false });
+    if (status === undefined || status.isDirectory()) {
+      throw usageError(`there is no file ${path}: name a file to import, or - for stdin`);
+    }
+    this.#fileBytes = status.isFile() ? status.size : undefined;
+  }
+
+  /** The fraction of the file that has been read; `undefined` for a pipe. */
+  get progress(): number | undefined {
+    return this.#fileBytes && Math.min(1, this.#readBytes / this.#fileBytes);
+  }
+
+  /** Whether the whole input is whitespace. */
+  get isBlank(): boolean {
+    return this.head.length < headBytes && this.head.trim() === '';
+  }
+
+  async open(): Promise<void> {
+    const { head, all } = await peek(this.#decoded(), headBytes);
+    this.head = head.toString('utf8', 0, headBytes);
+    this.#unread = all;
+  }
+
+  /** The text from its start. Call {@link allowRereading} first to read it more than once. */
+  chunks(): AsyncIterable<Buffer> {
+    const unread = this.#unread;
+    this.#unread = undefined;
+    return unread ?? (this.#spool === undefined ? this.#decoded() : readFromStart(this.#spool));
+  }
+
+  /** Copies a pipe to an unlinked temporary file. */
+  async allowRereading(): Promise<void> {
+    if (this.#fileBytes !== undefined) return;
+    const folder = await mkdtemp(join(tmpdir(), 'quorate-import-'));
+    const chunks = this.chunks();
+    this.#spool = await open(join(folder, 'input'), 'a+');
+    await rm(folder, { recursive: true });
+    for await (const chunk of chunks) await this.#spool.appendFile(chunk);
+  }
+
+  /** Reads a format that is not streamed. @throws UnreadableInput if the input is too large. */
+  async readAll(mebibytesMax: number): Promise<Buffer> {
+    const chunks: Buffer[] = [];
+    let bytes = 0;
+    for await (const chunk of this.chunks()) {
+      bytes += chunk.length;
+      if (Math.max(bytes, this.#fileBytes ?? 0) > mebibytesMax * mebibyte) {
+        throw new UnreadableInput(
+          `it exceeds the limit of ${mebibytesMax} MiB for this format; split it, or convert it to JSON lines or CSV`,
+        );
+      }
+      chunks.push(chunk);
+    }
+    return Buffer.concat(chunks);
+  }
+
+  async close(): Promise<void> {
+    this.#source?.destroy();
+    await this.#spool?.close();
+  }
+
+  async *#decoded(): AsyncGenerator<Buffer> {
+    try {
+      const { head, all } = await peek(this.#raw(), 2);
+      // The pipeline forwards errors to the last stream, whose iterator throws them.
+      const bytes: AsyncIterable<Buffer> =
+        head.toString('hex', 0, 2) === '1f8b'
+          ? pipeline(Readable.from(all), createGunzip(), () => undefined)
+          : all;
+      yield* this.#encoding === undefined
+        ? toUtf8Stream(bytes, this.name)
+        : transcode(bytes, this.#encoding);
+    } catch (error: unknown) {
+      if (error instanceof QuorateError) throw error;
+      const { code, message } = error as NodeJS.ErrnoException;
+      if (!code?.startsWith('Z_')) throw usageError(`cannot read ${this.name}: ${message}`);
+      throw new UnreadableInput(`its gzip data is truncated or corrupt (${message})`);
+    }
+  }
+
+  async *#raw(): AsyncGenerator<Buffer> {
+    this.#readBytes = 0;
+    this.#source = this.#path === '-' ? process.stdin : createReadStream(this.#path);
+    for await (const chunk of this.#source as AsyncIterable<Buffer>) {
+      this.#readBytes += chunk.length;
+      yield chunk;
+    }
+  }
+}
+
+/** Reads at least `length` bytes ahead, unless the stream ends first. `all` includes them. */
+async function peek(
+  chunks: AsyncGenerator<Buffer>,
+  length: number,
+): Promise<{ head: Buffer; all: AsyncIterable<Buffer> }> {
+  let head = Buffer.alloc(0);
+  while (head.length < length) {
+    const next = await chunks.next();
+    if (next.done) break;
+    head = Buffer.concat([head, next.value]);
+  }
+  async function* all(): AsyncIterable<Buffer> {
+    yield head;
+    yield* chunks;
+  }
+  return { head, all: all() };
+}
+
+async function* transcode(chunks: AsyncIterable<Buffer>, encoding: string): AsyncIterable<Buffer> {
+  const decoder = new TextDecoder(encoding, { fatal: true });
+  for await (const chunk of chunks) yield Buffer.from(decoder.decode(chunk, { stream: true }));
+  yield Buffer.from(decoder.decode());
+}
+
+async function* readFromStart(file: FileHandle): AsyncIterable<Buffer> {
+  for (let position = 0; ; ) {
+    const { buffer, bytesRead } = await file.read({ buffer: Buffer.alloc(headBytes), position });
+    if (bytesRead === 0) return;
+    position += bytesRead;
+    yield buffer.subarray(0, bytesRead);
+  }
+}

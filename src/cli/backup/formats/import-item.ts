@@ -1,0 +1,55 @@
+/** What the reader of every input format produces. */
+import { encodeText } from '../../../base/bytes.ts';
+import type { ImportedEntry, PlainValue } from '../../../client/transport/answers.ts';
+import type { KeySpelling } from '../../../server/config/key-spelling.ts';
+import type { ExportTotals } from './export-format.ts';
+import { recordBytesMax } from './lines.ts';
+
+export interface ImportRecord {
+  /** The line on which the record starts. */
+  readonly line: number;
+  readonly entry: ImportedEntry;
+  /** A second copy of a record under another key, which the counts leave out. */
+  readonly isAlias?: boolean;
+}
+
+/** A record, or the reason why it is invalid. */
+export type ImportItem = ImportRecord | { readonly line: number; readonly problem: string };
+
+/** What the readers of one input share. */
+export interface ReadContext {
+  readonly totals: ExportTotals;
+  /** Whether edited export records are valid, because they will get new versions. */
+  readonly acceptsEdits: boolean;
+  /** The time from which TTLs count, in milliseconds since 1970. */
+  readonly nowMs: number;
+  /** Prints a warning, once for each topic. The message is its own topic by default. */
+  readonly warn: (message: string, topic?: string) => void;
+}
+
+/** The rest of the input cannot be read. The message gives the reason. */
+export class UnreadableInput extends Error {}
+
+/** Stands in for the version of a record that has none, because the import request requires one. */
+export const noVersion = '0000000000000000-import';
+
+export const notUtf8 = 'it is not UTF-8 (name its encoding, as in --encoding windows-1252)';
+export const tooLong = `it exceeds the limit of ${recordBytesMax / 1024 / 1024} MiB for a record`;
+
+export function itemOf(line: number, entry: ImportedEntry | string): ImportItem {
+  return typeof entry === 'string' ? { line, problem: entry } : { line, entry };
+}
+
+/** An entry that is written under a new version. */
+export function newEntry(
+  key: KeySpelling,
+  value: PlainValue,
+  expireTimeMs?: number,
+): ImportedEntry {
+  return { key, value, version: noVersion, writeTimeMs: undefined, expireTimeMs };
+}
+
+/** The bytes that a key has in the cluster. */
+export function keyBytes(key: KeySpelling): Uint8Array {
+  return typeof key === 'string' ? encodeText(key) : key;
+}

@@ -1,0 +1,41 @@
+import type { Command } from '../framework/command.ts';
+import { deleteCommand } from './delete-command.ts';
+import { entriesCommand } from './entries-command.ts';
+import { expireCommand } from './expire-command.ts';
+import { exportCommand } from './export-command.ts';
+import { getCommand } from './get-command.ts';
+import { hintsCommand } from './hints-command.ts';
+import { importCommand } from './import-command.ts';
+import { incrementCommand } from './increment-command.ts';
+import { listCommand } from './list-command.ts';
+import { locateCommand } from './locate-command.ts';
+import { pingCommand } from './ping-command.ts';
+import { putCommand } from './put-command.ts';
+import { ringCommand } from './ring-command.ts';
+import { rpcCommand } from './rpc-command.ts';
+import { snapshotCommand } from './snapshot-command.ts';
+import { statusCommand } from './status-command.ts';
+import { ttlCommand } from './ttl-command.ts';
+import { watchCommand } from './watch-command.ts';
+
+/** The commands that ask a node, in the order of the help text. The console has them too. */
+export const clientCommands: readonly Command[] = [
+  getCommand,
+  putCommand,
+  deleteCommand,
+  incrementCommand,
+  ttlCommand,
+  expireCommand,
+  listCommand,
+  watchCommand,
+  locateCommand,
+  statusCommand,
+  ringCommand,
+  hintsCommand,
+  entriesCommand,
+  pingCommand,
+  snapshotCommand,
+  exportCommand,
+  importCommand,
+  rpcCommand,
+];

@@ -1,0 +1,205 @@
+import { join } from 'node:path';
+import { parseMode } from '../../model/choices.ts';
+import type { NodeAddress } from '../../model/node-address.ts';
+import { parseZookeeper } from '../../model/zookeeper-address.ts';
+import { nodesOnDisk } from '../../server/node/nodes-on-disk.ts';
+import { formatLogLine, isRoutine } from '../../server/process/log-line.ts';
+import { SystemClock } from '../../runtime/system-clock.ts';
+import { banner } from '../cluster/banner.ts';
+import {
+  type ClusterLayout,
+  checkNodeFolders,
+  chooseLayout,
+  layoutFlags,
+} from '../cluster/cluster-layout.ts';
+import { chooseZookeeper } from '../cluster/cluster-zookeeper.ts';
+import { checkPorts } from '../cluster/free-ports.ts';
+import { invocation } from '../cluster/invocation.ts';
+import { Keyboard } from '../cluster/keyboard.ts';
+import { LocalCluster } from '../cluster/local-cluster.ts';
+import { type LocalSecurity, prepareSecurity } from '../cluster/local-security.ts';
+import { defineCommand, type Given, type ValuesOf } from '../framework/command.ts';
+import { dataFlags, dataFlagsOf, describePlace, rootDefault } from '../framework/data-flags.ts';
+import { type ExitCode, exitCodes } from '../framework/exit-code.ts';
+import { preset, toggle } from '../framework/flags.ts';
+import { modeHelp, nodeFlags, zookeeperHelp } from '../framework/node-flags.ts';
+import { countOf } from '../framework/progress-line.ts';
+import { readReplicas } from '../framework/readers.ts';
+import { requireServerPlatform } from '../framework/server-platform.ts';
+import { type Colour, paintFor, print, say } from '../framework/terminal.ts';
+
+const clusterFlags = {
+  ...layoutFlags,
+  ...nodeFlags,
+  ...dataFlags('where the nodes keep their data, each in a folder of its own name'),
+  mode: preset('BOTH', modeHelp, parseMode),
+  restart: toggle('restart nodes that end by themselves'),
+  restore: toggle('start from snapshots, one per node folder in the data directory'),
+  secure: toggle('speak TLS and let in only users; makes the certificates and an admin'),
+  zookeeper: {
+    describe: `${zookeeperHelp}; --no-zookeeper uses none [default: the one installed on this machine, if any]`,
+    canBeOff: true,
+    isList: true,
+    read: readZookeeper,
+  },
+} as const;
+
+/** `quorate cluster`: all nodes of a replicas file on this machine, one process each. */
+export const clusterCommand = defineCommand({
+  names: ['cluster'],
+  describe: 'Run a cluster on this machine',
+  flags: clusterFlags,
+  examples: [
+    ['$0 cluster', 'the four nodes of replicas.txt'],
+    ['$0 cluster --nodes 1 --port 7000', 'a single node, without a replicas file'],
+    ['$0 cluster --mode NONE --restart', 'another mode, and nodes that crash come back'],
+    ['$0 cluster --secure', 'nobody gets in without a certificate or a secret'],
+  ],
+  notes:
+    'While it runs, type help to see what you can do with the nodes. Ctrl-C stops everything it started.',
+  ignoredSettings: { users: 'use --secure', tls: 'use --secure' },
+  run: runCluster,
+});
+
+type ClusterArgs = ValuesOf<typeof clusterFlags>;
+
+async function runCluster(args: ClusterArgs): Promise<ExitCode> {
+  requireServerPlatform();
+  const layout = chooseLayout(args);
+  const listed = readReplicas(layout.path);
+  const replicas = args.inMemory ? listed : nodesOnDisk(args.dataDir ?? rootDefault, listed);
+  const storage = describePlace(args);
+  checkNodeFolders(args, layout, replicas);
+  const toldToStop = stopRequest();
+  await checkPorts(replicas, layout);
+  const width = Math.max(...replicas.map(({ name }) => name.length));
+  const tell = (sentence: string) => say(paintFor(process.stderr, `cluster: ${sentence}`, 'bold'));
+  const clock = new SystemClock();
+  const zookeeper = await chooseZookeeper(clock, args.zookeeper, tell);
+  const security = args.secure
+    ? prepareSecurity(join(args.dataDir ?? rootDefault, 'security'), replicas, args.clusterName)
+    : undefined;
+  // People want to read the banner first.
+  let isTellingAll = args.logLevel === 'debug';
+  const cluster = new LocalCluster(
+    { clock },
+    {
+      replicas,
+      restarts: args.restart,
+      credentials: security?.credentials,
+      argsOf: (replica) => [
+        ...nodeArgs(args, layout, replica, zookeeper.address),
+        ...securityArgs(security, replica),
+      ],
+      onLine: (node, line) => {
+        if (isTellingAll || !isRoutine(line)) sayLine(node.padEnd(width), line, replicas);
+      },
+      say: tell,
+    },
+  );
+  let keyboard: Keyboard | undefined;
+  try {
+    tell(`starting ${countOf(replicas.length, 'node')}`);
+    const outcome = await Promise.race([cluster.start(), toldToStop]);
+    if (outcome !== 'stop') {
+      isTellingAll = true;
+      for (const line of banner(replicas, args.mode, {
+        command: invocation(),
+        membership: zookeeper.sentence,
+        storage,
+        security,
+      }))
+        print(line);
+      keyboard = new Keyboard(cluster, tell);
+      await toldToStop;
+    }
+    tell('stopping all nodes');
+    return exitCodes.ok;
+  } finally {
+    keyboard?.close();
+    await cluster.stop();
+    await zookeeper.stop();
+  }
+}
+
+/** The command line of a node of this cluster. */
+function nodeArgs(
+  args: ClusterArgs,
+  layout: ClusterLayout,
+  { name, port }: NodeAddress,
+  zookeeper: string | undefined,
+): readonly string[] {
+  const { allowedHosts, hintLimit, partitioner } = args;
+  return [
+    'replica',
+    name,
+    String(port),
+    layout.path,
+    args.mode,
+    `--replication-factor=${args.replicationFactor}`,
+    `--cluster-name=${args.clusterName}`,
+    `--log-level=${args.logLevel}`,
+    `--startup-window=${args.startupWindow}ms`,
+    // These nodes share the cores already.
+    '--workers=0',
+    `--tombstone-age=${args.tombstoneAge}ms`,
+    ...dataFlagsOf(args, name),
+    `--restore=${args.restore}`,
+    ...(partitioner === undefined ? [] : [`--partitioner=${partitioner}`]),
+    ...(hintLimit === undefined ? [] : [`--hint-limit=${hintLimit}`]),
+    ...(allowedHosts === undefined ? [] : [`--allowed-hosts=${allowedHosts.join()}`]),
+    // Always explicit: otherwise nodes would use what the environment of the launcher names.
+    zookeeper === undefined ? '--no-zookeeper' : `--zookeeper=${zookeeper}`,
+  ];
+}
+
+/** Always explicit, too: what the environment names is for whoever types commands. */
+function securityArgs(security: LocalSecurity | undefined, node: NodeAddress): readonly string[] {
+  if (security === undefined) return ['--no-certificate', '--no-users', '--tls=off'];
+  const { certificateOf, users } = security;
+  return [
+    `--certificate=${certificateOf(node)}`,
+    `--users=${users}`,
+    '--tls=required',
+    '--no-tls-key',
+    '--no-tls-ca',
+  ];
+}
+
+/** Checks the address before it is passed to any node. */
+function readZookeeper(wanted: Given): Given {
+  if (typeof wanted === 'string') parseZookeeper(wanted);
+  return wanted;
+}
+
+const nodeColours: readonly Colour[] = ['green', 'yellow', 'grey', 'red'];
+
+function sayLine(
+  prefix: string,
+  line: string,
+  replicas: readonly { readonly name: string }[],
+): void {
+  const index = replicas.findIndex(({ name }) => name === prefix.trimEnd());
+  const colour = nodeColours[index % nodeColours.length] ?? 'grey';
+  const isColoured = process.stderr.isTTY === true && !process.env['NO_COLOR'];
+  const readable = formatLogLine(line, isColoured)?.trimEnd() ?? line;
+  say(`${paintFor(process.stderr, prefix, colour)} | ${readable}`);
+}
+
+/**
+ * Settles at the first request to stop. A second one ends this process, and the nodes then stop by
+ * themselves.
+ */
+function stopRequest(): Promise<'stop'> {
+  return new Promise((resolve) => {
+    let isStopping = false;
+    const stop = (code: number) => {
+      if (isStopping) process.exit(code);
+      isStopping = true;
+      resolve('stop');
+    };
+    process.on('SIGINT', () => stop(130));
+    process.on('SIGTERM', () => stop(143));
+    process.on('SIGHUP', () => stop(129));
+  });
+}

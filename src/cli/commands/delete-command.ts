@@ -1,0 +1,145 @@
+import { QuorateError } from '../../base/quorate-error.ts';
+import { quote } from '../../base/quote.ts';
+import type { NodeClient } from '../../client/transport/node-client.ts';
+import { formatKey, type KeySpelling, parseKey } from '../../server/config/key-spelling.ts';
+import { defineCommand, type ValuesOf } from '../framework/command.ts';
+import { type ExitCode, exitCodes, usageError } from '../framework/exit-code.ts';
+import { keyFlags, keysArgument, optional, toggle } from '../framework/flags.ts';
+import { scanKeys } from './key-scan.ts';
+import { printOutcome, printWrite } from '../framework/key-value-output.ts';
+import { countOf } from '../framework/progress-line.ts';
+import { type Session, warnTo } from '../framework/session.ts';
+
+const deleteFlags = {
+  ...keyFlags,
+  prefix: { ...toggle('delete every key that starts with the argument'), isCommandLineOnly: true },
+  dryRun: toggle('show which keys would be deleted, and delete nothing'),
+  ifPresent: toggle('exit code 1 if the key does not exist'),
+  ifVersion: optional('delete it only if it still has this version', String),
+} as const;
+
+type DeleteArgs = ValuesOf<typeof deleteFlags>;
+
+/** `quorate delete`. With `--prefix` or `--dry-run`, `-o json` prints `{count, dryRun}`. */
+export const deleteCommand = defineCommand({
+  names: ['delete', 'del'],
+  describe: 'Delete keys, by name or by prefix',
+  positionals: { key: keysArgument },
+  flags: deleteFlags,
+  examples: [
+    ['$0 delete 7', 'the key 7, at QUORUM'],
+    ['$0 delete --prefix user: --dry-run', 'list and count the keys under user:'],
+    ['$0 delete -- -x', 'a key that begins with a dash'],
+  ],
+  notes:
+    'Deleting several keys is not atomic. Keys written under a prefix during the deletion may remain.',
+  run: (args, session) => {
+    const { key: keys, prefix, dryRun } = args;
+    checkFlags(args, keys.length);
+    for (const key of keys.filter((each) => each.endsWith('*'))) {
+      warnTo(session)(
+        `the * in ${quote(key)} is not a wildcard: to preview deleting by prefix, omit it and use --prefix --dry-run`,
+      );
+    }
+    if (prefix) return deletePrefix(parseKey(keys[0] ?? ''), args, session);
+    return dryRun ? previewKeys(keys, args, session) : deleteKeys(keys, args, session);
+  },
+});
+
+function checkFlags({ prefix, ifPresent, ifVersion }: DeleteArgs, keyCount: number): void {
+  if (prefix && keyCount > 1) throw usageError('--prefix takes one prefix: quote text with spaces');
+  if (ifVersion === undefined) return;
+  if (ifPresent)
+    throw usageError('--if-present and --if-version contradict each other: give one of them');
+  if (prefix || keyCount > 1) throw usageError('--if-version applies to exactly one key');
+}
+
+async function deleteKeys(
+  keys: readonly string[],
+  args: DeleteArgs,
+  session: Session,
+): Promise<ExitCode> {
+  const { consistency, explain, ifPresent, ifVersion, output } = args;
+  const options = { consistency, explain };
+  const codes: ExitCode[] = [];
+  const deleteKey = async (client: NodeClient, key: string): Promise<ExitCode> => {
+    if (ifPresent || ifVersion !== undefined) {
+      const outcome = await client.deleteIf(parseKey(key), ifVersion, options);
+      return printOutcome(session, 'delete', key, outcome, output);
+    }
+    printWrite(session, 'delete', key, await client.delete(parseKey(key), options), output);
+    return exitCodes.ok;
+  };
+  try {
+    await session.ask(args, async (client) => {
+      for (const key of keys.slice(codes.length)) codes.push(await deleteKey(client, key));
+    });
+  } catch (error: unknown) {
+    throw partialFailure(error, codes.filter((code) => code === exitCodes.ok).length);
+  }
+  return codes.includes(exitCodes.unmet) ? exitCodes.unmet : exitCodes.ok;
+}
+
+async function previewKeys(
+  keys: readonly string[],
+  args: DeleteArgs,
+  session: Session,
+): Promise<ExitCode> {
+  const { consistency, ifVersion } = args;
+  const matches = new Set<string>();
+  await session.ask(args, async (client) => {
+    for (const key of keys) {
+      const { value, version } = await client.get(parseKey(key), { consistency });
+      if (value !== undefined && version === (ifVersion ?? version)) matches.add(key);
+    }
+  });
+  printKeys([...matches].map(parseKey), args, session);
+  return printCount(matches.size, args, session);
+}
+
+async function deletePrefix(
+  prefix: KeySpelling,
+  args: DeleteArgs,
+  session: Session,
+): Promise<ExitCode> {
+  const { consistency, dryRun, output } = args;
+  let deleted = 0;
+  const visit = async (keys: readonly KeySpelling[], client: NodeClient): Promise<void> => {
+    if (dryRun) return printKeys(keys, args, session);
+    const results = await Promise.allSettled(
+      keys.map((key) => client.delete(key, { consistency })),
+    );
+    const errors = results.flatMap((result) =>
+      result.status === 'rejected' ? [QuorateError.from(result.reason)] : [],
+    );
+    deleted += keys.length - errors.length;
+    if (errors.length === 0) return;
+    throw errors.find((error) => error.mayHaveApplied) ?? errors[0];
+  };
+  try {
+    const label = dryRun && output === 'table' ? undefined : 'delete';
+    const count = await scanKeys(session, args, { label, prefix, visit });
+    return printCount(dryRun ? count : deleted, args, session);
+  } catch (error: unknown) {
+    throw partialFailure(error, deleted);
+  }
+}
+
+/** After some keys were deleted, an error must not claim that nothing was done. */
+function partialFailure(thrown: unknown, deleted: number): unknown {
+  if (deleted === 0) return thrown;
+  const { code, details, message } = QuorateError.from(thrown);
+  const progress = `stopped after deleting ${countOf(deleted, 'key')}`;
+  return new QuorateError(code, { ...details, mayHaveApplied: true }, `${progress}: ${message}`);
+}
+
+function printKeys(keys: readonly KeySpelling[], { output }: DeleteArgs, session: Session): void {
+  if (output === 'table') for (const key of keys) session.print(formatKey(key));
+}
+
+function printCount(count: number, args: DeleteArgs, session: Session): ExitCode {
+  const { dryRun, output, ifPresent, ifVersion } = args;
+  const table = `${dryRun ? 'would delete' : 'deleted'} ${countOf(count, 'key')}`;
+  session.print({ table, json: JSON.stringify({ count, dryRun }), raw: String(count) }[output]);
+  return count === 0 && (ifPresent || ifVersion !== undefined) ? exitCodes.unmet : exitCodes.ok;
+}

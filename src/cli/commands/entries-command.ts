@@ -1,0 +1,78 @@
+import type { EntryAnswer } from '../../client/transport/answers.ts';
+import type { NodeClient } from '../../client/transport/node-client.ts';
+import { formatKey } from '../../server/config/key-spelling.ts';
+import { formatTime } from '../../runtime/format-time.ts';
+import { defineCommand } from '../framework/command.ts';
+import { formatEntryLine } from '../framework/entry-line.ts';
+import { exitCodes } from '../framework/exit-code.ts';
+import { askFlags, limitFlag, type OutputForm, timeoutFlag } from '../framework/flags.ts';
+import { textOf } from '../framework/key-value-output.ts';
+import { shorten, visible } from '../framework/terminal.ts';
+
+/**
+ * `quorate entries`: what one node itself holds, printed as it arrives. `-o json` prints one
+ * document per line: `{key, token, tombstone, kind, value, version, writeTime, expireTime}`, with
+ * kind, value and expireTime as in `get`, even after the value has expired. `-o raw` prints key,
+ * version and value, separated by tabs. A table shortens long values.
+ */
+export const entriesCommand = defineCommand({
+  names: ['entries'],
+  describe: 'List what a single node holds, including deletions',
+  flags: {
+    ...askFlags,
+    timeout: timeoutFlag('30s'),
+    limit: limitFlag,
+  },
+  examples: [
+    ['$0 entries -s 127.0.0.1:9092', 'what this node holds'],
+    ['$0 entries -o json --limit 100', 'one JSON document per line'],
+  ],
+  run: (args, session) =>
+    session.askOne(args, async (client) => {
+      await session.list(entryLines(client, args.output, args.limit, args.timeout));
+      return exitCodes.ok;
+    }),
+});
+
+/** The entries of a node, in lines. */
+export async function* entryLines(
+  client: NodeClient,
+  form: OutputForm,
+  limit = 0,
+  timeoutMs?: number,
+): AsyncIterable<string> {
+  const options = { limit, ...(timeoutMs !== undefined && { timeoutMs }) };
+  if (form === 'table') yield columns('key', 'token', 'version', 'expires', 'value');
+  for await (const entry of client.listEntries(options)) yield lineOf(entry, form);
+}
+
+function lineOf(entry: EntryAnswer, form: OutputForm): string {
+  const { value, version, token, expireTimeMs } = entry;
+  const key = formatKey(entry.key);
+  switch (form) {
+    case 'json':
+      return formatEntryLine(entry);
+    case 'raw':
+      return [key, version, value === undefined ? '' : visible(textOf(value))].join('\t');
+    case 'table':
+      return columns(
+        key,
+        token,
+        version,
+        expireTimeMs === undefined ? '-' : formatTime(expireTimeMs),
+        value === undefined ? '(deleted)' : shorten(visible(textOf(value))),
+      );
+  }
+}
+
+/** Entries are printed one by one, so the width of the columns is fixed. */
+function columns(
+  key: string,
+  token: string | number,
+  version: string,
+  expires: string,
+  value: string,
+): string {
+  const place = `${key.padEnd(20)}  ${String(token).padEnd(5)}  ${version.padEnd(28)}`;
+  return `${place}  ${expires.padEnd(24)}  ${value}`;
+}

@@ -1,0 +1,129 @@
+import { once } from 'node:events';
+import { rmSync } from 'node:fs';
+import { credentialsOf } from '../../client/transport/credentials.ts';
+import { NodeClient } from '../../client/transport/node-client.ts';
+import { formatHostPort } from '../../server/config/replicas-file.ts';
+import { replaceFile } from '../../runtime/replace-file.ts';
+import { SystemClock } from '../../runtime/system-clock.ts';
+import { ExportFile, partialOf } from '../backup/export-file.ts';
+import { exportLines } from '../backup/formats/export-format.ts';
+import { defineCommand } from '../framework/command.ts';
+import { exitCodes } from '../framework/exit-code.ts';
+import { optional, targetFlags, toggle } from '../framework/flags.ts';
+import { countOf, ProgressLine } from '../framework/progress-line.ts';
+import type { AskArgs, Session } from '../framework/session.ts';
+
+/**
+ * `quorate export`: the newest record of every key of the cluster in key order, one line of JSON
+ * each. See `export-format.ts`.
+ */
+export const exportCommand = defineCommand({
+  names: ['export'],
+  describe: 'Write all keys as lines of JSON, including deletions',
+  positionals: { file: optional('the file to write, or - for stdout [default: stdout]', String) },
+  flags: {
+    ...targetFlags,
+    resume: toggle('continue an interrupted export after its last complete line'),
+    discardPartial: toggle('delete the partial file if the export fails, for scheduled backups'),
+    metricsFile: optional('record a successful export in this Prometheus text file', String),
+  },
+  examples: [
+    ['$0 export cluster.ndjson', 'the whole cluster, through any node'],
+    ['$0 export cluster.ndjson --resume', 'after an interruption'],
+    ['$0 export - | gzip > cluster.ndjson.gz', 'compressed'],
+  ],
+  notes:
+    'The export contains everything that a quorum had acknowledged before it began. Until it is complete, the file is called <file>.partial. If too few replicas of some keys can be reached it fails, and --resume continues it later.',
+  run: async (args, session) => {
+    const { file = '-', metricsFile, resume } = args;
+    if (resume && file !== '-' && (await ExportFile.isComplete(file))) {
+      session.say(`quorate: ${file} is already complete; nothing was exported`);
+      return exitCodes.ok;
+    }
+    await session.askOne(args, async (client) => {
+      if (file === '-') await session.list(paced(exportLines(client.exportEntries())));
+      else await exportToFile(client, { ...args, file }, session);
+    });
+    if (metricsFile !== undefined) recordSuccess(metricsFile);
+    return exitCodes.ok;
+  },
+});
+
+/** Applies the backpressure of stdout, so that a slow reader does not fill the heap. */
+async function* paced(lines: AsyncIterable<string>): AsyncIterable<string> {
+  for await (const line of lines) {
+    if (process.stdout.writableNeedDrain) await once(process.stdout, 'drain');
+    yield line;
+  }
+}
+
+interface FileArgs extends AskArgs {
+  readonly file: string;
+  readonly resume: boolean;
+  readonly discardPartial: boolean;
+}
+
+async function exportToFile(client: NodeClient, args: FileArgs, session: Session): Promise<void> {
+  const { file, resume, discardPartial } = args;
+  const output = await ExportFile.open(file, resume);
+  try {
+    await exportTo(output, client, await countKeys(client.target, args), session.interruption);
+    output.finish();
+    session.say(`quorate: exported ${countOf(output.lines, 'key')} to ${file}`);
+  } catch (error: unknown) {
+    const kept = `${partialOf(file)} has ${countOf(output.lines, 'key')}`;
+    if (discardPartial) rmSync(partialOf(file), { force: true });
+    else session.say(`quorate: ${kept}; add --resume to the same command to continue there`);
+    throw error;
+  } finally {
+    output.close();
+  }
+}
+
+/** An alert on the age of this metric also catches backups that were killed or never started. */
+function recordSuccess(path: string): void {
+  const name = 'quorate_backup_last_success_timestamp_seconds';
+  const seconds = Math.floor(new SystemClock().realtimeMs() / 1_000);
+  const help = `# HELP ${name} Time of the last successful export.`;
+  replaceFile(path, `${help}\n# TYPE ${name} gauge\n${name} ${seconds}\n`, 0o644);
+}
+
+async function exportTo(
+  output: ExportFile,
+  client: NodeClient,
+  total: number,
+  interruption: AbortSignal,
+): Promise<void> {
+  const components = { clock: new SystemClock(), stream: process.stderr };
+  const progress = new ProgressLine(components, 'export');
+  try {
+    for await (const entries of client.exportEntries(output.lastKey)) {
+      interruption.throwIfAborted();
+      output.append(entries);
+      progress.show(output.lines, 'keys', Math.min(1, output.lines / Math.max(total, 1)));
+    }
+  } finally {
+    progress.close();
+  }
+}
+
+/** Roughly how many keys there are, estimated from the nodes that can be reached. */
+async function countKeys(
+  address: string,
+  { timeout: timeoutMs, ...options }: AskArgs,
+): Promise<number> {
+  const ask = async (target: string) => {
+    const client = new NodeClient(target, { timeoutMs, ...credentialsOf(options) });
+    try {
+      return await client.describeCluster();
+    } finally {
+      client.close();
+    }
+  };
+  const { nodes, replicationFactor } = await ask(address);
+  const answers = await Promise.allSettled(nodes.map((node) => ask(formatHostPort(node))));
+  const counts = answers.flatMap((one) => (one.status === 'fulfilled' ? one.value.entries : []));
+  const held = counts.reduce((sum, entries) => sum + entries, 0);
+  const copies = Math.min(replicationFactor, nodes.length);
+  return (held * nodes.length) / Math.max(counts.length, 1) / copies;
+}

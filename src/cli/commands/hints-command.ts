@@ -1,0 +1,70 @@
+import type { HintTargetAnswer } from '../../client/transport/answers.ts';
+import { parseChoice } from '../../model/choices.ts';
+import { formatDuration } from '../../model/duration.ts';
+import { defineCommand } from '../framework/command.ts';
+import { exitCodes, usageError } from '../framework/exit-code.ts';
+import { askFlags, optional } from '../framework/flags.ts';
+import { countOf } from '../framework/progress-line.ts';
+import { printRows } from '../framework/table.ts';
+
+/**
+ * `quorate hints`: the missed writes that a node keeps for the others. `quorate hints drop` gives
+ * up those for one of them. `-o json`: `[{node, count, bytes, oldestAgeMs, dirtyTokens, dropped}]`.
+ */
+export const hintsCommand = defineCommand({
+  names: ['hints'],
+  describe: 'Show or drop the missed writes kept for other nodes',
+  positionals: {
+    action: optional(
+      '"drop" gives up the hints for a node; without it they are only shown',
+      (text) => parseChoice(text, ['drop'], 'command for hints'),
+    ),
+    node: optional('the node that missed the writes', String),
+  },
+  flags: askFlags,
+  examples: [
+    ['$0 hints -s 127.0.0.1:9090', 'what this node will replay to each of the others'],
+    ['$0 hints drop replica1', 'give up what is kept for replica1; its tokens become dirty'],
+  ],
+  notes:
+    'A token is dirty for a node that may lack a write to it for which there is no hint. The node copies the token from all other replicas as soon as they can be reached.',
+  run: (args, session) => {
+    const dropped = args.action === undefined ? undefined : readNode(args.node);
+    return session.askOne(args, async (client) => {
+      if (dropped !== undefined) {
+        const count = await client.dropHints(dropped);
+        session.say(
+          `dropped ${countOf(count, 'hint')} for ${dropped}; the tokens are dirty until they have been copied`,
+        );
+      }
+      const targets = await client.listHints();
+      const head = ['for', 'hints', 'bytes', 'oldest', 'dropped', 'dirty tokens'];
+      printRows(session, args.output, { json: targets, head, rows: targets.map(rowOf) });
+      return exitCodes.ok;
+    });
+  },
+});
+
+function readNode(node: string | undefined): string {
+  if (node !== undefined) return node;
+  throw usageError('hints drop needs the name of a node, as in: quorate hints drop replica1');
+}
+
+function rowOf(target: HintTargetAnswer): readonly (string | number)[] {
+  const { node, count, bytes, oldestAgeMs, dropped, dirtyTokens } = target;
+  const oldest = oldestAgeMs === undefined ? '-' : formatDuration(oldestAgeMs);
+  return [node, count, bytes, oldest, dropped, formatTokens(dirtyTokens)];
+}
+
+/** The number of tokens, and their ranges. */
+export function formatTokens(tokens: readonly number[]): string {
+  const ranges: { readonly first: number; last: number }[] = [];
+  for (const token of tokens) {
+    const range = ranges.at(-1);
+    if (range?.last === token - 1) range.last = token;
+    else ranges.push({ first: token, last: token });
+  }
+  if (ranges.length === 0) return '-';
+  const shown = ranges.map(({ first, last }) => (first === last ? `${first}` : `${first}-${last}`));
+  return `${tokens.length} (${shown.join(' ')})`;
+}

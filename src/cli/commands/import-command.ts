@@ -1,0 +1,125 @@
+import type { Clock } from '../../runtime/clock.ts';
+import { SystemClock } from '../../runtime/system-clock.ts';
+import { inputFlags } from '../backup/formats/import-flags.ts';
+import { ImportReport } from '../backup/import-report.ts';
+import type { ImportSource } from '../backup/import-source.ts';
+import { Importer } from '../backup/importer.ts';
+import { defineCommand } from '../framework/command.ts';
+import { usageError } from '../framework/exit-code.ts';
+import { askFlags, required, toggle } from '../framework/flags.ts';
+import { ProgressLine } from '../framework/progress-line.ts';
+import type { Session } from '../framework/session.ts';
+import { printRows, type Rows } from '../framework/table.ts';
+
+/**
+ * `quorate import`: restores an export under its original versions, or loads other data as new
+ * writes. ImportReport defines the output.
+ */
+export const importCommand = defineCommand({
+  names: ['import'],
+  describe: 'Load an export, CSV, JSON, .env, or an etcd or Consul dump',
+  positionals: { file: required('the file, which may be gzipped; - for stdin', String) },
+  flags: {
+    ...askFlags,
+    asNew: toggle("ignore an export's versions, to restore deleted keys or load edited records"),
+    overwrite: toggle('for new writes: also replace existing values'),
+    dryRun: toggle('for new writes: only count, without writing anything'),
+    verify: toggle('only check the file; needs no cluster'),
+    ...inputFlags,
+  },
+  examples: [
+    ['$0 import cluster.ndjson', 'only what is newer than in the cluster'],
+    ['$0 import cluster.ndjson --as-new', 'also what was deleted since the export'],
+    ['$0 import cluster.ndjson --verify', 'check a backup for edits and truncation'],
+    ['$0 import settings.csv --overwrite', 'a spreadsheet with key and value columns'],
+  ],
+  notes:
+    'An export keeps its versions and never replaces newer records, so it is safe to import again. Records without versions are new writes, as with --as-new. Invalid records are skipped and reported by line. The exit code is 4 if records were skipped or the file is incomplete, or 3 if records are only ahead of the clock.',
+  run: async (args, session) => {
+    if (args.file === '-' && session.isConsole) {
+      throw usageError('the console reads its commands from stdin: name a file to import');
+    }
+    // Loaded on demand, so that other commands start without the parsers.
+    const { ImportSource } = await import('../backup/import-source.ts');
+    const clock = new SystemClock();
+    const say = (line: string): void => session.say(line);
+    const report = new ImportReport(say);
+    const source = new ImportSource(args.file, { ...args, nowMs: clock.realtimeMs() }, report);
+    const job = { clock, session, source };
+    if (args.verify) {
+      printRows(session, args.output, await verify(job, report));
+      return report.exitCode;
+    }
+    return session.askOne(args, async (client) => {
+      const importer = new Importer({ clock, client, report, say }, args);
+      await store(job, importer);
+      const isNew = args.asNew || report.isUnversioned;
+      printRows(
+        session,
+        args.output,
+        isNew ? report.writtenRows(args.dryRun) : report.restoredRows(),
+      );
+      if (!args.asNew && report.counts.kept > 0) say(isNew ? existingKept : newerKept);
+      return importer.problem ?? report.exitCode;
+    });
+  },
+});
+
+const existingKept = 'quorate: some keys already have a value; --overwrite replaces it';
+const newerKept =
+  'quorate: some keys have something newer, perhaps a deletion, which stays; --as-new brings back deleted values';
+
+interface Job {
+  readonly clock: Clock;
+  readonly session: Session;
+  readonly source: ImportSource;
+}
+
+async function verify({ clock, session, source }: Job, report: ImportReport): Promise<Rows> {
+  const progress = new ProgressLine({ clock, stream: process.stderr }, 'verify');
+  let records = 0;
+  try {
+    for await (const item of source.items()) {
+      session.interruption.throwIfAborted();
+      if ('problem' in item) report.reject(item.line, item.problem);
+      else if (!item.isAlias) records++;
+      progress.show(records, 'records', source.progress);
+    }
+  } finally {
+    progress.close();
+  }
+  const { format = 'unknown', isComplete } = source;
+  const { damaged } = report;
+  const verdict = isComplete ? 'yes' : 'no';
+  return {
+    json: { format, records, damaged, complete: isComplete ?? null },
+    head: ['format', 'records', 'damaged', 'complete'],
+    rows: [[format, records, damaged, isComplete === undefined ? 'unknown' : verdict]],
+  };
+}
+
+async function store({ clock, session, source }: Job, importer: Importer): Promise<void> {
+  const { interruption } = session;
+  const progress = new ProgressLine({ clock, stream: process.stderr }, 'import');
+  const sayInterrupted = (): void => {
+    progress.close();
+    session.say(`quorate: interrupted; ${importer.nextStep}`);
+  };
+  const onInterrupt = (): void => {
+    sayInterrupted();
+    process.exit(130);
+  };
+  process.once('SIGINT', onInterrupt);
+  interruption.addEventListener('abort', sayInterrupted);
+  let records = 0;
+  try {
+    await importer.run(source.items(), () => {
+      interruption.throwIfAborted();
+      progress.show(++records, 'records', source.progress);
+    });
+  } finally {
+    interruption.removeEventListener('abort', sayInterrupted);
+    process.off('SIGINT', onInterrupt);
+    progress.close();
+  }
+}

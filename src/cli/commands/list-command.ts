@@ -1,0 +1,68 @@
+import { listedAnswer } from '../../client/transport/answers.ts';
+import type { NodeClient } from '../../client/transport/node-client.ts';
+import { ListCall } from '../../client/keys/list-call.ts';
+import { listRequest } from '../../client/keys/range-requests.ts';
+import { formatKey } from '../../server/config/key-spelling.ts';
+import { defineCommand } from '../framework/command.ts';
+import { exitCodes } from '../framework/exit-code.ts';
+import {
+  askFlags,
+  consistencyFlag,
+  limitFlag,
+  prefixArgument,
+  toggle,
+  warnOfWildcard,
+} from '../framework/flags.ts';
+import { scanKeys } from './key-scan.ts';
+import { entryLineOf } from '../framework/key-value-output.ts';
+import { warnTo } from '../framework/session.ts';
+
+/**
+ * `quorate list`: the keys of the whole cluster under a prefix, in order, printed as they arrive. `-o json`
+ * prints one document per line, as `get` does. If the node fails, another goes on behind the last key.
+ */
+export const listCommand = defineCommand({
+  names: ['list'],
+  describe: 'List keys in order, by prefix',
+  positionals: { prefix: prefixArgument },
+  flags: {
+    ...askFlags,
+    consistency: consistencyFlag,
+    limit: limitFlag,
+    reverse: toggle('from the last key to the first'),
+    count: { ...toggle('print only the number of keys'), isCommandLineOnly: true },
+    keysOnly: toggle('leave out the values'),
+  },
+  examples: [
+    ['$0 list user:', 'all keys that begin with user:'],
+    ['$0 list user: --reverse --limit 10', 'the last ten'],
+    ['$0 list --keys-only > keys.txt', 'all keys'],
+  ],
+  run: async (args, session) => {
+    const { prefix, limit, reverse, keysOnly, consistency, output } = args;
+    warnOfWildcard(prefix, warnTo(session));
+    if (args.count) {
+      const count = await scanKeys(session, args, { label: 'list', prefix, limit });
+      session.print(JSON.stringify(output === 'json' ? { count } : count));
+      return exitCodes.ok;
+    }
+    const request = listRequest('', { prefix, limit, reverse, keysOnly }, consistency);
+    const call = new ListCall(request, (entry) => {
+      const answer = listedAnswer(entry);
+      const key = formatKey(answer.key);
+      if (!keysOnly) return entryLineOf(key, answer, output);
+      return output === 'json' ? JSON.stringify({ key, version: answer.version }) : key;
+    });
+    // Another node that takes over goes on behind the last key.
+    await session.ask(args, (client) => session.list(linesOf(client, call, session.interruption)));
+    return exitCodes.ok;
+  },
+});
+
+async function* linesOf(
+  client: NodeClient,
+  call: ListCall<string>,
+  interruption: AbortSignal,
+): AsyncIterable<string> {
+  for await (const part of call.ask(client, interruption)) yield* call.take(part);
+}

@@ -1,0 +1,110 @@
+import { QuorateError } from '../../base/quorate-error.ts';
+import { quote } from '../../base/quote.ts';
+import { credentialsOf } from '../../client/transport/credentials.ts';
+import { leaseMsMin } from '../../client/recipes/lease.ts';
+import { QuorateClient } from '../../client/quorate-client.ts';
+import { formatDuration, parseDuration } from '../../model/duration.ts';
+import { nodesScheme, zookeeperScheme } from '../../model/target.ts';
+import { SystemClock } from '../../runtime/system-clock.ts';
+import { defineCommand, type GivenMany, type ValuesOf } from '../framework/command.ts';
+import { type ExitCode, exitCodes, usageError } from '../framework/exit-code.ts';
+import { optional, preset, required, targetFlags } from '../framework/flags.ts';
+import { exitCodeOfSignal, onStopSignal, runLockedProcess } from './locked-process.ts';
+import type { Session } from '../framework/session.ts';
+import { targetOf } from '../framework/target.ts';
+
+const lockArguments = {
+  name: required('the name of the lock, shared with client.lock()', String),
+  command: {
+    describe: 'the program and its arguments; no shell is involved',
+    isRequired: true,
+    isMany: true,
+    followsDashes: true,
+    read: (words: GivenMany): GivenMany => words,
+  },
+} as const;
+
+const lockFlags = {
+  ...targetFlags,
+  ttl: preset('30s', 'how long the lock outlives a crashed holder', (text) =>
+    readDuration(text, '--ttl', leaseMsMin),
+  ),
+  wait: optional('give up after waiting this long for the lock [default: no limit]', (text) =>
+    readDuration(text, '--wait', 1),
+  ),
+};
+
+type LockArgs = ValuesOf<typeof lockArguments & typeof lockFlags>;
+
+/** `quorate lock`: runs a program while holding a distributed lock, like `flock` across machines. */
+export const lockCommand = defineCommand({
+  names: ['lock'],
+  describe: 'Run a command while holding a lock',
+  positionals: lockArguments,
+  flags: lockFlags,
+  examples: [['$0 lock deploy -- ./deploy.sh', 'one deployment at a time']],
+  notes:
+    "The command receives QUORATE_FENCING_TOKEN and QUORATE_LOCK_NAME. The lock is renewed while it runs; if the lock is lost, the command gets SIGTERM and then SIGKILL. The exit code is the command's, 3 if --wait elapsed, or 5 if the lock was lost.",
+  run: async (args, session) => {
+    const target = targetOf(args);
+    const url = target.startsWith(zookeeperScheme) ? target : nodesScheme + target;
+    const client = await QuorateClient.connect(url, {
+      ...credentialsOf(args),
+      timeoutMs: args.timeout,
+    });
+    // The program's exit code is passed through, even if it is not one of Quorate's.
+    return (await runUnderLock(client, args, session).finally(() => client.close())) as ExitCode;
+  },
+});
+
+const waitNoticeMs = 1_000;
+
+async function runUnderLock(
+  client: QuorateClient,
+  { name, command, ttl: ttlMs, wait: waitMs }: LockArgs,
+  session: Session,
+): Promise<number> {
+  const clock = new SystemClock();
+  // The abort reason is the exit code.
+  const waiting = new AbortController();
+  const stopListening = onStopSignal((signal) => waiting.abort(exitCodeOfSignal(signal)));
+  const notice = clock.schedule(waitNoticeMs, () =>
+    session.say(`quorate: waiting for the lock ${quote(name)}`),
+  );
+  const limit =
+    waitMs === undefined
+      ? undefined
+      : clock.schedule(waitMs, () => waiting.abort(exitCodes.retryable));
+  try {
+    return await client.lock(name, { ttlMs, signal: waiting.signal }, ({ token, signal }) => {
+      notice.cancel();
+      const variables = { QUORATE_FENCING_TOKEN: token, QUORATE_LOCK_NAME: name };
+      // A lease reports its loss a tenth of the TTL before another process can acquire the lock.
+      return runLockedProcess(clock, { command, variables, lost: signal, graceMs: ttlMs / 20 });
+    });
+  } catch (error: unknown) {
+    const { code } = QuorateError.from(error);
+    if (code === 'LOCK_LOST') {
+      session.say(`quorate: LOCK_LOST: lost the lock ${quote(name)} while the command was running`);
+      return exitCodes.uncertain;
+    }
+    if (code !== 'CANCELLED' || !waiting.signal.aborted) throw error;
+    session.say(`quorate: stopped waiting for the lock ${quote(name)}; the command did not run`);
+    return Number(waiting.signal.reason);
+  } finally {
+    notice.cancel();
+    limit?.cancel();
+    stopListening();
+  }
+}
+
+/** Longer timers would overflow. */
+const durationMsMax = 24 * 86_400_000;
+
+function readDuration(text: string, flag: string, minMs: number): number {
+  const durationMs = Math.ceil(parseDuration(text));
+  if (durationMs >= minMs && durationMs <= durationMsMax) return durationMs;
+  throw usageError(
+    `${flag} must be from ${formatDuration(minMs)} to ${formatDuration(durationMsMax)}, not ${text}`,
+  );
+}

@@ -1,0 +1,33 @@
+import { SystemClock } from '../../runtime/system-clock.ts';
+import { defineCommand } from '../framework/command.ts';
+import { exitCodes } from '../framework/exit-code.ts';
+import { askFlags } from '../framework/flags.ts';
+import { printRows } from '../framework/table.ts';
+
+/**
+ * `quorate ping`: whether a node takes requests. `-o json`: `{node, status, milliseconds}`.
+ */
+export const pingCommand = defineCommand({
+  names: ['ping'],
+  describe: 'Check whether a node is ready, and how fast it answers',
+  flags: askFlags,
+  examples: [
+    ['$0 ping -s 127.0.0.1:9090', 'exit code 0 if it is ready, 3 if it is not'],
+    ['until $0 ping; do sleep 1; done', 'wait for a node'],
+  ],
+  run: (args, session) =>
+    session.ask(args, async (client) => {
+      const clock = new SystemClock();
+      // The first call also opens the connection; the second shows what a call takes.
+      await client.describeCluster();
+      const startMs = clock.monotonicMs();
+      const { node, status } = await client.describeCluster();
+      const milliseconds = Number((clock.monotonicMs() - startMs).toFixed(2));
+      printRows(session, args.output, {
+        json: { node, status, milliseconds },
+        head: ['node', 'status', 'answered in'],
+        rows: [[node, status, `${milliseconds} ms`]],
+      });
+      return status === 'ready' ? exitCodes.ok : exitCodes.retryable;
+    }),
+});

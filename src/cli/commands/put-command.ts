@@ -1,0 +1,121 @@
+import { decodeText, parseHex } from '../../base/bytes.ts';
+import { valueBytesMax } from '../../base/limits.ts';
+import type { PlainValue } from '../../client/transport/answers.ts';
+import { parseDuration } from '../../model/duration.ts';
+import { parseKey } from '../../server/config/key-spelling.ts';
+import { toUtf8 } from '../../runtime/text-encoding.ts';
+import { readFileUpTo } from '../../runtime/text-file.ts';
+import { defineCommand } from '../framework/command.ts';
+import { exitCodes, usageError } from '../framework/exit-code.ts';
+import { keyArgument, keyFlags, optional, toggle } from '../framework/flags.ts';
+import { printOutcome, printWrite } from '../framework/key-value-output.ts';
+import { readJson } from '../framework/readers.ts';
+import type { Session } from '../framework/session.ts';
+
+/** `quorate put`: stores one value. */
+export const putCommand = defineCommand({
+  names: ['put'],
+  describe: 'Store a value under a key',
+  positionals: {
+    key: keyArgument,
+    value: {
+      ...optional('text, or - for standard input; see also --json, --hex and --file', String),
+      canBeNegative: true,
+    },
+  },
+  flags: {
+    ...keyFlags,
+    json: toggle('the value is JSON'),
+    hex: toggle('the value is hexadecimal bytes'),
+    file: optional('the value is the bytes of this file', String),
+    ifAbsent: toggle('store it only if the key does not exist'),
+    ifVersion: optional('store it only if the key still has this version', String),
+    ttl: optional('how long the value lives, such as 10m [default: for ever]', parseDuration),
+  },
+  examples: [
+    ['$0 put 7 hello', 'text under the key 7'],
+    [`$0 put ada '{"born": 1815}' --json`, 'JSON'],
+    ['$0 put photo --file photo.jpg', 'the bytes of a file'],
+    ['$0 put session abc --ttl 10m', 'expires after ten minutes'],
+    ['$0 put lock me --if-absent', 'exit code 1 and what is there if somebody was faster'],
+    ['date | $0 put now -', 'standard input as text'],
+  ],
+  notes: 'Put a value that begins with a dash last, after --.',
+  run: (args, session) => {
+    const { consistency, explain, ifAbsent, ifVersion, ttl: ttlMs } = args;
+    if (ifAbsent && ifVersion !== undefined) {
+      throw usageError('--if-absent and --if-version contradict each other: give one of them');
+    }
+    const key = parseKey(args.key);
+    // Read only once, however many nodes are tried: standard input cannot be read again.
+    const value = readValue(args, session);
+    return session.ask(args, async (client) => {
+      const options = { consistency, explain, ttlMs };
+      if (ifAbsent || ifVersion !== undefined) {
+        const outcome = await client.putIf(key, value, ifVersion, options);
+        return printOutcome(session, 'put', args.key, outcome, args.output);
+      }
+      const answer = await client.put(key, value, options);
+      printWrite(session, 'put', args.key, answer, args.output);
+      return exitCodes.ok;
+    });
+  },
+});
+
+interface ValueArgs {
+  readonly value: string | undefined;
+  readonly json: boolean;
+  readonly hex: boolean;
+  readonly file: string | undefined;
+}
+
+const standardInput = 'standard input';
+
+/** The value given by the arguments. @throws QuorateError CONFIGURATION */
+function readValue(args: ValueArgs, session: Session): PlainValue {
+  const { value, json, hex, file } = args;
+  if (json && hex) throw usageError('--json and --hex contradict each other: give one of them');
+  if ((value === undefined) === (file === undefined)) {
+    throw usageError(
+      'give one value: as an argument, as - for standard input, or with --file PATH',
+    );
+  }
+  // A console reads its commands from standard input, so there a dash is the value itself.
+  if (value === undefined || (value === '-' && !session.isConsole)) return readInput(args);
+  return json || hex ? parseValue(value, json) : { kind: 'text', text: value };
+}
+
+/** The value in a file or in standard input. */
+function readInput({ json, hex, file }: ValueArgs): PlainValue {
+  const bytes = readBytes(file);
+  if (file !== undefined && !json && !hex) return { kind: 'bytes', bytes };
+  const text = readText(json || hex ? toUtf8(bytes, file ?? standardInput) : bytes, file);
+  return json || hex ? parseValue(text.trim(), json) : { kind: 'text', text };
+}
+
+function readText(bytes: Buffer, file: string = standardInput): string {
+  const text = decodeText(bytes);
+  if (text !== undefined) return text;
+  throw usageError(
+    `${file} is not UTF-8 text: use --file alone, as in --file /dev/stdin, for bytes`,
+  );
+}
+
+function parseValue(text: string, isJson: boolean): PlainValue {
+  if (isJson) return { kind: 'json', json: readJson(text, 'the value', '{"a": 1}') };
+  const bytes = parseHex(text);
+  if (bytes !== undefined) return { kind: 'bytes', bytes };
+  throw usageError(`"${text.slice(0, 40)}" is not hexadecimal: --hex takes pairs of 0-9 a-f`);
+}
+
+/** JSON with white space and hexadecimal digits may be longer than the value that they stand for. */
+const inputBytesMax = 16 * valueBytesMax;
+
+/** Reads all of a file or of standard input, which may never end. */
+function readBytes(file: string | undefined): Buffer {
+  const bytes = readFileUpTo(file ?? 0, inputBytesMax);
+  if (bytes !== undefined) return bytes;
+  throw usageError(
+    `${file ?? standardInput} is too long: a value may have ${valueBytesMax} bytes at most`,
+  );
+}

@@ -1,0 +1,214 @@
+import { QuorateError } from '../../base/quorate-error.ts';
+import { everyHost, formatHostPort } from '../../model/node-address.ts';
+import type { Logger } from '../../runtime/logger.ts';
+import { openFilesMax } from '../../server/process/open-files.ts';
+import { SystemClock } from '../../runtime/system-clock.ts';
+import { defineCommand } from '../framework/command.ts';
+import { directoryOf } from '../framework/data-flags.ts';
+import { defaultReplicas } from '../framework/default-replicas.ts';
+import { type ExitCode, exitCodes, usageError } from '../framework/exit-code.ts';
+import {
+  defaultWorkers,
+  type ReplicaArgs,
+  replicaArguments,
+  replicaFlags,
+} from './replica-flags.ts';
+import { requireServerPlatform } from '../framework/server-platform.ts';
+import { nodeClock } from '../framework/test-clock.ts';
+
+/** `quorate replica`: one node, in the foreground, until a signal stops it. */
+export const replicaCommand = defineCommand({
+  names: ['replica'],
+  describe: 'Run one node',
+  positionals: replicaArguments,
+  flags: replicaFlags,
+  examples: [
+    ['$0 replica replica0 9090 replicas.txt BOTH', ''],
+    ['$0 replica replica4 --join 10.0.0.1:9090', ''],
+  ],
+  notes: 'The node logs to stderr. SIGTERM and Ctrl-C drain and stop it.',
+  ignoredSettings: {
+    secure: 'use --certificate and --users',
+    mode: 'give the mode as the fourth argument',
+  },
+  run: runReplica,
+});
+
+async function runReplica(args: ReplicaArgs): Promise<ExitCode> {
+  requireServerPlatform();
+  const { name, port = '' } = args;
+  requireOpenFiles();
+  const directory = directoryOf(args, args.name, args);
+  process.title = `replica ${name} ${port}`.trim();
+  // Loaded here, like the node below, so that client commands start faster without them.
+  const { PinoLogger } = await import('../../server/process/pino-logger.ts');
+  const logger = new PinoLogger(process.stderr, { node: name, level: args.logLevel });
+  endOnUncaught(logger);
+  const replicasFile = args.replicasFile ?? defaultReplicas(args, directory);
+  await serve({ ...args, replicasFile }, directory, logger);
+  logger.info('stopped');
+  process.exit(exitCodes.ok);
+}
+
+/** A node needs some sixty files and connections for itself; the rest is for clients. */
+const openFilesMin = 128;
+
+function requireOpenFiles(): void {
+  const max = openFilesMax();
+  if (max >= openFilesMin) return;
+  throw usageError(
+    `this process may have only ${max} files and connections open, and a node needs at least ${openFilesMin}: raise the limit with "ulimit -n 4096", or LimitNOFILE= for systemd`,
+  );
+}
+
+/** Runs the node until it is told to stop. */
+async function serve(
+  args: ReplicaArgs,
+  directory: string | undefined,
+  logger: Logger,
+): Promise<void> {
+  const { name, port, host, join, mode = 'BOTH', replicasFile: replicas = [], hintLimit } = args;
+  let foundOutdated: (sentence: string) => void = () => undefined;
+  const outdated = new Promise<QuorateError>((resolve) => {
+    foundOutdated = (sentence) => resolve(usageError(sentence));
+  });
+  // PID 1 ignores signals that have no handler, and a join can wait for minutes.
+  if (process.pid === 1) process.on('SIGTERM', abortStart).on('SIGINT', abortStart);
+  const { QuorateNode } = await import('../../server/node/quorate-node.ts');
+  const node = await QuorateNode.open(
+    {
+      logger,
+      clock: nodeClock(logger),
+      onDiskFailure: (reason) => endOnDiskFailure(logger, reason),
+      onOutdated: (sentence) => foundOutdated(sentence),
+    },
+    {
+      node: name,
+      join,
+      zone: args.zone,
+      ...(port !== undefined && { port }),
+      ...(host !== undefined && { host }),
+      ...(args.allowedHosts !== undefined && { allowedHosts: args.allowedHosts }),
+      replicas,
+      mode,
+      clusterName: args.clusterName,
+      partitioner: args.partitioner,
+      replicationFactor: args.replicationFactor,
+      ...(args.zookeeper !== undefined && {
+        zookeeper: {
+          ...args.zookeeper,
+          startupWindowMs: args.startupWindow,
+          ...(args.zookeeperAuth !== undefined && { auth: args.zookeeperAuth }),
+        },
+      }),
+      ...(directory !== undefined && {
+        dataDirectory: directory,
+        rebuild: args.rebuild,
+        acceptsLoss: args.acceptLostRecords,
+        restore: args.restore,
+      }),
+      ...accessOf(args),
+      doors: args.workers ?? defaultWorkers(),
+      tombstoneAgeMs: args.tombstoneAge,
+      ...(hintLimit !== undefined && { hintLimits: { hintsPerTargetMax: hintLimit } }),
+    },
+  );
+  warnOfDifferences(logger, args);
+  if (directory === undefined) logger.info('storage is in memory: a restart loses this copy');
+  else logger.info('storage is durable', { directory });
+  const toldToStop = stopRequest(logger);
+  process.off('SIGTERM', abortStart).off('SIGINT', abortStart);
+  const toldToEnd = Promise.race([toldToStop, outdated]);
+  const started = node.start().then(() => 'started' as const);
+  let outcome: unknown = await Promise.race([started, toldToEnd]);
+  if (outcome === 'started') {
+    logger.info('ready', { address: node.address, pid: process.pid });
+    process.send?.({ event: 'ready', node: name, address: node.address });
+    outcome = await toldToEnd;
+  }
+  await stopInTime(node);
+  if (outcome instanceof QuorateError) throw outcome;
+}
+
+function abortStart(signal: NodeJS.Signals): void {
+  process.exit(signal === 'SIGINT' ? 130 : 143);
+}
+
+/** How the node speaks TLS, and who may do what. */
+function accessOf({ certificate, tlsKey, tlsCa, tls, users }: ReplicaArgs) {
+  if (certificate === undefined && tls !== 'off' && (tlsKey ?? tlsCa) !== undefined) {
+    throw usageError('--tls-key and --tls-ca need --certificate');
+  }
+  if (certificate === undefined && tls !== undefined && tls !== 'off') {
+    throw usageError(`--tls ${tls} needs --certificate: quorate certificates makes the files`);
+  }
+  const isRequired = certificate !== undefined && (tls ?? 'required') === 'required';
+  if (users !== undefined && !isRequired) {
+    throw usageError(
+      '--users needs --certificate and no other --tls than required: otherwise whoever reaches the port for nodes can do everything',
+    );
+  }
+  if (certificate === undefined || tls === 'off') return {};
+  return {
+    tls: { certificate, tlsKey, tlsCa, isRequired },
+    ...(users !== undefined && { usersFile: users }),
+  };
+}
+
+/** Nothing may be acknowledged after the disk has failed, so the process ends at once. */
+function endOnDiskFailure(logger: Logger, reason: unknown): void {
+  logger.error('the disk has failed: check it, then start the node again', {
+    reason: String(reason),
+    cause: reason instanceof Error ? String(reason.cause) : undefined,
+  });
+  process.exit(exitCodes.diskFailure);
+}
+
+/** If stopping takes longer, the process ends anyway, so that it is gone within 10 s. */
+const stopMsMax = 9_000;
+
+function stopInTime(node: { stop(): Promise<void> }): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const limit = new SystemClock().schedule(stopMsMax, resolve);
+    const stopped = node.stop().finally(() => limit.cancel());
+    stopped.then(resolve, reject);
+  });
+}
+
+/** Settles at the first request to stop; a second signal ends the process at once. */
+function stopRequest(logger: Logger): Promise<'stop'> {
+  return new Promise((resolve) => {
+    let isStopping = false;
+    const stop = (reason: string, code: number) => {
+      if (isStopping) process.exit(code);
+      isStopping = true;
+      logger.info('stopping', { reason });
+      resolve('stop');
+    };
+    process.on('SIGTERM', () => stop('SIGTERM', 143));
+    process.on('SIGINT', () => stop('SIGINT', 130));
+    // A killed launcher cannot stop its nodes, so they watch for the channel to close.
+    if (process.connected) process.on('disconnect', () => stop('the launcher is gone', 1));
+    // Listening must not keep a node alive that could not start.
+    process.channel?.unref();
+  });
+}
+
+function endOnUncaught(logger: Logger): void {
+  process.on('uncaughtException', (error) => {
+    logger.error('uncaught exception', { reason: String(error), stack: error.stack });
+    process.exit(1);
+  });
+}
+
+function warnOfDifferences(logger: Logger, args: ReplicaArgs) {
+  const own = args.replicasFile?.find(({ name }) => name === args.name);
+  if (own === undefined) return;
+  const listening = { host: args.host ?? own.host, port: args.port ?? own.port };
+  const isSameHost = listening.host === own.host || everyHost.includes(listening.host);
+  if (listening.port === own.port && isSameHost) return;
+  logger.warn('not listening at the address in the replicas file, where others look for it', {
+    listens: formatHostPort(listening),
+    file: formatHostPort(own),
+  });
+}

@@ -1,0 +1,37 @@
+import { callDynamically, dynamicMethods } from '../../client/transport/dynamic-call.ts';
+import { defineCommand } from '../framework/command.ts';
+import { exitCodes } from '../framework/exit-code.ts';
+import { preset, required, targetFlags } from '../framework/flags.ts';
+import { readJson } from '../framework/readers.ts';
+
+/**
+ * `quorate rpc`: any call, with the request in JSON. Prints each answer as one line of JSON, in
+ * protobuf's JSON mapping.
+ */
+export const rpcCommand = defineCommand({
+  names: ['rpc'],
+  describe: 'Make any gRPC call, with the request in JSON',
+  positionals: {
+    method: required('service and method, such as KeyValueService/Put', String),
+    request: preset('{}', 'the request as JSON', (text) =>
+      readJson(text, 'the request', '{"key": 7}'),
+    ),
+  },
+  flags: targetFlags,
+  examples: [
+    [`$0 rpc KeyValueService/Put '{"key": 7, "value": "hello"}'`, ''],
+    [`$0 rpc KeyValueService/Get '{"text_key": "ada", "explain": true}'`, ''],
+    ['$0 rpc ClusterService/ListEntries', 'a stream: one JSON document per message'],
+  ],
+  notes: () => ['Methods:', ...dynamicMethods().map((name) => `  ${name}`)].join('\n'),
+  run: ({ method, request, ...args }, session) =>
+    session.askOne(args, async ({ target, credentials }) => {
+      const call = { ...credentials, target, timeoutMs: args.timeout };
+      await session.list(answersTo(method, request, call));
+      return exitCodes.ok;
+    }),
+});
+
+async function* answersTo(...call: Parameters<typeof callDynamically>): AsyncIterable<string> {
+  for await (const answer of callDynamically(...call)) yield JSON.stringify(answer);
+}

@@ -1,0 +1,40 @@
+import { resolve } from 'node:path';
+import { SystemClock } from '../../runtime/system-clock.ts';
+import { defineCommand } from '../framework/command.ts';
+import { exitCodes } from '../framework/exit-code.ts';
+import { askFlags, required } from '../framework/flags.ts';
+import { formatCount, ProgressLine } from '../framework/progress-line.ts';
+import { printRows } from '../framework/table.ts';
+
+/** `quorate snapshot`: a copy of the data of one node. `-o json`: `{directory, bytes}`. */
+export const snapshotCommand = defineCommand({
+  names: ['snapshot'],
+  describe: 'Have a node write a copy of its data while it serves',
+  positionals: {
+    directory: required('a new or empty directory on the machine where the node runs', (path) =>
+      resolve(path),
+    ),
+  },
+  flags: askFlags,
+  examples: [['$0 snapshot /backup/replica0 -s 127.0.0.1:9090', '']],
+  notes:
+    'With snapshots of all nodes you can restore a whole cluster: start every node once on its own snapshot with --restore. A single node must never go back to an old copy: use --rebuild instead.',
+  run: (args, session) =>
+    session.askOne(args, async (client) => {
+      const { directory } = args;
+      const components = { clock: new SystemClock(), stream: process.stderr };
+      const progress = new ProgressLine(components, 'snapshot');
+      let bytes = 0;
+      try {
+        for await (bytes of client.snapshot(directory)) progress.show(bytes, 'bytes');
+      } finally {
+        progress.close();
+      }
+      printRows(session, args.output, {
+        json: { directory, bytes },
+        head: ['directory', 'bytes'],
+        rows: [[directory, args.output === 'table' ? formatCount(bytes) : bytes]],
+      });
+      return exitCodes.ok;
+    }),
+});

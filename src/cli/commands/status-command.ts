@@ -1,0 +1,158 @@
+import type { ClusterAnswer } from '../../client/transport/answers.ts';
+import { parseDuration } from '../../model/duration.ts';
+import { headlineOf } from '../../server/status/headline.ts';
+import { formatHostPort } from '../../server/config/replicas-file.ts';
+import { failureLines } from '../../server/status/request-failures.ts';
+import { zoneTolerance } from '../../model/zone-tolerance.ts';
+import { SystemClock } from '../../runtime/system-clock.ts';
+import { defineCommand } from '../framework/command.ts';
+import { copiesSentence } from './copies-sentence.ts';
+import { exitCodes, usageError } from '../framework/exit-code.ts';
+import { askFlags, optional, toggle } from '../framework/flags.ts';
+import { countOf } from '../framework/progress-line.ts';
+import { healthExitCode, waitUntilHealthy } from './status-check.ts';
+import { printRows } from '../framework/table.ts';
+import { paintFor } from '../framework/terminal.ts';
+import { versionsSummary } from './versions-summary.ts';
+
+/**
+ * `quorate status`: the cluster as one node sees it. `-o json` is what the client's
+ * `describeCluster` gives:
+ * `{node, serverId, nodeCount, clusterName, status, ringEpoch, partitioner, replicationFactor,
+ * mode, membership, membershipState, leader, standby, storage, clock, entries, rebuild,
+ * damagedKeys, lastScrubTimeMs, lastComparisonTimeMs, nodes: [{name, host, port, incarnation,
+ * liveness, registered, servesReads, takesWrites, tokensOwned, entries, hintsWaiting, missedWrites,
+ * dirtyTokens, mayLack, mayLackSinceMs, roundTripMs, clockAheadMs, problem, health, downForMs, zone}],
+ * tokenRanges: [{first, last, preferenceList}], toleratesZoneFailure, warnings}`.
+ */
+export const statusCommand = defineCommand({
+  names: ['status'],
+  describe: 'Show the cluster as one node sees it',
+  positionals: { duration: optional('how long --wait waits [default: 60s]', parseDuration) },
+  flags: {
+    ...askFlags,
+    check: {
+      isCommandLineOnly: true,
+      ...toggle('exit 0 if healthy, 1 if degraded but serving QUORUM, 3 if requests fail'),
+    },
+    wait: {
+      isCommandLineOnly: true,
+      ...toggle('wait until the cluster is healthy, then exit as --check does'),
+    },
+  },
+  examples: [
+    ['$0 status', 'as the first node sees it'],
+    ['$0 status -s 127.0.0.1:9091 -o json', 'another view, for scripts'],
+    ['$0 status --wait 5m', 'before restarting the next node'],
+  ],
+  run: async (args, session) => {
+    if (args.duration !== undefined && !args.wait) {
+      throw usageError('a duration needs --wait, as in: status --wait 5m');
+    }
+    const describe = () => session.ask(args, (client) => client.describeCluster());
+    const cluster = await (args.wait
+      ? waitUntilHealthy(describe, args.duration ?? waitMsDefault, new SystemClock(), session)
+      : describe());
+    printRows(session, args.output, { json: cluster, ...tableOf(cluster) });
+    if (args.output === 'table') for (const line of summaryOf(cluster)) session.say(line);
+    return args.check || args.wait ? healthExitCode(cluster) : exitCodes.ok;
+  },
+});
+
+const waitMsDefault = 60_000;
+
+const head = [
+  'node',
+  'address',
+  'state',
+  'tokens',
+  'hints',
+  'dirty',
+  'round trip',
+  'clock',
+  'problem',
+];
+
+const stateColours = { up: 'green', down: 'red', unknown: 'yellow' } as const;
+
+/** Only a ring with zones gets the zone column. */
+function tableOf({ nodes }: ClusterAnswer): {
+  readonly head: readonly string[];
+  readonly rows: readonly (readonly (string | number)[])[];
+} {
+  if (nodes.every(({ zone }) => zone === undefined)) return { head, rows: nodes.map(rowOf) };
+  return {
+    head: head.toSpliced(-1, 0, 'zone'),
+    rows: nodes.map((node) => rowOf(node).toSpliced(-1, 0, node.zone ?? '-')),
+  };
+}
+
+function rowOf(node: ClusterAnswer['nodes'][number]): readonly (string | number)[] {
+  return [
+    node.name,
+    formatHostPort(node),
+    paintFor(process.stdout, node.liveness, stateColours[node.liveness]),
+    node.tokensOwned,
+    node.hintsWaiting,
+    node.dirtyTokens,
+    formatMs(node.liveness === 'up' ? node.roundTripMs : undefined, ''),
+    formatMs(node.clockAheadMs, '+'),
+    node.problem,
+  ];
+}
+
+function formatMs(ms: number | undefined, plus: string): string {
+  if (ms === undefined) return '-';
+  return `${ms >= 0 ? plus : ''}${ms.toFixed(1)} ms`;
+}
+
+function summaryOf(cluster: ClusterAnswer): readonly string[] {
+  const { node, serverId, nodeCount, clusterName, status } = cluster;
+  const { ringEpoch, partitioner, replicationFactor } = cluster;
+  const headline = headlineOf(cluster);
+  const zones = zoneTolerance(cluster);
+  return [
+    `${headline.state}: ${headline.effect}`,
+    ...(headline.advice === undefined ? [] : [headline.advice]),
+    ...failureLines(cluster).map((line) => `failing: ${line}`),
+    ...(zones && zones.message !== headline.effect ? [`zones: ${zones.message}`] : []),
+    `seen by node ${serverId} of ${nodeCount} (${node}) of ${clusterName}, which is ${status}; its clock ${clockSentences[cluster.clock]}`,
+    `ring epoch ${ringEpoch}, ${partitioner}, replication factor ${replicationFactor}, mode ${cluster.mode}`,
+    `membership ${membershipOf(cluster)}, storage ${cluster.storage}, ${countOf(cluster.entries, 'entry', 'entries')} on this node`,
+    versionsSummary(cluster.nodes),
+    copiesSentence(cluster),
+    ...troubleOf(cluster),
+    ...cluster.warnings.map((sentence) => `warning: ${sentence}`),
+  ];
+}
+
+function troubleOf({ rebuild, damagedKeys, nodes }: ClusterAnswer): readonly string[] {
+  const lines: string[] = [];
+  const unreported = nodes.filter(({ liveness, health }) => liveness === 'up' && !health);
+  if (unreported.length > 0) {
+    const names = unreported.map(({ name }) => name).join(', ');
+    lines.push(`request errors: unknown for ${names} (older releases do not report them)`);
+  }
+  if (rebuild !== undefined) {
+    const { sourcesDone, sources, keysCopied } = rebuild;
+    lines.push(
+      `rebuilding, so it answers no reads yet: copied from ${sourcesDone} of ${sources} other nodes, ${countOf(keysCopied, 'key')} so far`,
+    );
+  }
+  if (damagedKeys > 0) lines.push(`${countOf(damagedKeys, 'damaged key')} waiting to be healed`);
+  return lines;
+}
+
+function membershipOf(cluster: ClusterAnswer): string {
+  const { membership, membershipState, leader, standby, nodes } = cluster;
+  if (membership === 'static') return 'static';
+  const registered = nodes.filter((node) => node.registered).length;
+  const who = leader === '' ? '' : `; ${leader} leads, ${standby || 'nobody'} follows`;
+  return `by ${membership} (${membershipState}, ${registered} of ${nodes.length} registered${who})`;
+}
+
+const clockSentences = {
+  agrees: 'agrees with the others',
+  uncompared: 'is not confirmed by a majority, so it takes no writes at ONE, TWO or THREE',
+  apart: 'differs from the others, so it takes no writes',
+} as const;

@@ -1,0 +1,94 @@
+import { existsSync } from 'node:fs';
+import { hashOf, makeSecret } from '../../tls/secret.ts';
+import { parseChoice } from '../../model/choices.ts';
+import { formatKey } from '../../server/config/key-spelling.ts';
+import { formatPrefix, type KeyVerb } from '../../server/config/role-line.ts';
+import { parseUsers, type User, withoutUser, withUser } from '../../server/config/users-file.ts';
+import { replaceFile } from '../../runtime/replace-file.ts';
+import { SystemRandom } from '../../runtime/system-random.ts';
+import { readTextFile } from '../../runtime/text-file.ts';
+import { defineCommand } from '../framework/command.ts';
+import { exitCodes, usageError } from '../framework/exit-code.ts';
+import { optional, outputFlag, preset, required, toggle } from '../framework/flags.ts';
+import { warnTo } from '../framework/session.ts';
+import { printRows, type Rows } from '../framework/table.ts';
+
+const actions = ['add', 'remove', 'list'] as const;
+
+/** `quorate user`: changes a users file. `list -o json`: `[{name, roles, hasSecret, read, write}]`. */
+export const userCommand = defineCommand({
+  names: ['user'],
+  describe: 'Add, remove or list those who may use a cluster',
+  positionals: {
+    action: required('add, remove or list', (text) => parseChoice(text, actions, 'action')),
+    name: optional('the name of the user', String),
+    roles: optional('status, admin, or roles of the file, as role[,role]', String),
+  },
+  flags: {
+    users: preset('users.txt', 'the file with the users and roles', String),
+    certificateOnly: toggle('let them in only with a certificate of this name'),
+    output: outputFlag,
+  },
+  examples: [
+    ['$0 user add ops admin', 'prints a secret that is kept nowhere else'],
+    ['$0 user add ada status --certificate-only', 'who comes with a certificate'],
+  ],
+  notes:
+    'Nodes that run with --users take a changed file within a second; give the same file to all of them. The role status allows to look at the state of the cluster, admin allows everything. Other roles have lines of their own in the file, such as "role shop read,write cart:". Put a prefix in double quotes if it contains spaces or starts with #.',
+  run: ({ action, name, roles = 'status', users: path, certificateOnly, output }, session) => {
+    const text = action === 'add' && !existsSync(path) ? '' : readTextFile(path);
+    const users = parseUsers(text, path, warnTo(session));
+    if (action === 'list') {
+      printRows(session, output, rowsOf(users));
+      return exitCodes.ok;
+    }
+    if (name === undefined)
+      throw usageError(`a name is missing: write quorate user ${action} NAME`);
+    if (action === 'remove') {
+      replaceFile(path, withoutUser(text, path, name), fileMode);
+      session.say(`quorate: ${name} is no longer in ${path}`);
+      return exitCodes.ok;
+    }
+    const secret = certificateOnly ? undefined : makeSecret(new SystemRandom());
+    const user = { name, roles, secretHash: secret && hashOf(secret) };
+    replaceFile(path, withUser(text, path, user), fileMode);
+    session.say(
+      `quorate: ${name} is in ${path} now${secret === undefined ? '' : '; the secret is'}`,
+    );
+    if (secret !== undefined) session.print(secret);
+    return exitCodes.ok;
+  },
+});
+
+/** Hashes of such secrets tell nothing. */
+const fileMode = 0o644;
+
+function rowsOf(users: readonly User[]): Rows {
+  const describe = (user: User, verb: KeyVerb): string =>
+    effectivePrefixes(user, verb)
+      .map((prefix) => (prefix.length === 0 ? '(all keys)' : formatPrefix(prefix)))
+      .join(' ') || '(none)';
+  return {
+    json: users.map((user) => ({
+      name: user.name,
+      roles: user.roles,
+      hasSecret: user.secretHash !== undefined,
+      read: effectivePrefixes(user, 'read').map(formatKey),
+      write: effectivePrefixes(user, 'write').map(formatKey),
+    })),
+    head: ['name', 'roles', 'secret', 'read', 'write'],
+    rows: users.map((user) => [
+      user.name,
+      user.roles.join(),
+      user.secretHash === undefined ? '-' : 'yes',
+      describe(user, 'read'),
+      describe(user, 'write'),
+    ]),
+  };
+}
+
+/** The distinct prefixes of all the user's roles. The empty prefix stands for all keys. */
+function effectivePrefixes({ isAdmin, prefixes }: User, verb: KeyVerb): readonly Uint8Array[] {
+  const distinct = new Map(prefixes[verb].map((prefix) => [formatKey(prefix), prefix]));
+  return isAdmin || distinct.has('') ? [new Uint8Array()] : [...distinct.values()];
+}

@@ -1,0 +1,96 @@
+/** Assigns the words of a line to a command's flags and positional arguments. */
+import { quote } from '../../base/quote.ts';
+import { parseConsistencyLevel } from '../../model/consistency-level.ts';
+import type { Warn } from '../../server/config/source-line.ts';
+import { nearest } from '../../server/config/suggestion.ts';
+import type { Command, GivenValues, Word } from './command.ts';
+import { parseWords, usageOf } from './command-parser.ts';
+import { joinSwitchValues, needsDashedArguments } from './deprecated-syntax.ts';
+import { usageError } from './exit-code.ts';
+import { kebab } from './flags.ts';
+import { unknownFlag } from './unknown-words.ts';
+
+/** @throws QuorateError CONFIGURATION if the words do not fit the command. */
+export function readArguments(
+  line: readonly Word[],
+  command: Command,
+  { isConsole, warn }: { readonly isConsole: boolean; readonly warn: Warn },
+): GivenValues {
+  const words = quoteAfterDashes(line).flatMap((word) => expandShorthand(word, command));
+  const plain = splitFlags(words, command, isConsole);
+  const joined = joinSwitchValues(words, plain.others.length, command, warn);
+  const { typed, others } =
+    joined.length === words.length ? plain : splitFlags(joined, command, isConsole);
+  rejectUnknownFlags(others, command, isConsole);
+  const usage = usageOf(command);
+  for (const [name, { isRequired, isMany, followsDashes }] of Object.entries(command.positionals)) {
+    const given = others.splice(0, isMany ? others.length : 1).map(({ text }) => text);
+    if (given.length > 0) typed.set(name, isMany ? given : given[0]);
+    else if (isRequired) throw usageError(`an argument is missing: use ${usage}`);
+    if (followsDashes && line.at(-given.length - 1)?.text !== '--') {
+      throw usageError(`the ${name} must follow --: use ${usage}`);
+    }
+  }
+  const [extra] = others;
+  if (extra === undefined) return typed;
+  throw usageError(
+    `${quote(extra.text)} is one word too many for ${usage}: quote text with spaces`,
+  );
+}
+
+function quoteAfterDashes(words: readonly Word[]): readonly Word[] {
+  const end = words.findIndex(({ text, isQuoted }) => text === '--' && !isQuoted);
+  return words.map((word, index) =>
+    end !== -1 && index > end ? { ...word, isQuoted: true } : word,
+  );
+}
+
+/** Accepts `--json` for `-o json`, and `--wait` and `--prefix` joined to their argument by `=`. */
+function expandShorthand(word: Word, { flags, positionals }: Command): readonly Word[] {
+  if (word.isQuoted) return [word];
+  if (word.text === '--json' && 'output' in flags && !('json' in flags)) {
+    return [{ text: '--output=json', isQuoted: false }];
+  }
+  const [, duration] = /^--wait=(.*\d.*\D)$/.exec(word.text) ?? [];
+  if (duration !== undefined && 'duration' in positionals) {
+    return ['--wait', duration].map((text) => ({ text, isQuoted: false }));
+  }
+  const [match, value] = /^--prefix(?:=(.*))?$/s.exec(word.text) ?? [];
+  if (match === undefined) return [word];
+  const argument = value === undefined ? [] : [{ text: value, isQuoted: true }];
+  if (flags['prefix']?.isSwitch) return [{ text: '--prefix', isQuoted: false }, ...argument];
+  return 'prefix' in positionals ? argument : [word];
+}
+
+/** Separates flags from the other words. In a console, a trailing level counts as a flag. */
+function splitFlags(
+  words: readonly Word[],
+  command: Command,
+  isConsole: boolean,
+): { readonly typed: GivenValues; readonly others: Word[] } {
+  const parsed = parseWords(words, command);
+  const typed: GivenValues = new Map(parsed.flags);
+  for (const [name, { isSwitch, canBeOff }] of Object.entries(command.flags)) {
+    if (typed.get(name) !== false || isSwitch || canBeOff) continue;
+    throw usageError(`--no-${kebab(name)} is not a flag: --${kebab(name)} takes a value`);
+  }
+  const others = [...parsed.others];
+  const last = others.length > Object.keys(command.positionals).length ? others.at(-1) : undefined;
+  const isLevel = last?.isQuoted === false && parseConsistencyLevel(last.text) !== undefined;
+  if (isConsole && isLevel && 'consistency' in command.flags) {
+    typed.set('consistency', others.pop()?.text);
+  }
+  return { typed, others };
+}
+
+function rejectUnknownFlags(words: readonly Word[], command: Command, isConsole: boolean): void {
+  const positionals = Object.values(command.positionals);
+  const allowsDashes = isConsole && needsDashedArguments(words.length, command);
+  for (const [index, { text, isQuoted }] of words.entries()) {
+    if (isQuoted || !/^-./.test(text)) continue;
+    if (positionals[index]?.canBeNegative && /^-\d+(\.\d+)?$/.test(text)) continue;
+    const isTypo =
+      text.startsWith('--') && nearest(text.replace(/=.*/s, ''), Object.keys(command.flags));
+    if (isTypo || !allowsDashes) throw unknownFlag(text, command);
+  }
+}

@@ -1,0 +1,107 @@
+import type { Settings } from '../../server/config/settings.ts';
+import type { Command, Word } from './command.ts';
+import { readArguments } from './command-arguments.ts';
+import { completeWords, completionRequest, describeCommand, usageOf } from './command-parser.ts';
+import { withLegacyKeys } from './deprecated-syntax.ts';
+import { type ExitCode, exitCodes, usageError } from './exit-code.ts';
+import { resolveValues } from './flag-sources.ts';
+import { optional } from './flags.ts';
+import { commandHeading } from './help-groups.ts';
+import { type Session, warnTo } from './session.ts';
+import { unknownCommand } from './unknown-words.ts';
+
+/** What it takes to run a line. */
+export interface LineInit {
+  readonly commands: readonly Command[];
+  /** Lines below the list of commands in the help. */
+  readonly hints: readonly string[];
+  readonly session: Session;
+  /** Values for flags that were not typed. */
+  readonly settings: Settings;
+  /**
+   * In a console, lines begin with the command, a level may come last, and there is no `--config`.
+   */
+  readonly isConsole: boolean;
+}
+
+/**
+ * Runs the words of one line.
+ *
+ * @returns the exit code of its command.
+ * @throws QuorateError from the command, or CONFIGURATION if the line makes no sense.
+ */
+export async function runWords(words: readonly Word[], init: LineInit): Promise<ExitCode> {
+  const { hints, session, settings, isConsole } = init;
+  const warn = warnTo(session);
+  const commands = init.commands.map((command) => withCommonFlags(command, init));
+  if (words[0]?.text === completionRequest) {
+    const texts = words.slice(1).map(({ text }) => text);
+    for (const candidate of await completeWords(texts, commands)) session.print(candidate);
+    return exitCodes.ok;
+  }
+  const program = isConsole ? '' : 'quorate ';
+  const asksHelp = words[0] !== undefined && /^(help|--help|-h)$/.test(words[0].text);
+  const line = asksHelp ? words.slice(1) : words;
+  if (line.length === 0) {
+    if (!asksHelp) throw usageError(`no command given. ${helpHint(program)}`);
+    const usage = `Usage: ${program}<command> [arguments] [flags]`;
+    for (const text of [usage, ...listCommands(commands), '', ...hints]) session.print(text);
+    return exitCodes.ok;
+  }
+  const [command, rest] = findCommand(line, commands, program);
+  const plain = rest.filter(({ isQuoted }) => !isQuoted).map(({ text }) => text);
+  // After -- nothing is a flag.
+  const first = plain.find((text) => ['--', '--help', '-h'].includes(text));
+  if (asksHelp || (first !== undefined && first !== '--')) {
+    session.print(await describeCommand(command, program));
+    return exitCodes.ok;
+  }
+  const typed = readArguments(rest, command, { isConsole, warn });
+  return command.run(resolveValues(command, typed, { commands, settings, warn }), session);
+}
+
+function withCommonFlags(command: Command, { isConsole, session }: LineInit): Command {
+  const flags = isConsole ? command.flags : { ...command.flags, config: configFlag };
+  return withLegacyKeys({ ...command, flags }, warnTo(session));
+}
+
+const configFlag = optional('JSON file with settings, named like the flags', String);
+
+/** The command of a line, and the other words; flags may come before it. */
+function findCommand(
+  line: readonly Word[],
+  commands: readonly Command[],
+  program: string,
+): readonly [Command, readonly Word[]] {
+  const names = commands.flatMap((command) => command.names);
+  const isFirst = line[0]?.text.startsWith('-') !== true;
+  const at = isFirst ? 0 : line.findIndex(({ text }) => names.includes(text));
+  const typed = line[Math.max(at, 0)]?.text ?? '';
+  const command = commands.find((each) => each.names.includes(typed));
+  if (command !== undefined) return [command, line.filter((_word, index) => index !== at)];
+  throw unknownCommand(typed, names, helpHint(program));
+}
+
+/** Wide enough for nearly all commands; the others have their description on a line of its own. */
+const usageWidth = 22;
+
+/** The commands under their headings. Yargs can group flags, but not commands. */
+function listCommands(commands: readonly Command[]): readonly string[] {
+  const headingOf = ({ names }: Command): string => commandHeading(names[0]);
+  return [...new Set(commands.map(headingOf))].flatMap((heading) => [
+    '',
+    heading,
+    ...commands.filter((command) => headingOf(command) === heading).flatMap(summaryLines),
+  ]);
+}
+
+function summaryLines(command: Command): readonly string[] {
+  const usage = usageOf(command);
+  const isWide = usage.length > usageWidth;
+  const line = `  ${(isWide ? '' : usage).padEnd(usageWidth)}  ${command.describe}`;
+  return isWide ? [`  ${usage}`, line] : [line];
+}
+
+function helpHint(program: string): string {
+  return `Type "${program}help" for a list.`;
+}

@@ -1,0 +1,104 @@
+import { valueBytesMax } from '../../base/limits.ts';
+import type { EntryAnswer, ImportedEntry, PlainValue } from '../../client/transport/answers.ts';
+import { formatHexKey, formatKey, parseKey } from '../../server/config/key-spelling.ts';
+import { parseVersion } from '../../model/version.ts';
+import { formatTime, parseTime } from '../../runtime/format-time.ts';
+import { jsonOf } from './key-value-output.ts';
+
+/**
+ * One key as a line of JSON, for `entries`, `export` and `import`:
+ * `{key, token, tombstone, kind, value, version, writeTime, expireTime}`. The key is spelled as on
+ * the command line, the value as `get -o json` shows it, and JSON that this would change as `text`
+ * too. All but the token is read back.
+ */
+
+/**
+ * The prefix of some text keys in exports from the time when the number 7 and the text `7` were
+ * different keys. It is still understood, so no key may be written in a way that looks like it.
+ */
+export const formerTextPrefix = /^text:(?=text:|hex:|\d{1,3}$)/;
+
+/** Writes an entry. */
+export function formatEntryLine(entry: EntryAnswer): string {
+  return JSON.stringify(entryFields(entry));
+}
+
+/** The fields of an entry's line. */
+export function entryFields(entry: EntryAnswer): Fields {
+  const { value, version, token, writeTimeMs, expireTimeMs } = entry;
+  const key = formatKey(entry.key);
+  return {
+    key: formerTextPrefix.test(key) ? formatHexKey(key) : key,
+    token,
+    tombstone: value === undefined,
+    ...(value && jsonOf(value)),
+    version,
+    ...(writeTimeMs !== undefined && { writeTime: formatTime(writeTimeMs) }),
+    ...(expireTimeMs !== undefined && { expireTime: formatTime(expireTimeMs) }),
+  };
+}
+
+/** Reads an entry, or returns a few words that say why the line is not a complete entry. */
+export function entryFromFields(fields: Fields): ImportedEntry | string {
+  const key = readKey(fields['key']);
+  if (key === undefined) return 'it names no key';
+  const { version } = fields;
+  if (typeof version !== 'string' || parseVersion(version) === undefined)
+    return 'it has no version';
+  const value = readValue(fields);
+  if (typeof value === 'string') return value;
+  const { expireTime } = fields;
+  const expireTimeMs = typeof expireTime === 'string' ? parseTime(expireTime) : undefined;
+  if (expireTime !== undefined && expireTimeMs === undefined) return 'its expireTime is not a time';
+  const { writeTime } = fields;
+  const writeTimeMs = typeof writeTime === 'string' ? parseTime(writeTime) : undefined;
+  return { key, value, version, writeTimeMs, expireTimeMs };
+}
+
+export type Fields = Readonly<Record<string, unknown>>;
+
+function readKey(spelling: unknown) {
+  try {
+    if (typeof spelling !== 'string') return undefined;
+    const text = spelling.replace(formerTextPrefix, '');
+    return text === spelling ? parseKey(spelling) : text;
+  } catch {
+    return undefined;
+  }
+}
+
+/** The value, or `undefined` for a tombstone; damage must never turn one into the other. */
+function readValue(fields: Fields): PlainValue | undefined | string {
+  const { tombstone, kind, value, text } = fields;
+  if (tombstone === true) {
+    const isBare = kind === undefined && value === undefined;
+    return isBare ? undefined : 'it is a tombstone with a value';
+  }
+  if (tombstone !== false || value === undefined) return 'it has neither a value nor a tombstone';
+  if (typeof kind !== 'string') return 'it has no kind';
+  if (kind === 'json') return readJson(value, text);
+  if (typeof value !== 'string') return `its value is not ${kind}`;
+  if (kind === 'text') return { kind, text: value };
+  if (kind !== 'bytes') return `it has the unknown kind ${kind}`;
+  const bytes = parseBase64(value);
+  return bytes === undefined ? 'its value is not base64' : { kind, bytes };
+}
+
+/** `text` is what gets stored, so an edit of `value` alone would be lost. */
+function readJson(json: unknown, text: unknown): PlainValue | string {
+  try {
+    const canonical = JSON.stringify(json);
+    if (typeof text !== 'string') return { kind: 'json', json, text: canonical };
+    if (text.length > valueBytesMax) return `its text exceeds the limit of ${valueBytesMax} bytes`;
+    if (JSON.stringify(JSON.parse(text)) === canonical) return { kind: 'json', json, text };
+    return 'its value and text differ (remove text after editing value)';
+  } catch {
+    return 'its JSON is invalid or nested too deeply';
+  }
+}
+
+/** Decodes padded base64; `undefined` for anything else. */
+export function parseBase64(text: unknown): Buffer | undefined {
+  const bytes = typeof text === 'string' ? Buffer.from(text, 'base64') : undefined;
+  return bytes?.toString('base64') === text ? bytes : undefined;
+}

@@ -1,0 +1,148 @@
+/**
+ * Resolves a command's flags from the command line, then `QUORATE_*`, then the `--config` file. Every
+ * source goes through the flag's own parser, and an error names the source of the rejected value.
+ */
+import { QuorateError } from '../../base/quorate-error.ts';
+import { quote } from '../../base/quote.ts';
+import { type ConfigEntry, parseConfig } from '../../server/config/config-file.ts';
+import { environmentName, type Settings } from '../../server/config/settings.ts';
+import { errorAt, messageAt, type Warn } from '../../server/config/source-line.ts';
+import { similarSetting } from '../../server/config/suggestion.ts';
+import { readTextFile } from '../../runtime/text-file.ts';
+import type { Command, Flag, Flags, Given, GivenMany, GivenValues } from './command.ts';
+import { usageError } from './exit-code.ts';
+import { kebab, spellingsOf } from './flags.ts';
+
+/** The inputs besides the command line. */
+export interface SettingsContext {
+  /** All commands: one config file may serve several of them. */
+  readonly commands: readonly Command[];
+  readonly settings: Settings;
+  readonly warn: Warn;
+}
+
+interface SourcedValue {
+  readonly given: Given | GivenMany;
+  /** The variable, or the file and line. Absent for the command line. */
+  readonly origin?: string;
+}
+
+type Layer = ReadonlyMap<string, SourcedValue>;
+
+/** Parses all flags and arguments of a command. @throws QuorateError CONFIGURATION */
+export function resolveValues(
+  command: Command,
+  typed: GivenValues,
+  context: SettingsContext,
+): Record<string, unknown> {
+  const { settings, warn } = context;
+  const path = typed.get('config') ?? settings['config'];
+  const entries = typeof path === 'string' ? parseConfig(readTextFile(path), path) : [];
+  checkNames(command, entries, context);
+  const merged = merge([
+    new Map([...typed].map(([name, given]) => [name, { given }])),
+    environmentLayer(command.flags, settings),
+    configLayer(command.flags, entries, warn),
+  ]);
+  const flags = Object.entries({ ...command.positionals, ...command.flags });
+  return Object.fromEntries(flags.map(([name, flag]) => [name, parse(flag, merged.get(name))]));
+}
+
+function parse(flag: Flag, value: SourcedValue | undefined): unknown {
+  try {
+    return flag.read(value?.given);
+  } catch (error: unknown) {
+    if (value?.origin === undefined) throw error;
+    throw usageError(`${value.origin}: ${QuorateError.from(error).message}`);
+  }
+}
+
+function settable(flags: Flags): readonly (readonly [string, Flag])[] {
+  return Object.entries(flags).filter(([, flag]) => !flag.isCommandLineOnly);
+}
+
+function settingNames({ flags }: Command): readonly string[] {
+  return settable(flags).flatMap(([name, flag]) => spellingsOf(name, flag));
+}
+
+/** Keys that stand in for comments, which JSON lacks. */
+const commentKey = /^([_#$/]|(comments?|notes?|description)$)/i;
+
+function checkNames(
+  command: Command,
+  entries: readonly ConfigEntry[],
+  { commands, settings, warn }: SettingsContext,
+): void {
+  const own = settingNames(command);
+  const known = [...new Set([...own, ...commands.flatMap(settingNames)])];
+  for (const { key, source } of entries.filter(({ key }) => !known.includes(key))) {
+    const similar = commentKey.test(key) ? undefined : similarSetting(key, known);
+    const problem = `unknown setting ${quote(key)}`;
+    if (similar !== undefined) throw errorAt(source, `${problem}. Did you mean "${similar}"?`);
+    warn(messageAt(source, `${problem} is ignored`));
+  }
+  // Applications have QUORATE_* variables of their own, so a near miss is only a warning.
+  for (const name of Object.keys(settings).filter((name) => !known.includes(name))) {
+    const similar = similarSetting(name, own);
+    if (similar === undefined) continue;
+    warn(`${environmentName(name)} is ignored. Did you mean ${environmentName(similar)}?`);
+  }
+  for (const [name, advice] of Object.entries(command.ignoredSettings ?? {})) {
+    if (!(name in settings) && !entries.some(({ key }) => key === name)) continue;
+    warn(`${command.names[0]} ignores the setting "${name}": ${advice}`);
+  }
+}
+
+function environmentLayer(flags: Flags, settings: Settings): Layer {
+  const layer = new Map<string, SourcedValue>();
+  for (const [name, flag] of settable(flags)) {
+    const key = spellingsOf(name, flag).find((spelling) => spelling in settings);
+    if (key !== undefined) layer.set(name, { given: settings[key], origin: environmentName(key) });
+  }
+  return layer;
+}
+
+function configLayer(flags: Flags, entries: readonly ConfigEntry[], warn: Warn): Layer {
+  const layer = new Map<string, SourcedValue>();
+  for (const [name, flag] of settable(flags)) {
+    const [entry, overridden] = spellingsOf(name, flag).flatMap((spelling) =>
+      entries.filter(({ key }) => key === spelling).reverse(),
+    );
+    if (entry === undefined) continue;
+    const { key, source } = entry;
+    if (overridden !== undefined) {
+      warn(messageAt(overridden.source, `"${kebab(name)}" is overridden by line ${source.line}`));
+    }
+    layer.set(name, { given: givenOf(entry, flag), origin: messageAt(source, key) });
+  }
+  return layer;
+}
+
+function givenOf({ key, value, source }: ConfigEntry, flag: Flag): Given {
+  if (String(value).includes('\ufffd')) {
+    throw errorAt(source, `"${key}" contains invalid UTF-8: save the file as UTF-8`);
+  }
+  if (typeof value !== 'object') return value === false && flag.canBeOff ? false : String(value);
+  if (flag.isList) return value.join(',');
+  throw errorAt(source, `"${key}" takes one value, not a list`);
+}
+
+/** Alternative ways to name the cluster. Only the strongest source that uses one of them counts. */
+const targets = ['target', 'server', 'zookeeper'];
+
+function merge(layers: readonly Layer[]): Layer {
+  const merged = new Map<string, SourcedValue>();
+  for (const layer of layers) {
+    const hasTarget = targets.some((name) => merged.get(name)?.given);
+    const named = targets.filter((name) => layer.get(name)?.given);
+    if (!hasTarget && named.length > 1) {
+      const shown = named.map((name) => (name === 'target' ? 'a coordinator' : `--${name}`));
+      throw usageError(`${shown.join(' and ')} both name the nodes to ask: give only one of them`);
+    }
+    for (const [name, value] of layer) {
+      if (merged.get(name)?.given !== undefined || (hasTarget && targets.includes(name))) continue;
+      merged.set(name, value);
+    }
+  }
+  return merged;
+}

@@ -1,0 +1,74 @@
+/** The flags that `replica` and `cluster` share. */
+
+import { parseChoice, parsePartitioner } from '../../model/choices.ts';
+import { parseDuration } from '../../model/duration.ts';
+import { parseHost } from '../../model/node-address.ts';
+import { isNodeName } from '../../server/config/replicas-file.ts';
+import { logLevels } from '../../server/process/log-line.ts';
+import { usageError } from './exit-code.ts';
+import { optional, optionalList, preset } from './flags.ts';
+import { readWhole } from './readers.ts';
+
+export const modeHelp = 'what heals stale copies: READ-REPAIR, HINTED-HANDOFF, BOTH or NONE';
+
+export const zookeeperHelp =
+  'the ZooKeeper that tracks the members, at host:port[,host:port][/root]';
+
+/** Flags of a node, which `cluster` passes on. */
+export const nodeFlags = {
+  partitioner: optional(
+    'hash spreads keys over all nodes, byte-ordered keeps neighbours together [default: hash for a new cluster, otherwise unchanged]',
+    parsePartitioner,
+  ),
+  replicationFactor: preset('3', 'how many nodes hold each key', (text) =>
+    readWhole(text, '--replication-factor', 1, 256),
+  ),
+  clusterName: preset('quorate', 'nodes of another cluster name are refused', readClusterName),
+  hintLimit: optional(
+    'how many missed writes to keep for each other node [default: 100000]',
+    (text) => readWhole(text, '--hint-limit', 1, 100_000_000),
+  ),
+  tombstoneAge: preset(
+    '10d',
+    'how long deletes are remembered before they may be forgotten',
+    parseDuration,
+  ),
+  startupWindow: preset(
+    '10s',
+    'how long a new cluster with ZooKeeper waits for all its nodes, 1d at most',
+    readStartupWindow,
+  ),
+  allowedHosts: optionalList(
+    'names, apart from those in the replicas file, that browsers may reach a node by, as name[,name]',
+    readHosts,
+  ),
+  logLevel: preset('info', `the least severe events to log: ${logLevels.join(', ')}`, (text) =>
+    parseChoice(text, logLevels, 'log level'),
+  ),
+};
+
+/** Timers of more than 24 days would fire at once. */
+const startupWindowMsMax = 24 * 60 * 60 * 1_000;
+
+function readStartupWindow(text: string): number {
+  const windowMs = parseDuration(text);
+  if (windowMs <= startupWindowMsMax) return windowMs;
+  throw usageError(`--startup-window ${text} is too long: 1d is the maximum`);
+}
+
+/** Names as browsers send them, without ports. */
+function readHosts(text: string): readonly string[] {
+  if (text === '') return [];
+  return text.split(',').map((name) => {
+    const host = parseHost(name);
+    if (host !== undefined) return host;
+    throw usageError(`--allowed-hosts "${name}" is not a host: write a name without its port`);
+  });
+}
+
+function readClusterName(text: string): string {
+  if (isNodeName(text)) return text;
+  throw usageError(
+    `--cluster-name "${text}" is not valid: use 1 to 63 characters of A-Z a-z 0-9 . _ -`,
+  );
+}

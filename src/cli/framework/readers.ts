@@ -1,0 +1,60 @@
+import { existsSync } from 'node:fs';
+import { QuorateError } from '../../base/quorate-error.ts';
+import { parsePort } from '../../model/node-address.ts';
+import { type NodeAddress, parseReplicas } from '../../server/config/replicas-file.ts';
+import { readTextFile } from '../../runtime/text-file.ts';
+import { usageError } from './exit-code.ts';
+
+/** Readers of what people type. All throw QuorateError CONFIGURATION. */
+
+/** A number, possibly with decimals. `what` names the flag or argument in the error. */
+export function readNumber(given: string, what: string, min: number, max: number): number {
+  const number = /^\d{1,9}(\.\d{1,9})?$/.test(given) ? Number(given) : Number.NaN;
+  if (number >= min && number <= max) return number;
+  throw usageError(`${what} must be a number from ${min} to ${max}, not ${given}`);
+}
+
+/** A whole number. */
+export function readWhole(given: string, what: string, min: number, max: number): number {
+  if (/^\d{1,9}$/.test(given)) return readNumber(given, what, min, max);
+  throw usageError(`${what} must be a whole number from ${min} to ${max}, not ${given}`);
+}
+
+/** A port to listen on. */
+export function readPort(given: string): number {
+  const port = parsePort(given);
+  if (port !== undefined) return port;
+  throw usageError(`"${given}" is not a port: use a number from 1 to 65535`);
+}
+
+/** A JSON document. The error contains `what` and `example`. */
+export function readJson(text: string, what: string, example: string): unknown {
+  let json: unknown;
+  try {
+    json = JSON.parse(text);
+  } catch (error: unknown) {
+    const { reason } = QuorateError.from(error).details;
+    throw usageError(`${what} is not JSON (${reason}): quote it for the shell, as in '${example}'`);
+  }
+  requireExact(text);
+  return json;
+}
+
+/** Numbers travel as doubles: a longer one, such as many an id, would arrive as another. */
+function requireExact(json: string): void {
+  const words = json.replace(/"(?:[^"\\]+|\\.)*"/g, '').split(/[\s,:[\]{}]+/);
+  const long = words.filter((word) => /^-?\d{16,300}$/.test(word));
+  const changed = long.find((word) => BigInt(word) !== BigInt(Number(word)));
+  if (changed === undefined) return;
+  throw usageError(`${changed} would arrive as ${BigInt(Number(changed))}: put it in quotes`);
+}
+
+/** The nodes of a replicas file; an error names the file, and the line if one is wrong. */
+export function readReplicas(path: string): readonly NodeAddress[] {
+  if (!existsSync(path)) {
+    throw usageError(
+      `cannot read the replicas file ${path}: name a file with "name host port" lines`,
+    );
+  }
+  return parseReplicas(readTextFile(path), path);
+}

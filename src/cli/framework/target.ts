@@ -1,0 +1,114 @@
+import { existsSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import type { QuorateError } from '../../base/quorate-error.ts';
+import { type LeftNode, nameOf } from './coordinator.ts';
+import type { Credentials } from '../../client/transport/credentials.ts';
+import type { Seed } from '../../client/routing/seeds.ts';
+import { formatHostPort } from '../../server/config/replicas-file.ts';
+import { parseTarget, zookeeperScheme } from '../../model/target.ts';
+import { parseZookeeper } from '../../model/zookeeper-address.ts';
+import { usageError } from './exit-code.ts';
+import { readReplicas } from './readers.ts';
+
+/** Where a command finds the cluster: some of its nodes, or a ZooKeeper that knows them. */
+export interface TargetArgs extends Credentials {
+  /** As `host:port[,host:port]` or `zookeeper://…`. */
+  readonly server: string | undefined;
+  /** As `zookeeper://…`. */
+  readonly zookeeper: string | undefined;
+}
+
+/** The target named by the flags; `undefined` if they name none. */
+export function givenTarget({
+  server,
+  zookeeper,
+  certificate,
+  tlsCa,
+}: TargetArgs): string | undefined {
+  if (!server?.startsWith(tlsScheme)) return zookeeper ?? server;
+  if ((certificate ?? tlsCa) !== undefined) return server.slice(tlsScheme.length);
+  throw usageError(`${server} needs --certificate or --tls-ca to verify the node`);
+}
+
+/**
+ * The target named by the flags, by default the cluster that `quorate cluster` runs from this
+ * folder.
+ */
+export function targetOf(args: TargetArgs): string {
+  return givenTarget(args) ?? localNodes();
+}
+
+const tlsScheme = 'https://';
+
+/** The client port of the first node of a default cluster. */
+export const portDefault = 9090;
+
+/** The replicas file that commands look for in the current directory. */
+export const replicasFile = 'replicas.txt';
+const shippedFile = fileURLToPath(new URL('../../../../replicas.txt', import.meta.url));
+
+/** A replicas file to start; in a folder without any, the one that comes with Quorate. */
+export function replicasPath(path: string): string {
+  return path === replicasFile && !existsSync(path) ? shippedFile : path;
+}
+
+function localNodes(): string {
+  return readReplicas(replicasPath(replicasFile)).map(formatHostPort).join(',');
+}
+
+/** Checks a target and puts it into its normal form. @throws QuorateError CONFIGURATION */
+export function readTarget(text: string): string {
+  const question = text.indexOf('?');
+  if (question !== -1) {
+    throw usageError(
+      `leave out "${text.slice(question)}": commands have flags for that, such as --timeout`,
+    );
+  }
+  const target = parseTarget(
+    text.startsWith(zookeeperScheme) ? text : text.split(',').map(toHostPort).join(','),
+  );
+  return target.kind === 'nodes' ? target.addresses.join(',') : text;
+}
+
+/** Like {@link readTarget}, but keeps `https://` so that {@link givenTarget} can insist on TLS. */
+export function readServers(text: string): string {
+  if (!text.includes(tlsScheme)) return readTarget(text);
+  return tlsScheme + readTarget(text.replaceAll(tlsScheme, 'http://'));
+}
+
+/** Accepts a dashboard URL, and a host without a port. A bare number is not taken for a host. */
+function toHostPort(address: string): string {
+  if (address.startsWith('http://')) return address.slice('http://'.length).replace(/\/$/, '');
+  return /^(?!\d+$)([\w.-]+|\[.*\])$/.test(address) ? `${address}:${portDefault}` : address;
+}
+
+/** Reads a client's `--zookeeper`; `--no-zookeeper` arrives as false. */
+export function readZookeeperTarget(given: string | false | undefined): string | undefined {
+  if (typeof given !== 'string') return undefined;
+  parseZookeeper(given);
+  return `${zookeeperScheme}${given}`;
+}
+
+/** Why the command left other nodes, and which one it asks now. */
+export function describeMove(left: readonly LeftNode[], to: Seed): string {
+  const whys = left.map(({ node, error }) => `${nameOf(node)} ${why(error)}`);
+  const isSame = left.at(-1)?.node.address === to.address;
+  return `${whys.join(', ')}; going through ${nameOf(to)} ${isSame ? 'again' : 'now'}`;
+}
+
+function why(error: QuorateError): string {
+  switch (error.code) {
+    case 'CONNECTION_FAILED':
+      return error.mayHaveApplied
+        ? 'was lost during a write'
+        : `cannot be reached (${error.details['reason']})`;
+    case 'NODE_NOT_READY':
+      return 'is not ready';
+    case 'CLOCK_SKEW':
+      return 'has a clock that differs from the others';
+    case 'READ_TIMEOUT':
+      return 'did not answer in time';
+    default:
+      return error.mayHaveApplied ? 'left a write uncertain' : `failed (${error.code})`;
+  }
+}

@@ -1,0 +1,235 @@
+import { encodeText } from '../../base/bytes.ts';
+import { QuorateError } from '../../base/quorate-error.ts';
+import type { ConsistencyLevel } from '../../model/consistency-level.ts';
+import { plainKey } from '../../wire/key-form.ts';
+import { outgoingRequest } from '../../wire/outgoing-request.ts';
+import { type OutgoingValue, outgoingValue, type PlainValue } from '../../wire/value-form.ts';
+import type { GetAnswer, KeyEntry, WriteOutcome, Written } from '../transport/answers.ts';
+import type { CallAnswer } from '../routing/attempt.ts';
+import type { Calls } from '../routing/calls.ts';
+import {
+  checkKey,
+  checkOptions,
+  deleteOptions,
+  getOptions,
+  type OptionRules,
+  putOptions,
+} from './checked-arguments.ts';
+import type { Codec } from './codec.ts';
+import { type DeprecatedConnectOptions, encodeNumberKey } from './deprecated.ts';
+import type {
+  CallOptions,
+  DeleteCondition,
+  ExplainOptions,
+  Key,
+  KeyView,
+  NoCondition,
+  PutCondition,
+  PutOptions,
+} from './key-view.ts';
+import { clear, getMany } from './many-keys.ts';
+import { Mirror } from './mirror.ts';
+import type { Change, ListRange, Spelling, WatchOptions, WatchRange } from './range-options.ts';
+import { list, type RangeView, watch } from './ranges.ts';
+import { update } from './update.ts';
+
+/** A view that turns requests into calls. Invalid arguments are refused before anything is sent. */
+export interface CallingViewInit<T> extends DeprecatedConnectOptions {
+  readonly codec: Codec<T>;
+  readonly prefix: string;
+  readonly consistency: ConsistencyLevel;
+  readonly timeoutMs: number;
+}
+
+/** What a view needs of the calls of a client. */
+type ViewCalls = Pick<Calls, 'make' | 'follow' | 'clock' | 'random'>;
+
+interface Conditions {
+  readonly ifAbsent?: true | undefined;
+  readonly ifPresent?: true | undefined;
+  readonly ifVersion?: string | undefined;
+}
+
+export class CallingView<T> implements KeyView<T> {
+  readonly #calls: ViewCalls;
+  readonly #init: CallingViewInit<T>;
+
+  constructor(calls: ViewCalls, init: CallingViewInit<T>) {
+    this.#calls = calls;
+    this.#init = init;
+  }
+
+  get(key: Key, options: CallOptions = {}): Promise<T | undefined> {
+    return this.#make('get', key, options, getOptions, this.#takeValue);
+  }
+
+  getEntry(key: Key, options: ExplainOptions = {}): Promise<KeyEntry<T>> {
+    return this.#make('get', key, options, getOptions, this.#takeEntry);
+  }
+
+  put(key: Key, value: T, options: PutOptions & PutCondition): Promise<WriteOutcome<T>>;
+  put(key: Key, value: T, options?: PutOptions & NoCondition): Promise<Written>;
+  put(
+    key: Key,
+    value: T,
+    options: PutOptions & Conditions = {},
+  ): Promise<Written | WriteOutcome<T>> {
+    try {
+      return this.#make(
+        'put',
+        key,
+        options,
+        putOptions,
+        this.#takerOf(options),
+        this.#encode(value),
+      );
+    } catch (error: unknown) {
+      return Promise.reject(error);
+    }
+  }
+
+  delete(key: Key, options: ExplainOptions & DeleteCondition): Promise<WriteOutcome<T>>;
+  delete(key: Key, options?: ExplainOptions & NoCondition): Promise<Written>;
+  delete(key: Key, options: ExplainOptions & Conditions = {}): Promise<Written | WriteOutcome<T>> {
+    return this.#make('delete', key, options, deleteOptions, this.#takerOf(options));
+  }
+
+  update(
+    key: Key,
+    change: (value: T | undefined) => T | Promise<T>,
+    options: PutOptions = {},
+  ): Promise<Written & { readonly value: T }> {
+    const { timeoutMs = this.#init.timeoutMs } = options;
+    return update(this.#calls, this, key, change, { ...options, timeoutMs });
+  }
+
+  getMany(keys: readonly Key[], options?: CallOptions): Promise<(T | undefined)[]> {
+    return getMany(this, keys, options);
+  }
+
+  // Which keys come back as text, and which have values, the types of the view say.
+  list(range: ListRange<Spelling> = {}, options: CallOptions = {}): AsyncIterable<never> {
+    return list(this.#ranges, range, options) as AsyncIterable<never>;
+  }
+
+  watch(range: WatchRange<Spelling> = {}, options: WatchOptions = {}): AsyncIterable<never> {
+    return watch(this.#ranges, range, options) as AsyncIterable<never>;
+  }
+
+  /** The keys that begin with a prefix, in memory. */
+  mirror(prefix: string): Mirror<T> {
+    const { clock, random } = this.#calls;
+    const range = { prefix: encodeText(prefix), includeCurrent: true };
+    return new Mirror<T>({
+      clock,
+      random,
+      watch: (signal, onProblem) =>
+        watch(this.#ranges, range, { signal }, onProblem) as AsyncIterable<Change<T, Uint8Array>>,
+    });
+  }
+
+  async clear(options?: CallOptions): Promise<number> {
+    if (this.#init.prefix !== '') return clear(this, options);
+    const sentence = 'this view has all keys of the cluster: clear one with a prefix';
+    throw QuorateError.invalid('prefix', sentence);
+  }
+
+  get #ranges(): RangeView<T> {
+    return { ...this.#init, calls: this.#calls, decode: (value) => this.#decode(value) };
+  }
+
+  #make<Result>(
+    kind: 'get' | 'put' | 'delete',
+    key: Key,
+    given: PutOptions & Conditions,
+    rules: OptionRules,
+    take: (answer: CallAnswer) => Result,
+    value?: OutgoingValue,
+  ): Promise<Result> {
+    try {
+      checkKey(key);
+      const options = checkOptions(given, rules);
+      const { consistency, timeoutMs } = this.#init;
+      const conditional = isConditional(options) ? { version: options.ifVersion } : undefined;
+      // As an ordinary write it would replace whatever is there.
+      if (conditional === undefined && 'ifVersion' in options) throw noVersion();
+      const outgoing = outgoingRequest(
+        kind,
+        this.#fullKey(encodeNumberKey(key, this.#init)),
+        value,
+        consistency,
+        options,
+        conditional,
+      );
+      return this.#calls.make(outgoing, options.timeoutMs ?? timeoutMs, options.signal, take);
+    } catch (error: unknown) {
+      return Promise.reject(error);
+    }
+  }
+
+  #fullKey(spelling: Key): Key {
+    const { prefix } = this.#init;
+    if (prefix === '') return spelling;
+    const key = plainKey(spelling);
+    if (typeof key === 'string') return prefix + key;
+    return Buffer.concat([encodeText(prefix), key]);
+  }
+
+  #encode(value: T): OutgoingValue {
+    try {
+      return outgoingValue(this.#init.codec.encode(value));
+    } catch (error: unknown) {
+      throw invalidValue('the codec cannot encode the value', error);
+    }
+  }
+
+  #decode(value: PlainValue): T;
+  #decode(value: PlainValue | undefined): T | undefined;
+  #decode(value: PlainValue | undefined): T | undefined {
+    try {
+      return value && this.#init.codec.decode(value);
+    } catch (error: unknown) {
+      throw invalidValue('the codec cannot decode the stored value', error);
+    }
+  }
+
+  readonly #takeValue = (answer: CallAnswer): T | undefined => this.#decode(answer.value());
+
+  readonly #takeEntry = (answer: CallAnswer): KeyEntry<T> => {
+    return this.#decodeEntry(answer.entry());
+  };
+
+  #takerOf(options: Conditions): (answer: CallAnswer) => Written | WriteOutcome<T> {
+    return isConditional(options) ? this.#takeOutcome : takeWritten;
+  }
+
+  readonly #takeOutcome = (answer: CallAnswer): WriteOutcome<T> => {
+    const outcome = answer.outcome();
+    if (outcome.applied) return outcome;
+    return { applied: false, current: this.#decodeEntry(outcome.current) };
+  };
+
+  #decodeEntry(entry: GetAnswer): KeyEntry<T> {
+    return { ...entry, value: this.#decode(entry.value) };
+  }
+}
+
+function isConditional({ ifAbsent, ifPresent, ifVersion }: Conditions): boolean {
+  return (ifAbsent ?? ifPresent ?? ifVersion) !== undefined;
+}
+
+function noVersion(): QuorateError {
+  const sentence = 'ifVersion is undefined: it must be a version that was read, or left out';
+  return QuorateError.invalid('ifVersion', sentence);
+}
+
+function takeWritten(answer: CallAnswer): Written {
+  return answer.written();
+}
+
+function invalidValue(sentence: string, thrown: unknown): QuorateError {
+  if (thrown instanceof QuorateError) return thrown;
+  const reason = thrown instanceof Error ? thrown.message : String(thrown);
+  const message = `${sentence}: ${reason}`;
+  return new QuorateError('INVALID_VALUE', { mayHaveApplied: false }, message, { cause: thrown });
+}

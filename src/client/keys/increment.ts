@@ -1,0 +1,48 @@
+import { QuorateError } from '../../base/quorate-error.ts';
+import type { ConsistencyLevel } from '../../model/consistency-level.ts';
+import { outgoingRequest } from '../../wire/outgoing-request.ts';
+import type { Sum } from '../transport/answers.ts';
+import type { CallAnswer } from '../routing/attempt.ts';
+import type { Calls } from '../routing/calls.ts';
+import { checkKey, checkOptions, incrementOptions } from './checked-arguments.ts';
+import { type DeprecatedConnectOptions, encodeNumberKey } from './deprecated.ts';
+import type { Key, PutOptions } from './key-view.ts';
+
+/** Adds to a number: `QuorateClient.increment`. @throws QuorateError */
+export async function increment(
+  calls: Pick<Calls, 'make'>,
+  defaults: DeprecatedConnectOptions & {
+    readonly consistency: ConsistencyLevel;
+    readonly timeoutMs: number;
+  },
+  key: Key,
+  by: number,
+  given: PutOptions,
+): Promise<Sum> {
+  checkKey(key);
+  const options = checkOptions(given, incrementOptions);
+  if (!Number.isSafeInteger(by)) {
+    const sentence = `by is ${by}: it must be a whole number, exact as a number of JavaScript`;
+    throw QuorateError.invalid('by', sentence);
+  }
+  const { timeoutMs = defaults.timeoutMs, signal } = options;
+  const conditional = { by: BigInt(by) };
+  const outgoing = outgoingRequest(
+    'increment',
+    encodeNumberKey(key, defaults),
+    undefined,
+    defaults.consistency,
+    options,
+    conditional,
+  );
+  return calls.make(outgoing, timeoutMs, signal, sumOf);
+}
+
+function sumOf(answer: CallAnswer): Sum {
+  const { value, version, expireTimeMs, explanation } = answer.entry();
+  const text = value?.kind === 'text' ? value.text : '';
+  const sum = Number(text);
+  if (Number.isSafeInteger(sum)) return { value: sum, version, expireTimeMs, explanation };
+  const sentence = `the sum is stored, but ${text} is not exact as a number of JavaScript: get it as text`;
+  throw new QuorateError('NOT_A_NUMBER', { mayHaveApplied: true }, sentence);
+}

@@ -1,0 +1,88 @@
+/** Lists and watches of a view: what is asked of the nodes, and what the caller gets. */
+import type { KeyValue } from '../../../generated/quorate/v1/key_value.ts';
+import type { QuorateError } from '../../base/quorate-error.ts';
+import type { ConsistencyLevel } from '../../model/consistency-level.ts';
+import type { PlainValue } from '../../wire/value-form.ts';
+import { listedAnswer } from '../transport/answers.ts';
+import type { Calls } from '../routing/calls.ts';
+import {
+  checkOptions,
+  checkRange,
+  listOptions,
+  listRange,
+  watchOptions,
+  watchRange,
+} from './checked-arguments.ts';
+import { type DeprecatedConnectOptions, encodeNumberKey } from './deprecated.ts';
+import type { CallOptions } from './key-view.ts';
+import { ListCall } from './list-call.ts';
+import type {
+  Change,
+  ListedEntry,
+  ListedKey,
+  ListRange,
+  Spelling,
+  WatchOptions,
+  WatchRange,
+} from './range-options.ts';
+import { isInBytes, keyInView, listRequest, watchRequest } from './range-requests.ts';
+import { WatchCall } from './watch-call.ts';
+
+/** The view whose keys are listed or watched. */
+export interface RangeView<T> extends DeprecatedConnectOptions {
+  readonly calls: Pick<Calls, 'follow'>;
+  readonly prefix: string;
+  readonly consistency: ConsistencyLevel;
+  readonly timeoutMs: number;
+  readonly decode: (value: PlainValue) => T;
+}
+
+/** `KeyView.list`. */
+export function list<T>(
+  view: RangeView<T>,
+  range: ListRange<Spelling>,
+  given: CallOptions,
+): AsyncIterable<ListedKey<Spelling> | ListedEntry<T, Spelling>> {
+  checkRange(range, listRange);
+  const options = checkOptions(given, listOptions);
+  const { consistency = view.consistency, timeoutMs = view.timeoutMs, signal } = options;
+  const inBytes = isInBytes(range);
+  const itemOf = (entry: KeyValue) => entryOf(view, entry, inBytes);
+  const call = new ListCall(listRequest(view.prefix, range, consistency), itemOf);
+  return view.calls.follow(call, timeoutMs, signal);
+}
+
+/**
+ * `KeyView.watch`.
+ *
+ * @param onProblem told why changes do not arrive now; `undefined` once they do again.
+ */
+export function watch<T>(
+  view: RangeView<T>,
+  given: WatchRange<Spelling>,
+  options: WatchOptions,
+  onProblem?: (problem: QuorateError | undefined) => void,
+): AsyncIterable<Change<T, Spelling>> {
+  checkRange(given, watchRange);
+  const range =
+    given.key === undefined ? given : { ...given, key: encodeNumberKey(given.key, view) };
+  checkOptions(options, watchOptions);
+  const inBytes = isInBytes(range);
+  const itemOf = (change: KeyValue) => changeOf(view, change, inBytes);
+  const call = new WatchCall(watchRequest(view.prefix, range), itemOf, onProblem);
+  return view.calls.follow(call, Number.POSITIVE_INFINITY, options.signal);
+}
+
+function changeOf<T>(view: RangeView<T>, change: KeyValue, inBytes: boolean): Change<T, Spelling> {
+  const entry = entryOf(view, change, inBytes);
+  return 'value' in entry ? { type: 'put', ...entry } : { type: 'delete', ...entry };
+}
+
+function entryOf<T>(
+  { prefix, decode }: RangeView<T>,
+  entry: KeyValue,
+  inBytes: boolean,
+): ListedKey<Spelling> | ListedEntry<T, Spelling> {
+  const { key, value, ...rest } = listedAnswer(entry);
+  return { key: keyInView(prefix, key, inBytes), ...(value && { value: decode(value) }), ...rest };
+}

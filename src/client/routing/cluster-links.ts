@@ -1,0 +1,241 @@
+import { formatHostPort } from '../../model/node-address.ts';
+import type { Ring } from '../../model/ring.ts';
+import type { Timer } from '../../runtime/clock.ts';
+import type { ClusterAnswer } from '../transport/answers.ts';
+import type { Attempt } from './attempt.ts';
+import { ClusterPin } from './cluster-pin.ts';
+import { cheapestLink } from './link-choice.ts';
+import { NodeLink, type NodeLinkComponents } from './node-link.ts';
+import { knownRingOf, Routes } from './routes.ts';
+import type { Seeds } from './seeds.ts';
+import { StalledNodes } from './stalled-nodes.ts';
+
+/**
+ * The links to all nodes of a cluster. The first node that answers lists the others; the list is
+ * refreshed whenever a node comes up, and every 15 s. While no node is up, the seeds are looked up
+ * again, since the nodes may have moved.
+ */
+export interface ClusterLinksComponents extends Omit<NodeLinkComponents, 'pin'> {
+  readonly seeds: Seeds;
+}
+
+export interface ClusterLinksInit {
+  readonly isPipelining: boolean;
+  /** The one node to use, as its name or `host:port`. */
+  readonly coordinator: string | undefined;
+  /** See `ConnectOptions.clusterId`. */
+  readonly clusterId: string | undefined;
+  /** A node that may be used has become available. */
+  readonly onUp: () => void;
+}
+
+const refreshMs = 15_000;
+const relistMs = 2_000;
+
+export class ClusterLinks {
+  readonly stalled = new StalledNodes();
+  readonly #components: ClusterLinksComponents & NodeLinkComponents;
+  readonly #init: ClusterLinksInit;
+  #links: NodeLink[] = [];
+  #ring: Ring | undefined;
+  /** Replaced links that still wait for responses. */
+  readonly #draining = new Set<NodeLink>();
+  #routes = new Routes(undefined, []);
+  #timer: Timer | undefined;
+  #isLooking = false;
+  #isClosed = false;
+
+  constructor(components: ClusterLinksComponents, init: ClusterLinksInit) {
+    this.#components = { ...components, pin: new ClusterPin(init.clusterId) };
+    this.#init = init;
+  }
+
+  /** Begins to connect. @throws QuorateError NO_COORDINATOR if the seeds cannot be found. */
+  async start(timeoutMs: number): Promise<void> {
+    await this.#addSeeds(timeoutMs);
+    this.#schedule();
+  }
+
+  /** Whether any node can take calls. */
+  get isAnyUp(): boolean {
+    return this.#links.some((link) => this.#isUsable(link));
+  }
+
+  /** Why no node can take calls, as far as is known. */
+  get problem(): string {
+    const problems = this.#links.map(({ name, address, problem }) => {
+      const who = name === undefined ? address : `${name} at ${address}`;
+      return `${who}: ${problem?.details['reason'] ?? problem?.message ?? 'no answer yet'}`;
+    });
+    return problems.join('; ') || 'no node is known';
+  }
+
+  /**
+   * The node to send a call to: the best of the key's replicas, otherwise the best of all. Conditional
+   * writes of a key go to its first replica, where they wait in line: at several nodes they would outvote
+   * each other. So they leave it only when it is frozen or stalled, not when another one is faster.
+   *
+   * @param avoided nodes not to use.
+   * @returns a node that is too busy only if all are; `undefined` if none is left.
+   */
+  choose(
+    { outgoing, deadlineMs }: Pick<Attempt, 'outgoing' | 'deadlineMs'>,
+    avoided: readonly NodeLink[],
+    nowMs: number,
+  ): NodeLink | undefined {
+    const withinMs = deadlineMs - nowMs;
+    const replicas = this.#routes.replicasOf(outgoing.key);
+    const isEligible = (link: NodeLink) => this.#isUsable(link) && !avoided.includes(link);
+    const isFree = (link: NodeLink) =>
+      isEligible(link) && !link.isFrozen && !link.isTooBusyFor(withinMs);
+    const isSound = (link: NodeLink) => isFree(link) && !this.stalled.has(link.name, nowMs);
+    return (
+      (outgoing.conditional && (replicas.find(isSound) ?? replicas.find(isFree))) ??
+      cheapestLink(replicas, isEligible, nowMs, withinMs) ??
+      cheapestLink(this.#links, isEligible, nowMs, withinMs)
+    );
+  }
+
+  /**
+   * A node for a call that lasts, if possible none that is frozen; chance spreads them over all nodes.
+   *
+   * @param avoided nodes not to use unless there are no others.
+   */
+  any(avoided: readonly NodeLink[]): NodeLink | undefined {
+    const usable = this.#links.filter((link) => this.#isUsable(link));
+    const others = usable.filter((link) => !avoided.includes(link) && !link.isFrozen);
+    return this.#pick(others.length > 0 ? others : usable);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+    for (const link of [...this.#links, ...this.#draining]) link.close();
+  }
+
+  #pick(links: readonly NodeLink[]): NodeLink | undefined {
+    return links[Math.floor(this.#components.random.fraction() * links.length)];
+  }
+
+  #isUsable(link: NodeLink): boolean {
+    const { coordinator } = this.#init;
+    if (!link.isUp) return false;
+    return coordinator === undefined || link.name === coordinator || link.address === coordinator;
+  }
+
+  async #addSeeds(timeoutMs: number): Promise<void> {
+    const seeds = await this.#components.seeds.list(timeoutMs);
+    if (this.#isClosed) return;
+    for (const { address, name } of seeds) this.#add(address, name);
+  }
+
+  #add(address: string, name: string | undefined): void {
+    if (!this.#links.some((link) => link.address === address)) this.#open(address, name);
+  }
+
+  #open(address: string, name: string | undefined): void {
+    const link = new NodeLink(this.#components, {
+      address,
+      name,
+      isPipelining: this.#init.isPipelining,
+      onUp: (up, cluster) => this.#onUp(up, cluster),
+      onDown: (down) => this.#onDown(down),
+      onStale: (stale) => this.#onStale(stale),
+    });
+    this.#links.push(link);
+    link.start();
+  }
+
+  /** Opens a second link to the same address. The stale link serves until the new one is up. */
+  #onStale(link: NodeLink): void {
+    if (this.#isClosed || !link.isUp || !this.#links.includes(link)) return;
+    if (this.#twinOf(link) === undefined) this.#open(link.address, undefined);
+  }
+
+  #twinOf(link: NodeLink): NodeLink | undefined {
+    return this.#links.find((other) => other !== link && other.address === link.address);
+  }
+
+  #onUp(link: NodeLink, cluster: ClusterAnswer): void {
+    const stale = this.#twinOf(link);
+    if (stale !== undefined) {
+      if (this.#isUsable(stale) && !this.#isUsable(link)) return this.#remove(link);
+      this.#remove(stale);
+    }
+    // After a full outage the cluster may have been restored to an earlier ring epoch.
+    if (!this.#links.some((other) => other !== link && other.isUp)) this.#ring = undefined;
+    // Two addresses lead to the same node: keep the one that works.
+    for (const other of this.#links) {
+      if (other === link || other.name !== link.name) continue;
+      if (other.isUp) return this.#remove(link);
+      this.#remove(other);
+    }
+    this.#adopt(cluster);
+    if (this.#isUsable(link)) this.#init.onUp();
+  }
+
+  #onDown(link: NodeLink): void {
+    if (this.#draining.delete(link)) link.close();
+    else if (this.#twinOf(link) !== undefined) this.#remove(link);
+    if (!this.isAnyUp) this.#schedule();
+  }
+
+  #remove(link: NodeLink): void {
+    this.#links = this.#links.filter((other) => other !== link);
+    this.#routes = new Routes(this.#ring, this.#links);
+    this.#draining.add(link);
+    this.#closeDrained();
+  }
+
+  /** Closing a link with open writes would make their outcome uncertain. */
+  #closeDrained(): void {
+    for (const link of this.#draining) {
+      if (link.pending > 0) continue;
+      this.#draining.delete(link);
+      link.close();
+    }
+  }
+
+  /** Adopts a node's description of the cluster. */
+  #adopt(cluster: ClusterAnswer): void {
+    if (this.#ring !== undefined && cluster.ringEpoch < this.#ring.epoch) return;
+    this.#ring = knownRingOf(cluster);
+    const names = new Set(cluster.nodes.map(({ name }) => name));
+    for (const link of this.#links) {
+      if (link.name !== undefined && !names.has(link.name)) this.#remove(link);
+    }
+    for (const node of cluster.nodes) {
+      const isReached = this.#links.some((link) => link.isUp && link.name === node.name);
+      if (!isReached) this.#add(formatHostPort(node), node.name);
+    }
+    this.#routes = new Routes(this.#ring, this.#links);
+  }
+
+  /** Looks again later: soon while no node is up. */
+  #schedule(): void {
+    this.#timer?.cancel();
+    const delayMs = this.isAnyUp ? refreshMs : relistMs;
+    this.#timer = this.#components.clock.schedule(delayMs, () => {
+      // The links know what is wrong with the nodes, and reconnect by themselves.
+      this.#look().catch(() => undefined);
+    });
+  }
+
+  async #look(): Promise<void> {
+    if (this.#isLooking) return;
+    this.#isLooking = true;
+    this.#closeDrained();
+    try {
+      const link = this.#pick(this.#links.filter((each) => each.isUp));
+      if (link === undefined) await this.#addSeeds(relistMs);
+      else {
+        const cluster = await link.describeCluster();
+        // Closing does not keep an answer from coming that is on its way.
+        if (!this.#isClosed) this.#adopt(cluster);
+      }
+    } finally {
+      this.#isLooking = false;
+      if (!this.#isClosed) this.#schedule();
+    }
+  }
+}

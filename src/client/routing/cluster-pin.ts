@@ -1,0 +1,46 @@
+import { QuorateError } from '../../base/quorate-error.ts';
+import type { ClusterAnswer } from '../transport/answers.ts';
+
+/**
+ * Keeps a client on one cluster when an address is reassigned to a node of another. Every
+ * connection is verified before it carries a request.
+ *
+ * Nodes of older releases report no cluster ID. They are checked by cluster name only, so that a
+ * rolling upgrade or rollback does not lock clients out.
+ */
+export class ClusterPin {
+  readonly #option: string | undefined;
+  #name: string | undefined;
+  #id: string | undefined;
+
+  /** @param option see `ConnectOptions.clusterId`. */
+  constructor(option: string | undefined) {
+    this.#option = option;
+    if (option !== 'any' && option !== 'first') this.#id = option;
+  }
+
+  /**
+   * Checks the description of a ready node, and pins its cluster if none is pinned yet.
+   *
+   * @throws QuorateError CONNECTION_FAILED if the node belongs to another cluster.
+   */
+  verify({ clusterName, clusterId, storage }: ClusterAnswer): void {
+    if (this.#name !== undefined && clusterName !== this.#name) {
+      throw mismatch(`is named "${clusterName}", expected "${this.#name}"`);
+    }
+    if (this.#id !== undefined && clusterId !== '' && clusterId !== this.#id) {
+      throw mismatch(
+        `has ID ${clusterId}, expected ${this.#id}; if it was recreated on purpose, create a new client or set the option clusterId: 'any'`,
+      );
+    }
+    this.#name = clusterName;
+    // An in-memory cluster gets a new ID at every full restart.
+    const shouldPin = this.#option === undefined ? storage !== 'memory' : this.#option !== 'any';
+    if (shouldPin && clusterId !== '') this.#id = clusterId;
+  }
+}
+
+function mismatch(difference: string): QuorateError {
+  const reason = `the node belongs to another cluster, which ${difference}`;
+  return new QuorateError('CONNECTION_FAILED', { mayHaveApplied: false, reason }, reason);
+}

@@ -1,0 +1,237 @@
+import { QuorateError } from '../../base/quorate-error.ts';
+import { formatHostPort } from '../../model/node-address.ts';
+import type { Timer } from '../../runtime/clock.ts';
+import type { Random } from '../../runtime/random.ts';
+import type { ClusterAnswer } from '../transport/answers.ts';
+import type { Attempt, Connection, Sender } from './attempt.ts';
+import { Backlog } from './backlog.ts';
+import { FreezeWatch } from './freeze-watch.ts';
+import { NodeScore } from './node-score.ts';
+import { PipelineSender } from './pipeline-sender.ts';
+import { StreamPool } from './stream-pool.ts';
+import { UnarySender } from './unary-sender.ts';
+import { type ConnectionComponents, verifyConnection } from './verify-connection.ts';
+
+/**
+ * The link to one node: connects, asks who the node is and whether it serves, and reconnects for as
+ * long as the client is open. It never reuses a connection, so that no old state can get in the way.
+ */
+export interface NodeLinkComponents extends ConnectionComponents {
+  readonly random: Random;
+}
+
+export interface NodeLinkInit {
+  /** Where the node is, as `host:port`. */
+  readonly address: string;
+  /** The name that it is expected to have; the node's own answer counts. */
+  readonly name: string | undefined;
+  readonly isPipelining: boolean;
+  readonly onUp: (link: NodeLink, cluster: ClusterAnswer) => void;
+  readonly onDown: (link: NodeLink) => void;
+  /** A new connection to the same address may work better than the current one. */
+  readonly onStale: (link: NodeLink) => void;
+}
+
+/** How long a connection through a load balancer is kept although its node fails requests. */
+const rebalanceMs = 1_000;
+const retryMsMin = 50;
+const retryMsMax = 1_000;
+
+export class NodeLink {
+  readonly address: string;
+  readonly score = new NodeScore();
+  readonly #components: NodeLinkComponents;
+  readonly #init: NodeLinkInit;
+  #name: string | undefined;
+  #connection: Connection | undefined;
+  #sender: Sender | undefined;
+  #streams: StreamPool | undefined;
+  /** Infinite if the address is the node's own, so that reconnecting cannot reach another. */
+  #rebalanceAtMs = Number.POSITIVE_INFINITY;
+  #backlog = new Backlog(0);
+  #timer: Timer | undefined;
+  #freezeWatch: FreezeWatch | undefined;
+  #failures = 0;
+  #problem: QuorateError | undefined;
+  #isClosed = false;
+
+  constructor(components: NodeLinkComponents, init: NodeLinkInit) {
+    this.#components = components;
+    this.#init = init;
+    this.address = init.address;
+    this.#name = init.name;
+  }
+
+  /** The name of the node, once it is known. */
+  get name(): string | undefined {
+    return this.#name;
+  }
+
+  /** Whether the node takes calls, as far as the client knows. */
+  get isUp(): boolean {
+    return this.#sender !== undefined;
+  }
+
+  /** Why the last connection failed; `undefined` if it did not. */
+  get problem(): QuorateError | undefined {
+    return this.#problem;
+  }
+
+  /** Whether the node owes answers and says nothing at all. */
+  get isFrozen(): boolean {
+    return this.#freezeWatch?.isFrozen === true;
+  }
+
+  get pending(): number {
+    return this.#sender?.pending ?? 0;
+  }
+
+  /** What asking this node next is likely to cost. */
+  costMs(nowMs: number): number {
+    return this.score.costMs(this.#toDo, nowMs);
+  }
+
+  /** Whether a call with this much time left would be answered too late. */
+  isTooBusyFor(withinMs: number): boolean {
+    return this.#backlog.isTooLongFor(withinMs, this.#toDo);
+  }
+
+  /** The error of a call for which it {@link isTooBusyFor}. */
+  tooBusy(withinMs: number): QuorateError {
+    const inFlight = this.#toDo;
+    const waitMs = Math.round(this.#backlog.waitMs(inFlight));
+    const who = this.#name ?? this.address;
+    const message = `${inFlight} calls of this client wait for ${who}, which needs about ${waitMs} ms for them: one more would not be answered within ${Math.round(withinMs)} ms`;
+    return QuorateError.overloaded({ inFlight, waitMs }, message);
+  }
+
+  start(): void {
+    this.#connect().catch((thrown: unknown) => this.#onFailed(QuorateError.from(thrown)));
+  }
+
+  /** Sends a call; only while {@link isUp}. */
+  send(attempt: Attempt, nowMs: number): void {
+    // A frozen node owes answers also when all its callers have given up.
+    if (this.#toDo === 0) {
+      this.score.heard(nowMs);
+      this.#backlog.clear();
+    }
+    this.#freezeWatch?.start();
+    attempt.queuedAtMs = nowMs;
+    this.#sender?.send(attempt);
+  }
+
+  /** The caller has given up. */
+  forget(attempt: Attempt): void {
+    this.#sender?.forget(attempt);
+    attempt.state = 'over';
+    this.#backlog.givenUp(this.#components.clock.monotonicMs() - attempt.queuedAtMs);
+  }
+
+  /** Reports a failure that another node behind the same address might not have. */
+  suspect(): void {
+    if (this.#components.clock.monotonicMs() >= this.#rebalanceAtMs) this.#init.onStale(this);
+  }
+
+  /** The cluster as the node sees it now. @throws QuorateError */
+  async describeCluster(): Promise<ClusterAnswer> {
+    try {
+      const cluster = await (this.#connection ?? this.#disconnected()).describeCluster();
+      this.#components.pin.verify(cluster);
+      return cluster;
+    } catch (error: unknown) {
+      // After a GOAWAY the pipeline stays open, but the connection accepts no new stream.
+      if (QuorateError.from(error).code === 'CONNECTION_FAILED') this.#init.onStale(this);
+      else this.suspect();
+      throw error;
+    }
+  }
+
+  /** Opens lists and watches; only while {@link isUp}. @throws QuorateError */
+  get streams(): Pick<Connection, 'list' | 'watch'> {
+    return this.#streams ?? this.#disconnected();
+  }
+
+  /** Closes the link for good; open calls fail. */
+  close(): void {
+    this.#isClosed = true;
+    this.#drop(new QuorateError('CANCELLED', { reason: 'the client is closed' }));
+  }
+
+  #disconnected(): never {
+    throw new QuorateError('CONNECTION_FAILED', { target: this.address, reason: 'no connection' });
+  }
+
+  /** How many calls the node has to answer before the next one. */
+  get #toDo(): number {
+    return this.pending + (this.#sender?.givenUp ?? 0);
+  }
+
+  async #connect(): Promise<void> {
+    const { clock, open } = this.#components;
+    const connection = open(this.address);
+    this.#connection = connection;
+    const { cluster, roundTripMs } = await verifyConnection(this.#components, connection);
+    const nowMs = clock.monotonicMs();
+    if (this.#isClosed) return;
+    const isDirect = cluster.nodes.some((node) => formatHostPort(node) === this.address);
+    this.#rebalanceAtMs = isDirect ? Number.POSITIVE_INFINITY : nowMs + rebalanceMs;
+    this.#streams = new StreamPool(this.#components, this.address);
+    this.#failures = 0;
+    this.#problem = undefined;
+    this.#name = cluster.node;
+    this.score.connected(roundTripMs, nowMs);
+    const backlog = new Backlog(roundTripMs);
+    this.#backlog = backlog;
+    const init = {
+      clock,
+      connection,
+      onLatency: (ms: number) => this.score.answered(ms, clock.monotonicMs()),
+      onAnswers: (answers: number, waitedMs: number | undefined) => {
+        this.#freezeWatch?.heard();
+        this.score.heard(clock.monotonicMs());
+        backlog.answered(answers, waitedMs, this.#toDo, clock.monotonicMs());
+      },
+      onEnd: (error: QuorateError) => this.#onFailed(error),
+    };
+    this.#sender = this.#init.isPipelining ? new PipelineSender(init) : new UnarySender(init);
+    this.#freezeWatch = new FreezeWatch({
+      clock,
+      patienceMs: () => this.score.patienceMs,
+      silentSinceMs: () => (this.#toDo === 0 ? undefined : this.score.silentSinceMs),
+      ask: () => this.describeCluster(),
+      onFrozen: () => {
+        for (const attempt of [...(this.#sender?.unanswered ?? [])]) attempt.onFrozen();
+      },
+    });
+    this.#init.onUp(this, cluster);
+  }
+
+  #onFailed(error: QuorateError): void {
+    if (this.#isClosed) return;
+    const { clock, random } = this.#components;
+    const wasUp = this.isUp;
+    this.#problem = error;
+    this.score.failed(clock.monotonicMs());
+    this.#drop(error);
+    const longestMs = Math.min(retryMsMin * 2 ** this.#failures, retryMsMax);
+    this.#failures = Math.min(this.#failures + 1, 10);
+    const delayMs = longestMs * (0.5 + random.fraction() / 2);
+    this.#timer = clock.schedule(delayMs, () => this.start());
+    if (wasUp) this.#init.onDown(this);
+  }
+
+  #drop(error: QuorateError): void {
+    this.#timer?.cancel();
+    this.#freezeWatch?.stop();
+    this.#freezeWatch = undefined;
+    const sender = this.#sender;
+    const connection = this.#connection;
+    this.#sender = undefined;
+    this.#connection = undefined;
+    this.#streams?.close();
+    this.#streams = undefined;
+    sender?.close(error);
+    connection?.close();
+  }
+}

@@ -1,0 +1,53 @@
+import { partitionerNamed, partitionerNames, tokenCount } from '../../model/partitioner.ts';
+import { type HeldRange, Ring } from '../../model/ring.ts';
+import type { PlainKey } from '../../wire/key-form.ts';
+import type { ClusterAnswer } from '../transport/answers.ts';
+import type { NodeLink } from './node-link.ts';
+
+/**
+ * Which nodes hold a key: one of them answers fastest, since it has a copy of its own. A client that
+ * does not know the kind of ring does without, since every node takes every call.
+ */
+export class Routes {
+  readonly #ring: Ring | undefined;
+  /** The links to the replicas of each token, as far as they are known. */
+  readonly #linksOf: readonly (readonly NodeLink[])[];
+
+  constructor(ring: Ring | undefined, links: readonly NodeLink[]) {
+    this.#ring = ring;
+    const linkOf = new Map(links.map((link) => [link.name, link]));
+    const linksOf = ({ first, last, preferenceList }: HeldRange) => {
+      const list = preferenceList.map((name) => linkOf.get(name));
+      const known = list.filter((link) => link !== undefined);
+      return Array.from({ length: last - first + 1 }, () => known);
+    };
+    this.#linksOf = ring?.heldRanges().flatMap(linksOf) ?? [];
+  }
+
+  /** The links to the replicas of a key; none if they are not known. */
+  replicasOf(key: PlainKey): readonly NodeLink[] {
+    if (this.#ring === undefined) return [];
+    const bytes = typeof key === 'string' ? Buffer.from(key) : key;
+    return this.#linksOf[this.#ring.partitioner.tokenOf(bytes)] ?? [];
+  }
+}
+
+/** The ring of a cluster as a node describes it, unless this client does not know its kind. */
+export function knownRingOf(cluster: ClusterAnswer): Ring | undefined {
+  const { ringEpoch: epoch, replicationFactor, tokenRanges } = cluster;
+  const name = partitionerNames.find((known) => known === cluster.partitioner);
+  const places = tokenRanges.flatMap(({ first, last, preferenceList: replicas }) => {
+    return Array.from({ length: last - first + 1 }, () => {
+      return { replicas, changedAt: 0, enteredAt: {} };
+    });
+  });
+  if (name === undefined || places.length !== tokenCount) return undefined;
+  const owners = places.map(({ replicas: [owner = ''] }) => owner);
+  return new Ring({
+    epoch,
+    partitioner: partitionerNamed(name),
+    replicationFactor,
+    owners,
+    places,
+  });
+}

@@ -1,0 +1,129 @@
+import { QuorateError } from '../../base/quorate-error.ts';
+import type { GetAnswer, KeyAnswer, PlainValue, WriteOutcome, Written } from '../transport/answers.ts';
+import type { Attempt, CallAnswer, Sender, SenderInit } from './attempt.ts';
+
+/** A node sheds uploads once 64 MiB from all its clients are incomplete; stay well below that. */
+const inFlightBytesMax = 8 * 1024 * 1024;
+
+/** Sends each call by itself, for networks whose proxies do not pass streams. Much slower. */
+export class UnarySender implements Sender {
+  readonly #init: SenderInit;
+  readonly #open = new Set<Attempt>();
+  /** Puts that wait for earlier uploads, in arrival order. */
+  readonly #queued = new Set<Attempt>();
+  #inFlightBytes = 0;
+  #givenUp = 0;
+  #isOver = false;
+
+  constructor(init: SenderInit) {
+    this.#init = init;
+  }
+
+  get pending(): number {
+    return this.#open.size + this.#queued.size;
+  }
+
+  get givenUp(): number {
+    return this.#givenUp;
+  }
+
+  get unanswered(): Iterable<Attempt> {
+    return this.#open;
+  }
+
+  send(attempt: Attempt): void {
+    const isFull = this.#inFlightBytes >= inFlightBytesMax;
+    if (isFull && attempt.outgoing.value !== undefined) this.#queued.add(attempt);
+    else this.#start(attempt);
+  }
+
+  #onUploadEnd(bytes: number): void {
+    this.#inFlightBytes -= bytes;
+    for (const attempt of this.#queued) {
+      if (this.#inFlightBytes >= inFlightBytesMax) return;
+      this.#queued.delete(attempt);
+      this.#start(attempt);
+    }
+  }
+
+  #start(attempt: Attempt): void {
+    const { clock, connection, onLatency, onAnswers } = this.#init;
+    const nowMs = clock.monotonicMs();
+    attempt.state = 'sent';
+    attempt.sentAtMs = nowMs;
+    this.#open.add(attempt);
+    const bytes = valueBytes(attempt);
+    this.#inFlightBytes += bytes;
+    const response = connection.call(attempt.outgoing, attempt.deadlineMs - nowMs);
+    response
+      .finally(() => this.#onUploadEnd(bytes))
+      .then(
+        (answer) => {
+          if (!this.#take(attempt)) return this.#onUnwanted();
+          const atMs = clock.monotonicMs();
+          onLatency(atMs - nowMs);
+          onAnswers(1, atMs - nowMs);
+          attempt.onAnswer(answerOf(answer, atMs));
+        },
+        (thrown: unknown) => {
+          if (this.#take(attempt)) this.#onError(attempt, QuorateError.from(thrown));
+          else this.#onUnwanted();
+        },
+      );
+  }
+
+  forget(attempt: Attempt): void {
+    this.#queued.delete(attempt);
+    if (this.#take(attempt)) this.#givenUp++;
+  }
+
+  /** The calls that are open end with their connection. */
+  close(): void {
+    this.#isOver = true;
+    for (const attempt of this.#queued) {
+      this.forget(attempt);
+      const details = { mayHaveApplied: false, reason: 'connection closed' };
+      attempt.onFailure({ fate: 'unsent', error: new QuorateError('CONNECTION_FAILED', details) });
+    }
+  }
+
+  /** @returns whether its caller still waits. */
+  #take(attempt: Attempt): boolean {
+    attempt.state = 'over';
+    return this.#open.delete(attempt);
+  }
+
+  #onUnwanted(): void {
+    this.#givenUp--;
+    this.#init.onAnswers(1, undefined);
+  }
+
+  #onError(attempt: Attempt, error: QuorateError): void {
+    const isClosed = this.#isOver && error.code === 'CANCELLED';
+    const isLost = isClosed || error.code === 'CONNECTION_FAILED';
+    if (isLost && !this.#isOver) {
+      this.#isOver = true;
+      this.#init.onEnd(error);
+    }
+    if (!isLost) this.#init.onAnswers(1, undefined);
+    const fate = error.details['mayHaveApplied'] === false ? 'unsent' : 'lost';
+    attempt.onFailure({ fate: isLost ? fate : 'refused', error });
+  }
+}
+
+function valueBytes({ outgoing: { value } }: Attempt): number {
+  if (value === undefined) return 0;
+  return 'text' in value ? Buffer.byteLength(value.text) : value.encoded.length;
+}
+
+/** The answer is of the kind that the call asked for. */
+function answerOf(answer: KeyAnswer, atMs: number): CallAnswer {
+  const entry = () => answer as GetAnswer;
+  return {
+    atMs,
+    entry,
+    value: () => entry().value,
+    written: () => answer as Written,
+    outcome: () => answer as WriteOutcome<PlainValue>,
+  };
+}

@@ -1,0 +1,31 @@
+import { QuorateError } from '../../base/quorate-error.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import type { ClusterAnswer } from '../transport/answers.ts';
+import type { Connection } from './attempt.ts';
+import type { ClusterPin } from './cluster-pin.ts';
+
+/** Dependencies for opening and verifying connections. */
+export interface ConnectionComponents {
+  readonly clock: Clock;
+  readonly pin: ClusterPin;
+  /** Creates a connection to `host:port` that never reconnects by itself. */
+  readonly open: (address: string) => Connection;
+}
+
+const connectMsMax = 2_000;
+
+/** Connects, and checks that the node is ready and in the pinned cluster. @throws QuorateError */
+export async function verifyConnection(
+  { clock, pin }: ConnectionComponents,
+  connection: Connection,
+): Promise<{ readonly cluster: ClusterAnswer; readonly roundTripMs: number }> {
+  await connection.connect(connectMsMax);
+  const sentAtMs = clock.monotonicMs();
+  const cluster = await connection.describeCluster();
+  if (cluster.status !== 'ready') {
+    const reason = `the node is ${cluster.status}`;
+    throw new QuorateError('NODE_NOT_READY', { reason, mayHaveApplied: false });
+  }
+  pin.verify(cluster);
+  return { cluster, roundTripMs: clock.monotonicMs() - sentAtMs };
+}

@@ -1,0 +1,239 @@
+import {
+  type CallOptions,
+  type ChannelOptions,
+  Client,
+  connectivityState,
+  type Metadata,
+  type ServiceError,
+  type StatusObject,
+} from '@grpc/grpc-js';
+import { timerMsMax } from '../../base/limits.ts';
+import { QuorateError } from '../../base/quorate-error.ts';
+import { resolvedTarget } from '../../runtime/grpc-resolver.ts';
+import { SystemClock } from '../../runtime/system-clock.ts';
+import { errorFromWire, statusDetailsKey } from '../../wire/error-status.ts';
+import { type Method, methods } from '../../wire/methods.ts';
+import { connectionProblem, isRefusedStream } from '../../wire/transport-failure.ts';
+import { type Credentials, callMetadata, channelCredentials } from './credentials.ts';
+import type { HalfClosableStream, PipelineEvents, PipelineStream } from './pipeline-stream.ts';
+import { resolveAddress } from './resolve-address.ts';
+import { RotatingPipeline } from './rotating-pipeline.ts';
+
+/**
+ * How a client connects: nothing is sent twice behind its back, and a node that comes back is found
+ * again within a second. The benchmark's bare client connects in the same way, for a fair comparison.
+ */
+export const channelOptions: ChannelOptions = {
+  'grpc.enable_channelz': 0,
+  'grpc.enable_retries': 0,
+  'grpc.enable_http_proxy': 0,
+  'grpc.use_local_subchannel_pool': 1,
+  'grpc.initial_reconnect_backoff_ms': 100,
+  'grpc.max_reconnect_backoff_ms': 1_000,
+  // Idle mode would discard the resolved addresses.
+  'grpc.client_idle_timeout_ms': timerMsMax,
+  'grpc.keepalive_time_ms': 10_000,
+  'grpc.keepalive_timeout_ms': 3_000,
+};
+
+/** When a call with many answers ends at the latest. */
+export interface StreamOptions {
+  readonly timeoutMs?: number;
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface ChannelInit extends Credentials {
+  /**
+   * Fails calls once the connection made by `connect` has ended. gRPC would reconnect silently,
+   * possibly to a node of another cluster.
+   */
+  readonly isSingleUse?: boolean;
+}
+
+/** One connection to a node, for calls by the table of methods, which says whether they write. */
+export class Channel {
+  /** The node, as `host:port`. */
+  readonly target: string;
+  readonly #clock = new SystemClock();
+  readonly #client: Client;
+  readonly #metadata: Metadata;
+  readonly #isSingleUse: boolean;
+  #resolved: Promise<void> | undefined;
+  /** Why the last connection was given up, if there was one. */
+  #problem: string | undefined;
+  /** Whether a response came through a proxy. Nodes send neither a `server` nor a `via` header. */
+  #isProxied: boolean | undefined;
+
+  /** @throws QuorateError CONFIGURATION for wrong credentials. */
+  constructor(target: string, credentials: ChannelInit = {}) {
+    this.#isSingleUse = credentials.isSingleUse ?? false;
+    this.target = target;
+    this.#metadata = callMetadata(credentials);
+    const secured = channelCredentials(credentials, (reason) => {
+      this.#problem = reason;
+    });
+    this.#client = new Client(resolvedTarget(target), secured, channelOptions);
+  }
+
+  /**
+   * Waits until the channel is connected. A refused connection is not tried again.
+   *
+   * @throws QuorateError CONNECTION_FAILED; nothing was sent.
+   */
+  async connect(timeoutMs: number): Promise<void> {
+    // The owner of a single-use channel retries, and needs the cause of a delay early.
+    this.#resolved ??= resolveAddress(this.target, this.#isSingleUse ? timeoutMs : undefined);
+    await this.#resolved;
+    const { deadline } = this.#within(timeoutMs);
+    const channel = this.#client.getChannel();
+    return new Promise((resolve, reject) => {
+      const fail = (reason: string) => {
+        const { target } = this;
+        const details = { target, mayHaveApplied: false, reason };
+        const message =
+          this.#problem === undefined
+            ? `nothing answers at ${target}: ${reason}`
+            : `${target} is not to be trusted: ${reason}`;
+        reject(new QuorateError('CONNECTION_FAILED', details, message));
+      };
+      const look = () => {
+        const isClosed = channel.getConnectivityState(false) === connectivityState.SHUTDOWN;
+        const state = channel.getConnectivityState(!isClosed);
+        if (state === connectivityState.READY) resolve();
+        else if (state === connectivityState.TRANSIENT_FAILURE)
+          fail(this.#problem ?? 'the connection was refused');
+        else if (state === connectivityState.SHUTDOWN) fail('the client is closed');
+        else {
+          channel.watchConnectivityState(state, deadline, (error) => {
+            if (error === undefined) look();
+            else fail('no connection in time');
+          });
+        }
+      };
+      look();
+    });
+  }
+
+  /** One request, one answer. @throws QuorateError */
+  call<Request, Response>(
+    method: Method<Request, Response>,
+    request: Request,
+    timeoutMs: number,
+  ): Promise<Response> {
+    const { path, requestSerialize, responseDeserialize, isWrite } = method;
+    return new Promise((resolve, reject) => {
+      this.#requireConnection();
+      const call = this.#client.makeUnaryRequest(
+        path,
+        requestSerialize,
+        responseDeserialize,
+        request,
+        this.#metadata.clone(),
+        this.#within(timeoutMs),
+        (error, response) => {
+          if (error !== null) reject(toQuorateError(error, isWrite));
+          else resolve(response as Response);
+        },
+      );
+      if (this.#isProxied !== undefined) return;
+      call.once('metadata', (headers: Metadata) => {
+        this.#isProxied = ['server', 'via'].some((name) => headers.get(name).length > 0);
+      });
+    });
+  }
+
+  /**
+   * One request, many answers; whoever stops taking them ends the call, and so does a signal.
+   *
+   * @throws QuorateError
+   */
+  async *stream<Request, Response>(
+    method: Method<Request, Response>,
+    request: Request,
+    { timeoutMs, signal }: StreamOptions = {},
+  ): AsyncIterable<Response> {
+    const { path, requestSerialize, responseDeserialize, isWrite } = method;
+    this.#requireConnection();
+    const stream = this.#client.makeServerStreamRequest(
+      path,
+      requestSerialize,
+      responseDeserialize,
+      request,
+      this.#metadata.clone(),
+      this.#within(timeoutMs),
+    );
+    const cancel = () => stream.cancel();
+    signal?.addEventListener('abort', cancel);
+    try {
+      if (signal?.aborted) cancel();
+      for await (const answer of stream) yield answer as Response;
+    } catch (error: unknown) {
+      throw toQuorateError(error as ServiceError, isWrite);
+    } finally {
+      signal?.removeEventListener('abort', cancel);
+      cancel();
+    }
+  }
+
+  /** Many requests and answers on one stream, whose messages are the caller's business. */
+  openPipeline(events: PipelineEvents): PipelineStream {
+    if (this.#isProxied !== true) return this.#openStream(events);
+    return new RotatingPipeline(this.#clock, (each) => this.#openStream(each), events);
+  }
+
+  #openStream(events: PipelineEvents): HalfClosableStream {
+    if (this.#isSpent) {
+      queueMicrotask(() => events.onEnd(undefined));
+      return { write: () => false, cancel: () => undefined, end: () => undefined };
+    }
+    const { path, requestSerialize, responseDeserialize } = methods.pipeline;
+    const stream = this.#client.makeBidiStreamRequest(
+      path,
+      requestSerialize,
+      responseDeserialize,
+      this.#metadata.clone(),
+    );
+    stream.on('data', (message: Buffer) => events.onMessage(message));
+    stream.on('drain', () => events.onDrain());
+    // The status says the same.
+    stream.on('error', () => undefined);
+    stream.on('status', ({ code, details }: StatusObject) => {
+      const reason = connectionProblem(details);
+      const isUntouched = code === 0 || isRefusedStream(details);
+      events.onEnd(isUntouched ? undefined : new QuorateError('CONNECTION_FAILED', { reason }));
+    });
+    return {
+      write: (message) => stream.write(message),
+      cancel: () => stream.cancel(),
+      end: () => stream.end(),
+    };
+  }
+
+  /** Ends the connection; calls in flight end with CANCELLED or UNAVAILABLE. */
+  close(): void {
+    this.#client.close();
+  }
+
+  /** A disconnected gRPC channel stays idle until a call makes it reconnect. */
+  get #isSpent(): boolean {
+    if (!this.#isSingleUse) return false;
+    return this.#client.getChannel().getConnectivityState(false) !== connectivityState.READY;
+  }
+
+  #requireConnection(): void {
+    if (!this.#isSpent) return;
+    const details = { target: this.target, mayHaveApplied: false, reason: 'connection closed' };
+    throw new QuorateError('CONNECTION_FAILED', details);
+  }
+
+  #within(timeoutMs = Number.POSITIVE_INFINITY): CallOptions & { deadline: number } {
+    return { deadline: this.#clock.realtimeMs() + timeoutMs };
+  }
+}
+
+function toQuorateError(error: ServiceError, isWrite: boolean): QuorateError {
+  if (error.metadata === undefined) return QuorateError.from(error);
+  const [details] = error.metadata.get(statusDetailsKey);
+  const encoded = Buffer.isBuffer(details) ? details : undefined;
+  return errorFromWire(error.code, error.details, encoded, isWrite);
+}

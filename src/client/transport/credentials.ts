@@ -1,0 +1,103 @@
+import type { X509Certificate } from 'node:crypto';
+import { isIP } from 'node:net';
+import { ChannelCredentials, Metadata } from '@grpc/grpc-js';
+import { QuorateError } from '../../base/quorate-error.ts';
+import { loadClientIdentity } from '../../tls/client-identity.ts';
+import type { IdentityFiles } from '../../tls/identity-files.ts';
+import { type Proof, secured } from '../../tls/proof.ts';
+import { SecureCredentials } from '../../tls/secure-credentials.ts';
+
+/** How a client authenticates itself and the nodes. `certificate` or `tlsCa` enables TLS. */
+export interface Credentials extends IdentityFiles {
+  /** The cluster that node certificates must name; by default the one in the client's certificate. */
+  readonly tlsCluster?: string | undefined;
+  /**
+   * The host name of a proxy that terminates TLS. The client sends it as SNI, and accepts a certificate
+   * for this name from a trusted CA in place of a node certificate.
+   */
+  readonly tlsServerName?: string | undefined;
+  /** The API token that `quorate user add` printed. */
+  readonly secret?: string | undefined;
+}
+
+const credentialNames = [
+  'certificate',
+  'tlsKey',
+  'tlsCa',
+  'tlsCluster',
+  'tlsServerName',
+  'secret',
+] as const satisfies readonly (keyof Credentials)[];
+
+/** Picks the credentials that are set in a larger set of options. */
+export function credentialsOf(options: Credentials): Partial<Record<keyof Credentials, string>> {
+  const given = credentialNames.filter((name) => options[name] !== undefined);
+  return Object.fromEntries(given.map((name) => [name, options[name]]));
+}
+
+/**
+ * @param onProblem receives the reason for each failed TLS handshake.
+ * @throws QuorateError CONFIGURATION for unusable files or options.
+ */
+export function channelCredentials(
+  credentials: Credentials,
+  onProblem: (reason: string) => void,
+): ChannelCredentials {
+  const { certificate, tlsCa, tlsServerName } = credentials;
+  if (certificate === undefined && tlsCa === undefined) {
+    const [option] = Object.keys(credentialsOf(credentials));
+    if (option === undefined) return ChannelCredentials.createInsecure();
+    const problem =
+      option === 'secret' ? 'a secret is only sent over TLS' : `${option} requires TLS`;
+    const message = `${problem}: name the certificate of the cluster too`;
+    throw new QuorateError('CONFIGURATION', { mayHaveApplied: false }, message);
+  }
+  // Report unusable files to the caller now, instead of as a retryable connection failure.
+  loadClientIdentity(credentials);
+  return new SecureCredentials(async (socket, host) => {
+    try {
+      const identity = loadClientIdentity(credentials);
+      const cluster = credentials.tlsCluster ?? identity.own?.name?.cluster;
+      const verify = (proof: Proof, verified: X509Certificate | undefined): string | undefined =>
+        proof.name === undefined && verified !== undefined
+          ? proxyProblem(verified, tlsServerName)
+          : nodeProblem(proof, cluster);
+      return {
+        socket: await secured(socket, identity, verify, tlsServerName ?? host),
+        secure: true,
+      };
+    } catch (error: unknown) {
+      onProblem(error instanceof Error ? error.message : String(error));
+      throw error;
+    }
+  });
+}
+
+/** The metadata that every call carries. */
+export function callMetadata({ secret }: Credentials): Metadata {
+  const metadata = new Metadata();
+  if (secret !== undefined) metadata.set('authorization', `Bearer ${secret}`);
+  return metadata;
+}
+
+function nodeProblem(proof: Proof, expectedCluster: string | undefined): string | undefined {
+  if (proof.name === undefined) return `it is not a node of this cluster: ${proof.problem}`;
+  const { cluster, kind, name } = proof.name;
+  if (kind !== 'node') return `its certificate belongs to the user ${name}, not to a node`;
+  if (cluster !== (expectedCluster ?? cluster)) {
+    return `its certificate is for cluster ${cluster}, but this client expects ${expectedCluster} (--tls-cluster)`;
+  }
+  return proof.isOld ? `the certificate of ${name} has expired: renew it` : undefined;
+}
+
+function proxyProblem(
+  certificate: X509Certificate,
+  serverName: string | undefined,
+): string | undefined {
+  if (serverName === undefined) {
+    return 'its certificate does not name a node; for a proxy that terminates TLS, set --tls-server-name (tlsServerName)';
+  }
+  const match =
+    isIP(serverName) === 0 ? certificate.checkHost(serverName) : certificate.checkIP(serverName);
+  return match === undefined ? `its certificate is not valid for ${serverName}` : undefined;
+}

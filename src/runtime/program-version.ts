@@ -1,7 +1,0 @@
-import { readFileSync } from 'node:fs';
-
-/** The version of this program, as its package has it. */
-export function programVersion(): string {
-  const manifest = readFileSync(new URL('../../../package.json', import.meta.url), 'utf8');
-  return (JSON.parse(manifest) as { version: string }).version;
-}

@@ -1,0 +1,52 @@
+import { asBuffer, compareBytes } from '../../../base/bytes.ts';
+import { QuorateError } from '../../../base/quorate-error.ts';
+import { commonRange, type KeyRange, rangeOfPrefix } from '../../../model/key-range.ts';
+import { formatKey } from '../../config/key-spelling.ts';
+import type { KeyVerb, User } from '../../config/users-file.ts';
+
+/** What a user may do with which keys. */
+
+export function mayUse({ isAdmin, prefixes }: User, verb: KeyVerb, key: Uint8Array): boolean {
+  return isAdmin || prefixes[verb].some((prefix) => startsWith(key, prefix));
+}
+
+/** @throws QuorateError PERMISSION_DENIED that names what is missing. */
+export function requireKey(user: User, verb: KeyVerb, key: Uint8Array): void {
+  if (!mayUse(user, verb, key)) throw missing(user, verb, key);
+}
+
+/** The parts of a range that a user may read, in the order of their keys; none overlap. */
+export function readableParts({ isAdmin, prefixes }: User, range: KeyRange): readonly KeyRange[] {
+  if (isAdmin) return [range];
+  const widest = prefixes.read.filter(
+    (prefix, index, all) =>
+      !all.some((other, at) => {
+        const isSame = compareBytes(other, prefix) === 0;
+        return isSame ? at < index : startsWith(prefix, other);
+      }),
+  );
+  return [...widest]
+    .sort(compareBytes)
+    .flatMap((prefix) => commonRange(range, rangeOfPrefix(prefix)) ?? []);
+}
+
+/** The error for a user who lacks a verb, for keys that begin with a prefix. */
+export function missing({ name }: User, verb: string, prefix?: Uint8Array): QuorateError {
+  const details = { mayHaveApplied: false, user: name, verb };
+  if (prefix === undefined) {
+    return new QuorateError(
+      'PERMISSION_DENIED',
+      details,
+      `${name} needs the role ${verb} for that`,
+    );
+  }
+  const shown = prefix.length === 0 ? '' : formatKey(prefix);
+  const keys = shown === '' ? 'all keys' : `keys that begin with "${shown}"`;
+  const message = `${name} may not ${verb} ${keys}: a role in the users file can allow it`;
+  return new QuorateError('PERMISSION_DENIED', { ...details, prefix: shown }, message);
+}
+
+function startsWith(key: Uint8Array, prefix: Uint8Array): boolean {
+  if (key.length < prefix.length) return false;
+  return asBuffer(key).compare(prefix, 0, prefix.length, 0, prefix.length) === 0;
+}

@@ -1,0 +1,61 @@
+import { logVerbosity, setLogVerbosity } from '@grpc/grpc-js';
+import { HealthImplementation } from 'grpc-health-check';
+import { requestBytesMax } from '../../../base/limits.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import { bindMethods } from './bind-methods.ts';
+import type { HandlerComponents } from '../request/call-context.ts';
+import { createServer } from './create-server.ts';
+import { DirectCalls } from './direct-calls.ts';
+import type { EngineHealth, EngineService } from '../request/engine.ts';
+import { Pipelines } from './pipeline-handlers.ts';
+import { addReflection } from './reflection.ts';
+
+/** The health service that says whether the node takes requests. */
+const readyService = 'quorate.v1.KeyValueService';
+/** The health service that says whether membership is up to date. */
+const membershipService = 'quorate.v1.Membership';
+
+/** What a node offers its clients over gRPC: the methods of the contract, health and reflection. */
+export interface GrpcServerComponents extends HandlerComponents {
+  readonly clock: Clock;
+  readonly engine: EngineService;
+}
+
+export class GrpcServer {
+  readonly #pipelines: Pipelines;
+  readonly #health = new HealthImplementation({
+    '': 'SERVING',
+    [readyService]: 'NOT_SERVING',
+    [membershipService]: 'NOT_SERVING',
+  });
+  readonly server = createServer({ 'grpc.max_receive_message_length': requestBytesMax });
+  readonly direct: DirectCalls;
+
+  constructor(components: GrpcServerComponents) {
+    // Failures are reported as errors; the library would print them too.
+    setLogVerbosity(logVerbosity.NONE);
+    const { engine } = components;
+    this.#pipelines = new Pipelines({ ...components, handlers: engine.handlers });
+    const { server } = this;
+    const unary = bindMethods(server, components, engine.handlers, this.#pipelines.accept);
+    this.direct = new DirectCalls(components.transportClock, unary);
+    this.#health.addToServer(this.server);
+    addReflection(this.server);
+    this.#tellHealth(engine.health);
+    engine.onHealth((health) => this.#tellHealth(health));
+  }
+
+  /** Ends each pipeline once the calls taken from it are answered; new ones end at once. */
+  stopPipelines(): void {
+    this.#pipelines.stop();
+  }
+
+  #tellHealth({ isReady, isMembershipCurrent }: EngineHealth): void {
+    this.#health.setStatus(readyService, servingIf(isReady));
+    this.#health.setStatus(membershipService, servingIf(isMembershipCurrent));
+  }
+}
+
+function servingIf(isServing: boolean): 'SERVING' | 'NOT_SERVING' {
+  return isServing ? 'SERVING' : 'NOT_SERVING';
+}

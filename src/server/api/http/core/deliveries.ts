@@ -1,0 +1,39 @@
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
+import { Delivery, type Outbox } from '../../request/outbox.ts';
+import { peerOf } from '../../request/peer-of.ts';
+
+/** What waits to be sent over plain HTTP, until it is taken or its connection ends. */
+export class Deliveries {
+  readonly #outbox: Outbox;
+  /**
+   * Node says nothing of answers that were still behind others when their connection ended: only the
+   * connection does.
+   */
+  readonly #open = new WeakMap<Socket, Set<Delivery>>();
+
+  constructor(outbox: Outbox) {
+    this.#outbox = outbox;
+  }
+
+  open({ socket }: IncomingMessage, response: ServerResponse): Delivery {
+    const peer = peerOf(socket);
+    const delivery = new Delivery({ getPeer: () => peer });
+    const all = this.#open.get(socket) ?? this.#watch(socket);
+    all.add(delivery);
+    response.on('close', () => {
+      all.delete(delivery);
+      this.#outbox.close(delivery);
+    });
+    return delivery;
+  }
+
+  #watch(socket: Socket): Set<Delivery> {
+    const all = new Set<Delivery>();
+    this.#open.set(socket, all);
+    socket.on('close', () => {
+      for (const delivery of all) this.#outbox.close(delivery);
+    });
+    return all;
+  }
+}

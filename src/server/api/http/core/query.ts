@@ -1,0 +1,98 @@
+import { encodeText } from '../../../../base/bytes.ts';
+import { QuorateError } from '../../../../base/quorate-error.ts';
+import {
+  type ConsistencyLevel,
+  consistencyLevels,
+  defaultConsistencyLevel,
+  parseConsistencyLevel,
+} from '../../../../model/consistency-level.ts';
+import { parseDuration } from '../../../../model/duration.ts';
+import { parseKey } from '../../../config/key-spelling.ts';
+import { checkKeyLength } from '../../../../wire/key-form.ts';
+import { wholeTtl } from '../../../../wire/ttl-form.ts';
+
+/** What stands behind the `?` of a path, by name. */
+export type Query = ReadonlyMap<string, string>;
+
+/**
+ * Reads a query strictly: what was misspelt must not be left out in silence.
+ *
+ * @param known the names that the path takes; any without it.
+ * @throws QuorateError INVALID_ARGUMENT naming the parameter.
+ */
+export function parseQuery(text: string, known: readonly string[] | undefined): Query {
+  const query = new Map<string, string>();
+  for (const part of text.split('&')) {
+    if (part === '') continue;
+    const [name = '', ...rest] = part.split('=').map((piece) => decode(piece));
+    if (known !== undefined && !known.includes(name)) {
+      const taken = known.length === 0 ? 'none' : known.join(', ');
+      throw QuorateError.invalid(
+        name,
+        `there is no parameter "${name}" here; this path takes ${taken}`,
+      );
+    }
+    if (query.has(name)) throw QuorateError.invalid(name, `${name} is given twice`);
+    query.set(name, rest.join('='));
+  }
+  return query;
+}
+
+function decode(piece: string): string {
+  try {
+    return decodeURIComponent(piece.replaceAll('+', ' '));
+  } catch {
+    throw QuorateError.invalid('query', `"${piece}" is not UTF-8 in percent-encoding`);
+  }
+}
+
+/** The level in `consistency`. @throws QuorateError INVALID_CONSISTENCY */
+export function levelIn(query: Query): ConsistencyLevel {
+  const text = query.get('consistency');
+  if (text === undefined) return defaultConsistencyLevel;
+  const level = parseConsistencyLevel(text);
+  if (level !== undefined) return level;
+  const message = `consistency "${text}" is unknown: use ${consistencyLevels.join(', ')}`;
+  throw QuorateError.invalid('consistency', message, 'INVALID_CONSISTENCY');
+}
+
+/** The life in `ttl`, in milliseconds. @throws QuorateError INVALID_TTL */
+export function ttlIn(query: Query): number | undefined {
+  const text = query.get('ttl');
+  if (text === undefined) return undefined;
+  let ttlMs: number;
+  try {
+    ttlMs = parseDuration(text);
+  } catch (error: unknown) {
+    throw QuorateError.invalid('ttl', QuorateError.from(error).message, 'INVALID_TTL');
+  }
+  return wholeTtl(ttlMs);
+}
+
+/** A switch, which is off when left out. @throws QuorateError INVALID_ARGUMENT */
+export function switchIn(query: Query, name: string): boolean {
+  const text = query.get(name) ?? 'false';
+  if (text === 'true' || text === 'false') return text === 'true';
+  throw QuorateError.invalid(name, `${name} is "${text}": it must be true or false`);
+}
+
+/** A whole number from 1 up to a limit. @throws QuorateError INVALID_ARGUMENT */
+export function wholeIn(query: Query, name: string, max: number): number | undefined {
+  const text = query.get(name);
+  if (text === undefined) return undefined;
+  const number = /^\d{1,9}$/.test(text) ? Number(text) : 0;
+  if (number >= 1 && number <= max) return number;
+  throw QuorateError.invalid(name, `${name} is "${text}": it must be from 1 to ${max}`);
+}
+
+/** A key or prefix, as text or `hex:00ff`. @throws QuorateError INVALID_KEY */
+export function keyIn(query: Query, name: string): Uint8Array | undefined {
+  const text = query.get(name);
+  if (text === undefined || text === '') return undefined;
+  try {
+    const key = parseKey(text);
+    return checkKeyLength(name, typeof key === 'string' ? encodeText(key) : key);
+  } catch (error: unknown) {
+    throw QuorateError.invalid(name, QuorateError.from(error).message, 'INVALID_KEY');
+  }
+}

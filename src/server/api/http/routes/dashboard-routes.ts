@@ -1,0 +1,51 @@
+import type { CallContext } from '../../../../model/request.ts';
+import { clusterAnswer } from '../../../../wire/cluster-form.ts';
+import type { EngineService } from '../../request/engine.ts';
+import { jsonAnswer, type Route } from '../core/route.ts';
+import type { ActivityHistory } from '../../metrics/activity-history.ts';
+import { dashboardState } from './dashboard-state.ts';
+import { assetFile, pageFile } from './page-files.ts';
+
+interface DashboardComponents {
+  readonly engine: EngineService;
+  readonly activity: Pick<ActivityHistory, 'samplesAfter'>;
+}
+
+/** The dashboard: a page, the files it needs, and what it asks for once a second. */
+export function dashboardRoutes({ engine, activity }: DashboardComponents): readonly Route[] {
+  const stateAfter = async (timeMs: number, context: CallContext) => {
+    const response = await engine.handlers.describeCluster({}, context);
+    return dashboardState(clusterAnswer(response), activity.samplesAfter(timeMs));
+  };
+  return [
+    {
+      method: 'GET',
+      path: '/',
+      summary: 'the dashboard in a browser, its first sentence in a terminal',
+      answers: { 200: 'The page, or a line of text for those who do not ask for HTML.' },
+      handle: async ({ headers, context }) => {
+        if (headers.accept?.includes('text/html')) return pageFile(headers);
+        const { state, effect } = (await stateAfter(0, context)).headline;
+        const type = { 'content-type': 'text/plain; charset=utf-8', vary: 'accept' };
+        return { status: 200, headers: type, body: `${state}: ${effect}\n` };
+      },
+    },
+    {
+      method: 'GET',
+      path: '/dashboard/state',
+      summary: 'what the dashboard shows',
+      parameters: ['after'],
+      answers: { 200: 'The cluster, and the seconds that began after a time in milliseconds.' },
+      handle: async ({ query, context, user }) =>
+        jsonAnswer(200, { ...(await stateAfter(Number(query.get('after') ?? 0), context)), user }),
+    },
+    {
+      method: 'GET',
+      path: '/dashboard/{file}',
+      summary: 'the files of the dashboard',
+      isPublic: true,
+      answers: { 200: 'The file.' },
+      handle: ({ rest, headers }) => assetFile(rest, headers),
+    },
+  ];
+}

@@ -1,0 +1,98 @@
+import { requestBytesMax } from '../../../../base/limits.ts';
+import { QuorateError } from '../../../../base/quorate-error.ts';
+import { defaultConsistencyLevel } from '../../../../model/consistency-level.ts';
+import type { ReadResult } from '../../../../model/request.ts';
+import type { Value } from '../../../../model/versioned-value.ts';
+import { type KeySpelling, keyFromWire, spellingToWire } from '../../../../wire/key-form.ts';
+import { plainFromWire, valueFromWire, valueToWire } from '../../../../wire/value-form.ts';
+import { refusal } from '../core/errors.ts';
+import { parseJsonBody } from '../core/json-body.ts';
+import type { KeyHandlers } from './key-routes.ts';
+import { type HttpAnswer, jsonAnswer, type Route } from '../core/route.ts';
+
+/**
+ * `/put`, `/get` and `/delete`: the endpoints of the hash-ring store that Quorate succeeds, so that its
+ * clients go on working. All at QUORUM.
+ */
+export function hashRingRoutes(handlers: KeyHandlers): readonly Route[] {
+  const summary = 'as the hash-ring store has it';
+  return [
+    {
+      method: 'POST',
+      path: '/put',
+      summary: `${summary}, with {"key": …, "value": …}`,
+      answers: { 200: 'The key and the value.' },
+      bodyBytesMax: requestBytesMax,
+      bodySchema: pairSchema,
+      handle: async ({ body, context }) => {
+        const { key, value } = parsePair(body);
+        const put = { ...baseOf(key), value: storedValue(value) };
+        await handlers.put({ kind: 'put', ...put }, context);
+        return jsonAnswer(200, { key, value });
+      },
+    },
+    {
+      method: 'GET',
+      path: '/get',
+      summary,
+      parameters: ['key'],
+      answers: { 200: 'The key and the value.' },
+      handle: async ({ query, context }) => {
+        const key = query.get('key') ?? '';
+        const result = await handlers.get({ kind: 'get', ...baseOf(key) }, context);
+        return pairAnswer(key, (result as ReadResult).record?.value);
+      },
+    },
+    {
+      method: 'DELETE',
+      path: '/delete',
+      summary,
+      parameters: ['key'],
+      answers: { 200: 'The key.' },
+      handle: async ({ query, context }) => {
+        const key = query.get('key') ?? '';
+        await handlers.delete({ kind: 'delete', ...baseOf(key), value: undefined }, context);
+        return jsonAnswer(200, { key });
+      },
+    },
+  ];
+}
+
+const pairSchema = {
+  type: 'object',
+  required: ['key', 'value'],
+  properties: { key: { type: ['string', 'integer'], minLength: 1 }, value: {} },
+  additionalProperties: false,
+};
+
+function baseOf(key: KeySpelling) {
+  const bytes = keyFromWire(spellingToWire(key));
+  return { key: bytes, level: defaultConsistencyLevel, isExplained: false };
+}
+
+function storedValue(value: unknown): Value {
+  return valueFromWire(
+    typeof value === 'string' ? { $case: 'value', value } : { $case: 'json', value },
+  );
+}
+
+function pairAnswer(key: string, value: Value | undefined): HttpAnswer {
+  const plain = value && plainFromWire(valueToWire(value));
+  if (plain === undefined) return refusal(404, 'NOT_FOUND', 'the key has no value');
+  if (plain.kind === 'text') return jsonAnswer(200, { key, value: plain.text });
+  if (plain.kind === 'json') return jsonAnswer(200, { key, value: plain.json });
+  const message = `the value is bytes, which JSON does not have: GET /v1/keys/${encodeURIComponent(key)}`;
+  return refusal(406, 'UNIMPLEMENTED', message);
+}
+
+/** A key and a value in JSON. @throws QuorateError INVALID_ARGUMENT */
+function parsePair(body: Buffer): { readonly key: string | number; readonly value: unknown } {
+  const { key, value, ...others } = { ...(parseJsonBody(body) as object) } as Record<
+    string,
+    unknown
+  >;
+  const isPair = value !== undefined && Object.keys(others).length === 0;
+  if (isPair && (typeof key === 'string' || typeof key === 'number')) return { key, value };
+  const message = 'the body must be {"key": "a text or a number", "value": "anything"}';
+  throw new QuorateError('INVALID_ARGUMENT', { mayHaveApplied: false }, message);
+}

@@ -1,0 +1,181 @@
+import { decodeText } from '../../../../base/bytes.ts';
+import { valueBytesMax } from '../../../../base/limits.ts';
+import { QuorateError } from '../../../../base/quorate-error.ts';
+import { type Condition, holds } from '../../../../model/condition.ts';
+import type {
+  ConditionalResult,
+  ReadResult,
+  WriteRequest,
+  WriteResult,
+} from '../../../../model/request.ts';
+import { formatVersion, type Version } from '../../../../model/version.ts';
+import type { Value, ValueKind } from '../../../../model/versioned-value.ts';
+import { formatTime } from '../../../../runtime/format-time.ts';
+import { checkLevel } from '../../../../wire/conditional-form.ts';
+import { keyFromPath } from '../../../../wire/key-form.ts';
+import { valueFromJsonText } from '../../../../wire/value-form.ts';
+import type { Handlers } from '../../request/engine.ts';
+import { conditionsIn, etagOf, listsVersion } from './conditions.ts';
+import { refusal } from '../core/errors.ts';
+import { keyIn, levelIn, ttlIn } from '../core/query.ts';
+import type { HttpAnswer, HttpRequest, Route } from '../core/route.ts';
+
+/** What reads and writes single keys. */
+export type KeyHandlers = Pick<Handlers, 'get' | 'put' | 'delete'>;
+
+/**
+ * `/v1/keys/KEY`: a value as it is, under a path of its own. It is a second spelling of Get, Put and
+ * Delete, for `curl`, browsers and scripts.
+ */
+export function keyRoutes(handlers: KeyHandlers): readonly Route[] {
+  const shared = { path: '/v1/keys/{key}', summary: 'a value as it is' };
+  return [
+    {
+      ...shared,
+      method: 'GET',
+      parameters: ['consistency', 'key'],
+      answers: {
+        200: 'The value. `ETag` is its version.',
+        304: 'The version is the one in `If-None-Match`.',
+      },
+      handle: async (request) => {
+        const base = baseOf(request);
+        const result = await handlers.get({ kind: 'get', ...base }, request.context);
+        return readAnswer(request, result as ReadResult);
+      },
+    },
+    {
+      ...shared,
+      method: 'PUT',
+      parameters: ['consistency', 'ttl', 'key'],
+      bodyBytesMax: valueBytesMax,
+      answers: {
+        201: 'The value is stored, and the key was absent, as `If-None-Match: *` demands.',
+        204: 'The value is stored. `ETag` is its version.',
+      },
+      handle: (request) => {
+        const written = { value: valueIn(request), ttlMs: ttlIn(request.query) };
+        return write(handlers, 'put', request, written);
+      },
+    },
+    {
+      ...shared,
+      method: 'DELETE',
+      parameters: ['consistency', 'key'],
+      answers: { 204: 'The key is deleted, or was absent.' },
+      handle: (request) => write(handlers, 'delete', request, { value: undefined }),
+    },
+  ];
+}
+
+async function write(
+  handlers: KeyHandlers,
+  kind: 'put' | 'delete',
+  request: HttpRequest,
+  written: Pick<WriteRequest, 'value' | 'ttlMs'>,
+): Promise<HttpAnswer> {
+  const base = baseOf(request);
+  const conditions = conditionsIn(request);
+  if (conditions === undefined) {
+    const result = await handlers[kind]({ kind, ...base, ...written }, request.context);
+    return { status: 204, headers: { etag: etagOf((result as WriteResult).version) } };
+  }
+  checkLevel(base.level);
+  const untried = [...conditions];
+  for (let condition = untried.shift(); condition !== undefined; ) {
+    const change = { kind: 'write', condition, ...written } as const;
+    const result = (await handlers[kind](
+      { kind, ...base, change },
+      request.context,
+    )) as ConditionalResult;
+    // A failed attempt reports the current version, so only that one of the other tags is worth trying.
+    const current = result.isApplied ? undefined : result.current.record?.version;
+    const index = untried.findIndex((other) => holds(other, current, undefined, undefined));
+    if (result.isApplied || index === -1) return conditionalAnswer(condition, result);
+    [condition] = untried.splice(index, 1);
+  }
+  return refusal(412, unmet, 'If-Match contains no ETag that this store issued');
+}
+
+function conditionalAnswer({ kind }: Condition, result: ConditionalResult): HttpAnswer {
+  if (result.isApplied) {
+    const { version, value } = result.record;
+    const isCreated = kind === 'absent' && value !== undefined;
+    return { status: isCreated ? 201 : 204, headers: { etag: etagOf(version) } };
+  }
+  const { record } = result.current;
+  if (record?.value === undefined) return refusal(412, unmet, 'the key has no value');
+  return versionMismatch(record.version);
+}
+
+function versionMismatch(version: Version): HttpAnswer {
+  const headers = { etag: etagOf(version) };
+  const message = `the key has a value of version ${formatVersion(version)}`;
+  return refusal(412, unmet, message, { headers });
+}
+
+const unmet = 'CONDITION_NOT_MET';
+
+function baseOf({ rest, query }: HttpRequest) {
+  // Proxies and URL parsers rewrite `//` and `..` in a path, so the key may also come in the query.
+  const key = keyIn(query, 'key');
+  if (key !== undefined && rest !== '')
+    throw QuorateError.invalid('key', 'give the key in the path or in the query, not in both');
+  return { key: key ?? keyFromPath(rest), level: levelIn(query), isExplained: false };
+}
+
+/** Never `text/html`: what anybody may store must not run as a part of the dashboard. */
+const contentTypes: Readonly<Record<ValueKind, string>> = {
+  text: 'text/plain; charset=utf-8',
+  json: 'application/json',
+  bytes: 'application/octet-stream',
+};
+
+function readAnswer(request: HttpRequest, { record, expireTimeMs }: ReadResult): HttpAnswer {
+  if (record?.value === undefined) return refusal(404, 'NOT_FOUND', 'the key has no value');
+  const { kind, bytes } = record.value;
+  const headers = {
+    etag: etagOf(record.version),
+    ...(expireTimeMs !== undefined && { 'quorate-expire-time': formatTime(expireTimeMs) }),
+  };
+  const { 'if-match': match = '*', 'if-none-match': noneMatch } = request.headers;
+  if (!listsVersion(match, record.version)) return versionMismatch(record.version);
+  if (listsVersion(noneMatch, record.version)) return { status: 304, headers };
+  return { status: 200, headers: { ...headers, 'content-type': contentTypes[kind] }, body: bytes };
+}
+
+/** What `curl -d` says of anything, and what it says with `-T`. */
+const saysNothing: readonly string[] = ['application/x-www-form-urlencoded', ''];
+
+/** Charsets whose bytes can be valid UTF-8 while meaning different text. */
+const lookalikeCharset = /;\s*charset="?(utf-?(7|16|32)|ucs-?[24]|unicode(?!-1-1-utf-8)|iso-2022)/i;
+
+/** The value in the body, of the kind that its type names. @throws QuorateError INVALID_VALUE */
+function valueIn({ mediaType, headers, body: bytes }: HttpRequest): Value {
+  // curl -C 500 -T FILE sends the rest of a file, which would become the whole value.
+  if (headers['content-range'] !== undefined) {
+    throw invalidValue('a value is written as a whole: send all of it, without Content-Range');
+  }
+  if (mediaType === 'multipart/form-data') {
+    throw invalidValue(
+      'a form would be stored with its boundaries: send the value alone, as curl -T does',
+    );
+  }
+  if (/^application\/(.+\+)?json$/.test(mediaType)) return valueFromJsonText(bytes);
+  const isText = mediaType.startsWith('text/');
+  if (!isText && !saysNothing.includes(mediaType)) return { kind: 'bytes', bytes };
+  const isUtf8 =
+    decodeText(bytes) !== undefined && !lookalikeCharset.test(headers['content-type'] ?? '');
+  // Files of bytes may happen to be UTF-8, but hardly without a zero.
+  if (isUtf8 && (isText || !bytes.includes(0))) {
+    return { kind: 'text', bytes };
+  }
+  if (!isText) return { kind: 'bytes', bytes };
+  throw invalidValue(
+    `${mediaType} has to be UTF-8 here: send other text as application/octet-stream`,
+  );
+}
+
+function invalidValue(message: string): QuorateError {
+  return QuorateError.invalid('value', message, 'INVALID_VALUE');
+}

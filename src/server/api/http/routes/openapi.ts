@@ -1,0 +1,174 @@
+import { consistencyLevels } from '../../../../model/consistency-level.ts';
+import { contractSchemas, type Schema, type SchemaMethod } from '../core/contract-schemas.ts';
+import { detailsOf } from './openapi-details.ts';
+import { jsonAnswer, type Route } from '../core/route.ts';
+
+/**
+ * `/openapi.json`: what there is, for programs that make clients, forms and tests. The methods of the
+ * contract come from its descriptors, everything else from the table of routes.
+ */
+export function openapiRoute(routes: readonly Route[]): Route {
+  let answer: ReturnType<typeof jsonAnswer> | undefined;
+  return {
+    method: 'GET',
+    path: '/openapi.json',
+    summary: 'all of this as OpenAPI 3.1',
+    isPublic: true,
+    answers: { 200: 'This document.' },
+    handle: () => {
+      answer ??= jsonAnswer(200, openapiDocument(routes));
+      return answer;
+    },
+  };
+}
+
+/** The document about these routes. */
+function openapiDocument(routes: readonly Route[]): unknown {
+  const { methods, schemas } = contractSchemas();
+  const paths: Record<string, Record<string, unknown>> = {};
+  for (const method of methods) paths[method.path] = { post: methodOperation(method) };
+  for (const route of routes) {
+    if (route.path.endsWith('/{method}')) continue;
+    paths[route.path] = { ...paths[route.path], [route.method.toLowerCase()]: operation(route) };
+  }
+  return {
+    openapi: '3.1.0',
+    info: {
+      title: 'Quorate',
+      version: 'v1',
+      license: { name: 'MIT', identifier: 'MIT' },
+      description: 'A replicated key-value store. Every node answers all of this at its one port.',
+    },
+    // Relative to this document, so that it is also right under a proxy's path prefix.
+    servers: [{ url: '.' }],
+    // The empty requirement covers clusters without users, and client certificates.
+    security: [{ bearer: [] }, { basic: [] }, {}],
+    paths,
+    components: {
+      securitySchemes: {
+        bearer: {
+          type: 'http',
+          scheme: 'bearer',
+          description: 'The API token from `quorate user add`.',
+        },
+        basic: {
+          type: 'http',
+          scheme: 'basic',
+          description: 'The user name, with the API token as password.',
+        },
+      },
+      schemas: { ...schemas, Error: errorSchema },
+      responses: {
+        Error: {
+          description: 'It was not done, or not for certain.',
+          content: jsonOf({ $ref: '#/components/schemas/Error' }),
+        },
+      },
+    },
+  };
+}
+
+const jsonOf = (schema: Schema) => ({ 'application/json': { schema } });
+const failed = { $ref: '#/components/responses/Error' };
+const errorResponses = { '4XX': failed, '5XX': failed };
+
+function methodOperation({ service, name, description, request, answer }: SchemaMethod): unknown {
+  return {
+    operationId: name,
+    tags: [service],
+    summary: description.replace(/[.:] .*/s, '.'),
+    description,
+    requestBody: { required: true, content: jsonOf(request) },
+    responses: {
+      200: { description: 'The answer.', content: jsonOf(answer) },
+      ...errorResponses,
+    },
+  };
+}
+
+function operation(route: Route): unknown {
+  const { method, path, summary, parameters = [], bodySchema, answers } = route;
+  const [, inPath] = /\{(.*)\}/.exec(path) ?? [];
+  const {
+    requestHeaders = [],
+    requestContent,
+    content,
+    responseHeaders: headers,
+  } = detailsOf(method, path);
+  const inQuery = parameters
+    .filter((name) => name !== inPath)
+    // A key is required unless a prefix can take its place.
+    .map((name) => ({
+      name,
+      in: 'query',
+      required: name === 'key' && !parameters.includes('prefix'),
+      ...queryParameters[name],
+    }));
+  const pathParameter = { name: inPath, in: 'path', required: true, schema: { type: 'string' } };
+  return {
+    summary,
+    parameters: [...(inPath === undefined ? [] : [pathParameter]), ...inQuery, ...requestHeaders],
+    ...(route.isPublic && { security: [] }),
+    ...(bodySchema !== undefined && {
+      requestBody: { required: true, content: jsonOf(bodySchema) },
+    }),
+    ...(requestContent && { requestBody: { content: requestContent } }),
+    responses: {
+      ...Object.fromEntries(
+        Object.entries(answers).map(([status, description]) => [
+          status,
+          { description, headers, ...(status === '200' && { content }) },
+        ]),
+      ),
+      ...errorResponses,
+    },
+  };
+}
+
+/** The parameters after a path, by name. */
+const queryParameters: Readonly<Record<string, Schema>> = {
+  after: {
+    description: 'Goes on behind this key; `next` in an answer has it.',
+    schema: { type: 'string' },
+  },
+  consistency: {
+    description: 'How many replicas must answer; QUORUM when left out.',
+    schema: { type: 'string', enum: consistencyLevels },
+  },
+  current: {
+    description: 'Whether to send first what is there.',
+    schema: { type: 'boolean', default: false },
+  },
+  key: { schema: { type: 'string', minLength: 1 } },
+  limit: {
+    description: 'How many keys at most.',
+    schema: { type: 'integer', minimum: 1, maximum: 1_000, default: 100 },
+  },
+  prefix: {
+    description:
+      'What the keys begin with: text, or `hex:` and hexadecimal digits. All keys when left out.',
+    schema: { type: 'string' },
+  },
+  reverse: {
+    description: 'From the last key to the first.',
+    schema: { type: 'boolean', default: false },
+  },
+  ttl: {
+    description: 'For how long the value is there, such as `90s`, `15m`, `1h` or `7d`.',
+    schema: { type: 'string', pattern: '^([0-9]+([.][0-9]+)?(ms|s|m|h|d))+$' },
+  },
+};
+
+const errorSchema = {
+  type: 'object',
+  required: ['code', 'reason', 'message', 'mayHaveApplied'],
+  properties: {
+    code: { type: 'string', description: 'The gRPC status, as Connect spells it.' },
+    reason: { type: 'string', description: 'What happened. Branch on this.' },
+    message: { type: 'string', description: 'The same for people.' },
+    mayHaveApplied: {
+      type: 'boolean',
+      description: 'Whether a write that failed may be visible, now or later.',
+    },
+  },
+};

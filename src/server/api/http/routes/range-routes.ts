@@ -1,0 +1,68 @@
+import { rangeBehind, rangeOfKey, rangeOfPrefix } from '../../../../model/key-range.ts';
+import { formatKey } from '../../../config/key-spelling.ts';
+import type { WatchQuery } from '../../../../model/range-request.ts';
+import type { Handlers } from '../../request/engine.ts';
+import { keyIn, levelIn, type Query, switchIn, wholeIn } from '../core/query.ts';
+import { type HttpRequest, jsonAnswer, type Route } from '../core/route.ts';
+import { type WatchEventComponents, watchEvents } from './watch-events.ts';
+
+const limitDefault = 100;
+const limitMax = 1_000;
+
+/**
+ * `/v1/keys` and `/v1/watch`: which keys there are, a page at a time, and what changes, as events that a
+ * browser takes up again by itself. Keys are spelled as on the command line: text, or `hex:00ff`.
+ */
+export function rangeRoutes(components: WatchEventComponents): readonly Route[] {
+  const { handlers } = components;
+  return [
+    {
+      method: 'GET',
+      path: '/v1/keys',
+      summary: 'the keys under a prefix, in pages',
+      parameters: ['prefix', 'limit', 'after', 'reverse', 'consistency'],
+      answers: { 200: 'The `keys`, in order, and the path of the `next` page if there is one.' },
+      handle: async (request) => jsonAnswer(200, await pageOf(handlers, request), 2),
+    },
+    {
+      method: 'GET',
+      path: '/v1/watch',
+      summary: 'what changes under a prefix, or of one key, as server-sent events',
+      parameters: ['prefix', 'key', 'current'],
+      answers: {
+        200: 'Events, each with a `WatchResponse` in JSON, until you close the connection.',
+      },
+      handle: (request) => ({
+        status: 200,
+        headers: { 'content-type': 'text/event-stream' },
+        body: watchEvents(components, watchedIn(request.query), request),
+      }),
+    },
+  ];
+}
+
+async function pageOf({ list }: Pick<Handlers, 'list'>, { query, context }: HttpRequest) {
+  const limit = wholeIn(query, 'limit', limitMax) ?? limitDefault;
+  const isReverse = switchIn(query, 'reverse');
+  const after = keyIn(query, 'after');
+  const all = rangeOfPrefix(keyIn(query, 'prefix') ?? new Uint8Array());
+  const range = after === undefined ? all : rangeBehind(all, after, isReverse);
+  // One more than wanted tells whether there is a next page.
+  const asked = { range, limit: limit + 1, isKeysOnly: true, isReverse, level: levelIn(query) };
+  const keys: string[] = [];
+  for await (const { entries } of list(asked, context)) {
+    keys.push(...entries.map(({ key }) => formatKey(key)));
+  }
+  const shown = keys.slice(0, limit);
+  if (keys.length <= limit) return { keys: shown };
+  const next = new URLSearchParams([...query]);
+  next.set('after', shown.at(-1) ?? '');
+  return { keys: shown, next: `/v1/keys?${next}` };
+}
+
+function watchedIn(query: Query): Omit<WatchQuery, 'position'> {
+  const key = keyIn(query, 'key');
+  const prefix = keyIn(query, 'prefix') ?? new Uint8Array();
+  const range = key === undefined ? rangeOfPrefix(prefix) : rangeOfKey(key);
+  return { range, includesCurrent: switchIn(query, 'current') };
+}

@@ -1,0 +1,41 @@
+import type { Logger } from '../../../../runtime/logger.ts';
+import { dashboardRoutes } from './dashboard-routes.ts';
+import type { EngineService } from '../../request/engine.ts';
+import type { ActivityHistory } from '../../metrics/activity-history.ts';
+import type { Metrics } from '../../metrics/metrics.ts';
+import { metricsRoute } from './metrics-route.ts';
+import { contractRoutes } from './contract-routes.ts';
+import { hashRingRoutes } from './hash-ring-routes.ts';
+import { healthRoutes } from './health-routes.ts';
+import { keyRoutes } from './key-routes.ts';
+import { openapiRoute } from './openapi.ts';
+import { rangeRoutes } from './range-routes.ts';
+import { reflectionRoutes } from './reflection-routes.ts';
+import type { Route } from '../core/route.ts';
+
+interface RouteComponents {
+  readonly engine: EngineService;
+  readonly logger: Logger;
+  readonly metrics: Pick<Metrics, 'text'> & {
+    readonly activity: Pick<ActivityHistory, 'samplesAfter'>;
+  };
+}
+
+/** All that a node answers over plain HTTP. */
+export function httpRoutes({ engine, logger, metrics }: RouteComponents): readonly Route[] {
+  const { handlers } = engine;
+  const routes = [
+    ...keyRoutes(handlers),
+    ...rangeRoutes({ handlers, logger }),
+    ...contractRoutes({ handlers, logger }),
+    ...hashRingRoutes(handlers),
+    ...healthRoutes(engine),
+    metricsRoute(metrics),
+  ];
+  return [
+    ...routes,
+    openapiRoute(routes),
+    ...reflectionRoutes(logger),
+    ...dashboardRoutes({ engine, activity: metrics.activity }),
+  ];
+}

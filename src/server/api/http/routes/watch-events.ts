@@ -1,0 +1,59 @@
+/**
+ * A watch as server-sent events. Each event's id is the point to resume from, which a browser sends back
+ * in `Last-Event-ID`. An id is never empty, because that would make the browser forget its position.
+ */
+import { asBuffer } from '../../../../base/bytes.ts';
+import type { WatchNews, WatchQuery } from '../../../../model/range-request.ts';
+import type { Logger } from '../../../../runtime/logger.ts';
+import { narrowed } from '../../request/call-context.ts';
+import type { Handlers } from '../../request/engine.ts';
+import { contractMethods } from './contract-method.ts';
+import type { HttpRequest } from '../core/route.ts';
+
+export interface WatchEventComponents {
+  readonly handlers: Handlers;
+  readonly logger: Logger;
+}
+
+/** The id of events within a snapshot. An interrupted snapshot cannot resume; it starts again. */
+const restartId = 'restart';
+
+/**
+ * Starts a watch. Later failures become an `error` event, after which a browser reconnects; after an
+ * HTTP error status it would give up.
+ *
+ * @throws QuorateError for a missing permission or an invalid `Last-Event-ID`.
+ */
+export function watchEvents(
+  { handlers, logger }: WatchEventComponents,
+  { range, includesCurrent }: Omit<WatchQuery, 'position'>,
+  { headers, context }: HttpRequest,
+): AsyncIterable<Uint8Array> {
+  const method = contractMethods(handlers).get('/quorate.v1.KeyValueService/Watch');
+  const lastId = String(headers['last-event-id'] ?? '');
+  let mustRestart = lastId === restartId;
+  const position = lastId === '' || mustRestart ? undefined : Buffer.from(lastId, 'base64url');
+  const responses = handlers.watch(
+    { range, position, includesCurrent: includesCurrent || mustRestart },
+    context,
+  );
+  let isResumable = position !== undefined;
+  const format = (response: WatchNews): string => {
+    isResumable = response.isCurrent || (isResumable && !response.isRestart);
+    const id = (isResumable && asBuffer(response.position).toString('base64url')) || restartId;
+    return `id: ${id}\ndata: ${method?.encode(response, true)}\n`;
+  };
+  return (async function* () {
+    try {
+      for await (const response of responses) {
+        yield Buffer.from(format(mustRestart ? { ...response, isRestart: true } : response));
+        mustRestart = false;
+      }
+    } catch (thrown: unknown) {
+      const { code: reason, message, retryable } = narrowed(thrown, logger);
+      yield Buffer.from(
+        `event: error\ndata: ${JSON.stringify({ reason, message, retryable })}\n\n`,
+      );
+    }
+  })();
+}

@@ -1,0 +1,90 @@
+/** Routes each HTTP/2 stream to the unary fast path, the gRPC library or the plain HTTP handler. */
+import type { RequestListener } from 'node:http';
+import {
+  constants,
+  type Http2Server,
+  type Http2Session,
+  type IncomingHttpHeaders,
+  type ServerHttp2Stream,
+} from 'node:http2';
+import type { Server } from '@grpc/grpc-js';
+import type { Clock } from '../../runtime/clock.ts';
+import { methods } from '../../wire/methods.ts';
+import type { DirectCalls } from './grpc/direct-calls.ts';
+import type { Passages } from './workers/passages.ts';
+import { normalizeTimeout } from './grpc/grpc-timeout.ts';
+import { Http2Keepalive } from './http2-keepalive.ts';
+import type { Inbox } from './request/inbox.ts';
+import { type PortTls, refuseWithoutTls } from './request/tls-sockets.ts';
+
+export interface Http2RouterComponents {
+  readonly clock: Clock;
+  readonly server: Server;
+  /** Fast path for unary calls; without it, `server` handles every gRPC call. */
+  readonly direct?: DirectCalls;
+  /** Handles plain HTTP requests of either version, including those that expect `100-continue`. */
+  readonly onRequest: RequestListener;
+  /** In a worker process: tunnels to the engine every request that `direct` does not handle. */
+  readonly passages?: Passages;
+  /** Memory quota for partly received gRPC messages; unlimited by default. */
+  readonly inbox?: Inbox;
+  /** Without it, the port accepts only plaintext. */
+  readonly tls?: PortTls | undefined;
+}
+
+type StreamListener = (
+  stream: ServerHttp2Stream,
+  headers: IncomingHttpHeaders,
+  ...rest: unknown[]
+) => void;
+
+const requestStreamPaths: readonly string[] = [
+  methods.pipeline.path,
+  '/quorate.internal.v1.PeerService/Connect',
+];
+const headerBytesMax = 64 * 1024;
+
+/**
+ * Takes over the streams of the gRPC library's newest HTTP/2 server, which would reject plain HTTP with
+ * 415. That server is private to the library; a test fails if an update moves it.
+ */
+export function routeHttp2Streams(components: Http2RouterComponents): void {
+  const { clock, direct, onRequest, inbox, tls, passages } = components;
+  const { http2Servers } = components.server as unknown as {
+    http2Servers: Map<Http2Server, unknown>;
+  };
+  const server = [...http2Servers.keys()].at(-1);
+  // Advertising the limit lets clients fail one call. Node would close the whole connection.
+  server?.updateSettings({ maxHeaderListSize: headerBytesMax });
+  const keepalives = new WeakMap<Http2Session, Http2Keepalive>();
+  server?.on('session', (session) => keepalives.set(session, new Http2Keepalive(clock, session)));
+  // Listening for requests makes Node add its own stream listener.
+  server?.on('request', onRequest as never).on('checkContinue', onRequest as never);
+  const [serveGrpc, servePlain] = server?.listeners('stream') ?? [];
+  server?.removeAllListeners('stream');
+  const serveOther: StreamListener = (stream, headers, ...rest) => {
+    if (passages !== undefined) return passages.takeStream(stream, headers);
+    if (!isGrpc(headers)) return void servePlain?.call(server, stream, headers, ...rest);
+    serveGrpc?.call(server, stream, headers, ...rest);
+    const isStreamed = requestStreamPaths.includes(headers[':path'] ?? '');
+    // gRPC clients report this code as RESOURCE_EXHAUSTED.
+    inbox?.watch(stream, isStreamed, () => stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM));
+  };
+  server?.on('stream', (stream, headers, ...rest) => {
+    const { session } = stream;
+    const protocol = isGrpc(headers) ? 'grpc' : 'http';
+    if (session !== undefined) keepalives.get(session)?.onRequest(protocol);
+    const fallBack = (): void => serveOther(stream, headers, ...rest);
+    if (protocol === 'http') return fallBack();
+    if (tls?.isRequired === true && session?.encrypted !== true) return refuseWithoutTls(stream);
+    const timeout = headers['grpc-timeout'];
+    if (typeof timeout === 'string') headers['grpc-timeout'] = normalizeTimeout(timeout);
+    if (direct === undefined) fallBack();
+    else direct.serve(stream, headers, fallBack);
+  });
+}
+
+/** gRPC-Web is a different protocol. Like methods other than POST, the HTTP handler rejects it. */
+function isGrpc({ ':method': method, 'content-type': type = '' }: IncomingHttpHeaders): boolean {
+  return method === 'POST' && /^application\/grpc($|[+; ])/.test(type);
+}

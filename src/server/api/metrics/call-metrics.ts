@@ -1,0 +1,104 @@
+import { Latencies, sum } from '../../../base/latencies.ts';
+import { statusName } from '../../../wire/error-status.ts';
+import { methods } from '../../../wire/methods.ts';
+import type { CallCounts, MethodCalls } from './call-counts.ts';
+import type { Labels, PrometheusText, Sample } from './prometheus-text.ts';
+
+/**
+ * The calls of clients: once under the names that gRPC servers have everywhere, so that boards and
+ * alerts for these work, and once with what only Quorate can tell, the level and the exact reason.
+ */
+export function writeCalls(text: PrometheusText, { methods: counted }: CallCounts): void {
+  const whichever = 'whether they came over gRPC, in a pipeline or over HTTP';
+  text.counter(
+    'grpc_server_started_total',
+    `Calls that began, ${whichever}.`,
+    counted.map((calls) => [calls.started, grpcLabels(calls)]),
+  );
+  text.counter(
+    'grpc_server_handled_total',
+    `Calls that ended, ${whichever}.`,
+    counted.flatMap(grpcOutcomes),
+  );
+  text.histogram(
+    'grpc_server_handling_seconds',
+    'How long calls took, from their arrival to their answer.',
+    // Most methods are for people, and each series has 20 lines.
+    counted
+      .filter(({ started }) => started > 0)
+      .map((calls) => [latenciesOf(calls), grpcLabels(calls)]),
+  );
+  text.counter(
+    'quorate_requests_total',
+    'Calls that ended, by consistency level and outcome: OK or the reason of the error.',
+    counted.flatMap(outcomes),
+  );
+  text.counter(
+    'quorate_failed_requests_total',
+    'Calls that failed through no fault of their callers.',
+    counted.map((calls) => {
+      const failed = [...calls.levels.values()].reduce((total, level) => total + level.failed, 0);
+      return [failed, { method: nameOf(calls) }];
+    }),
+  );
+  text.histogram(
+    'quorate_request_duration_seconds',
+    'How long calls took that name a consistency level.',
+    counted.flatMap((calls) =>
+      [...calls.levels.values()].flatMap(({ level, latencies }) =>
+        level === undefined ? [] : [[latencies, { method: nameOf(calls), level }] as const],
+      ),
+    ),
+  );
+}
+
+/** `Get`. */
+function nameOf({ method }: MethodCalls): string {
+  return methods[method].path.split('/')[2] ?? '';
+}
+
+function grpcLabels(calls: MethodCalls): Labels {
+  const { path, responseStream } = methods[calls.method];
+  return {
+    grpc_type: responseStream ? 'server_stream' : 'unary',
+    grpc_service: path.split('/')[1] ?? '',
+    grpc_method: nameOf(calls),
+  };
+}
+
+function latenciesOf({ levels }: MethodCalls): Latencies {
+  return Latencies.together([...levels.values()].map(({ latencies }) => latencies));
+}
+
+/** How many calls ended with each gRPC status. */
+function grpcOutcomes(calls: MethodCalls): readonly Sample[] {
+  const byStatus = new Map([['OK', 0]]);
+  const add = (status: string, count: number) =>
+    byStatus.set(status, (byStatus.get(status) ?? 0) + count);
+  for (const level of calls.levels.values()) {
+    add('OK', succeeded(level));
+    for (const [code, count] of level.failures) add(statusName(code), count);
+  }
+  const labels = grpcLabels(calls);
+  return [...byStatus].map(([status, count]) => [count, { ...labels, grpc_code: status }]);
+}
+
+function outcomes(calls: MethodCalls): readonly Sample[] {
+  return [...calls.levels.values()].flatMap((calledAt) => {
+    const { level = '', failures } = calledAt;
+    const all = [['OK', succeeded(calledAt)] as const, ...failures];
+    return all.map(([outcome, count]): Sample => {
+      return [count, { method: nameOf(calls), level, outcome }];
+    });
+  });
+}
+
+function succeeded({
+  latencies,
+  failures,
+}: {
+  readonly latencies: Latencies;
+  readonly failures: ReadonlyMap<string, number>;
+}): number {
+  return [...failures.values()].reduce((left, count) => left - count, sum(latencies.counts));
+}

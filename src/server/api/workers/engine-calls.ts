@@ -1,0 +1,80 @@
+import { requestBytesInFlightMax } from '../../../base/limits.ts';
+import { QuorateError } from '../../../base/quorate-error.ts';
+import { SequenceMap } from '../../../base/sequence-map.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import type { Logger } from '../../../runtime/logger.ts';
+import { statusOf, type UnaryCall } from '../request/call-context.ts';
+import type { DirectMethod } from '../grpc/direct-calls.ts';
+import type { Failure } from './forwarded-calls.ts';
+import { encodeCall } from './forwarded-request.ts';
+import { type FrameSocket, frameKinds } from './frame-socket.ts';
+
+type Callback = Parameters<DirectMethod['handle']>[1];
+
+/** A door's end of plain unary calls: their bytes go to the engine as they came. */
+export class EngineCalls {
+  readonly #components: EngineCallsComponents;
+  readonly #open = new SequenceMap<Callback>();
+  #calls = 0;
+
+  constructor(components: EngineCallsComponents) {
+    this.#components = components;
+  }
+
+  /** What {@link DirectCalls} is to do with the methods at these paths. */
+  methodsAt(paths: readonly string[]): ReadonlyMap<string, DirectMethod> {
+    const decode = (bytes: Buffer) => bytes;
+    return new Map(
+      paths.map((path, method) => {
+        const handle: DirectMethod['handle'] = (call, callback) =>
+          this.#forward(method, call as UnaryCall<Buffer>, callback);
+        return [path, { decode, handle }];
+      }),
+    );
+  }
+
+  /** The engine has answered a call. */
+  answer(number: number, message: Buffer): void {
+    this.#open.get(number)?.(null, message);
+  }
+
+  /** The engine has refused a call. */
+  fail(number: number, body: Buffer): void {
+    const { code, details, headers }: Failure = JSON.parse(body.toString());
+    const metadata = headers && { toHttp2Headers: () => headers };
+    this.#open.get(number)?.({ code, details, metadata } as never);
+  }
+
+  #forward(method: number, call: UnaryCall<Buffer>, callback: Callback): void {
+    const { clock, logger, frames, connectionOf } = this.#components;
+    const connection = connectionOf(call.getPeer());
+    // It has just ended.
+    if (connection === undefined) return;
+    if (frames.unreadBytes > requestBytesInFlightMax) {
+      return callback(statusOf(QuorateError.overloaded({}, 'too much waits for the node'), logger));
+    }
+    const number = this.#calls++;
+    this.#open.set(number, callback);
+    call.on('cancelled', () => {
+      this.#open.delete(number);
+      frames.send(frameKinds.done, number);
+    });
+    const body = encodeCall({
+      method,
+      connection,
+      leftMs: Number(call.getDeadline()) - clock.realtimeMs(),
+      authorization: call.metadata.get('authorization')[0]?.toString(),
+      message: call.request,
+    });
+    frames.send(frameKinds.call, number, body);
+  }
+}
+
+interface EngineCallsComponents {
+  /** The machine's clock. */
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly frames: FrameSocket;
+  /** The number of a client's connection, by its `address:port`. */
+  readonly connectionOf: (peer: string) => number | undefined;
+}

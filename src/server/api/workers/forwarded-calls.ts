@@ -1,0 +1,109 @@
+import { SequenceMap } from '../../../base/sequence-map.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import type { UnaryCall } from '../request/call-context.ts';
+import type { DirectMethod } from '../grpc/direct-calls.ts';
+import { decodeCall, type ForwardedRequest } from './forwarded-request.ts';
+import { type FrameSocket, frameKinds } from './frame-socket.ts';
+
+/** The engine's end of the unary calls that one door forwards: hands them to the same handlers as the others. */
+export class ForwardedCalls {
+  readonly #components: ForwardedCallsComponents;
+  readonly #open = new SequenceMap<ForwardedCall>();
+
+  constructor(components: ForwardedCallsComponents) {
+    this.#components = components;
+  }
+
+  /** A call has come. */
+  take(number: number, body: Buffer): void {
+    const { clock, frames, methods, peerOf } = this.#components;
+    const forwarded = decodeCall(body);
+    const method = methods[forwarded.method];
+    const peer = peerOf(forwarded.connection);
+    // The door has said already that the connection has ended.
+    if (method === undefined || peer === undefined) return;
+    const request = method.decode(forwarded.message);
+    const call = new ForwardedCall(forwarded, { request, peer, nowMs: clock.realtimeMs() });
+    this.#open.set(number, call);
+    method.handle(call, (error, bytes) => {
+      if (call.cancelled) return;
+      if (error === null) return frames.send(frameKinds.answer, number, bytes ?? undefined);
+      const { code, details, metadata } = error;
+      const failure: Failure = { code, details, headers: metadata?.toHttp2Headers() };
+      frames.send(frameKinds.failure, number, Buffer.from(JSON.stringify(failure)));
+    });
+  }
+
+  /** The client has its answer, or is gone. */
+  end(number: number): void {
+    this.#open.get(number)?.end();
+    this.#open.delete(number);
+  }
+
+  /** The door is gone. */
+  endAll(): void {
+    for (const [number] of this.#open.entries()) this.end(number);
+  }
+}
+
+interface ForwardedCallsComponents {
+  /** The machine's clock. */
+  readonly clock: Clock;
+  readonly frames: FrameSocket;
+  /** In the order in which doors know them. */
+  readonly methods: readonly DirectMethod[];
+  /** The `address:port` of a connection; `undefined` once it has ended. */
+  readonly peerOf: (connection: number) => string | undefined;
+}
+
+/** The status of a call that failed, as the door passes it on. */
+export interface Failure {
+  readonly code: number | undefined;
+  readonly details: string | undefined;
+  readonly headers: Readonly<Record<string, unknown>> | undefined;
+}
+
+interface Arrival {
+  readonly request: unknown;
+  readonly peer: string;
+  readonly nowMs: number;
+}
+
+/** What handlers see of such a call. */
+class ForwardedCall implements UnaryCall<unknown> {
+  readonly request: unknown;
+  cancelled = false;
+  readonly #authorization: string | undefined;
+  readonly #peer: string;
+  readonly #deadlineMs: number;
+  readonly #onCancelled: (() => void)[] = [];
+
+  constructor({ authorization, leftMs }: ForwardedRequest, { request, peer, nowMs }: Arrival) {
+    this.request = request;
+    this.#authorization = authorization;
+    this.#peer = peer;
+    this.#deadlineMs = nowMs + leftMs;
+  }
+
+  get metadata() {
+    const all = this.#authorization === undefined ? [] : [this.#authorization];
+    return { get: (name: string) => (name === 'authorization' ? all : []) };
+  }
+
+  getPeer(): string {
+    return this.#peer;
+  }
+
+  getDeadline(): number {
+    return this.#deadlineMs;
+  }
+
+  on(_event: 'cancelled', callback: () => void): void {
+    this.#onCancelled.push(callback);
+  }
+
+  end(): void {
+    this.cancelled = true;
+    for (const callback of this.#onCancelled) callback();
+  }
+}

@@ -1,0 +1,47 @@
+import { decodeText, encodeText, formatHex, parseHex } from '../../base/bytes.ts';
+import { QuorateError } from '../../base/quorate-error.ts';
+
+/**
+ * How people write keys on the command line and in the console: as text, numbers included, or as
+ * `hex:00ff` where the key is not printable text. A formatted key always parses to the same key.
+ */
+
+/** Text, or bytes. */
+export type KeySpelling = string | Uint8Array;
+
+const hexPrefix = 'hex:';
+
+/**
+ * Parses a key as people write it.
+ *
+ * @throws QuorateError CONFIGURATION if it is empty or not hexadecimal after `hex:`.
+ */
+export function parseKey(spelling: string): KeySpelling {
+  if (spelling === '') throw refused('a key cannot be empty: write text, or hex: and digits');
+  if (!spelling.startsWith(hexPrefix)) return spelling;
+  const bytes = parseHex(spelling.slice(hexPrefix.length));
+  if (bytes !== undefined && bytes.length > 0) return bytes;
+  throw refused(
+    `"${spelling}" is not hexadecimal: write pairs of 0-9 a-f after hex:; the text itself is ${formatHexKey(spelling)}`,
+  );
+}
+
+/** Formats a key so that {@link parseKey} gives the same key. */
+export function formatKey(key: KeySpelling): string {
+  const text = typeof key === 'string' ? key : decodeText(key);
+  return text === undefined || text.startsWith(hexPrefix) || unprintable.test(text)
+    ? formatHexKey(key)
+    : text;
+}
+
+/** Characters that control a terminal, end a line or reverse the direction of text. */
+const unprintable = /[\p{Cc}\p{Cs}\p{Zl}\p{Zp}\u202a-\u202e\u2066-\u2069]/u;
+
+/** Formats any key as hexadecimal digits. */
+export function formatHexKey(key: KeySpelling): string {
+  return `${hexPrefix}${formatHex(typeof key === 'string' ? encodeText(key) : key)}`;
+}
+
+function refused(message: string): QuorateError {
+  return new QuorateError('CONFIGURATION', { field: 'key' }, message);
+}

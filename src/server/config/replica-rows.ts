@@ -1,0 +1,100 @@
+/**
+ * Splits a replicas file into rows of `name host port [peer-port] [zone=NAME]`, whichever way it was typed or saved:
+ * separated by spaces, tabs, commas or semicolons, with quoted cells, `host:port` and a header row.
+ */
+import { quote } from '../../base/quote.ts';
+import { errorAt, type SourceLine } from './source-line.ts';
+
+/** One node's line. */
+export interface ReplicaRow {
+  readonly source: SourceLine;
+  /** The line without its comment, for error messages. */
+  readonly text: string;
+  /** In the standard order, not yet validated. */
+  readonly cells: readonly string[];
+  /** From a trailing `zone=NAME` or a zone column; not yet validated. */
+  readonly zone: string | undefined;
+}
+
+/** Column titles, in the standard order. */
+const titles: readonly RegExp[] = [
+  /^((node|replica)(name|id)?|name|id)$/,
+  /^(host(name|port)?|ip|(ip)?address)$/,
+  /^(client)?port$/,
+  /^peer(port)?$/,
+];
+
+const hostPortPattern = /^(\[[^\]]*\]|[^:]+):([^:]+)$/;
+
+/** The rows of a file. A row that is only `host:port` is named by its position: replica0, replica1. */
+export function* replicaRows(file: string, path: string): Generator<ReplicaRow> {
+  let columns: readonly number[] | undefined;
+  let zoneColumn = -1;
+  let count = 0;
+  for (const [index, line] of file.split('\n').entries()) {
+    const text = line.replace(/#.*/s, '').trim();
+    const cells = cellsOf(text);
+    if (cells.length === 0 || /^sep=.?$/.test(text)) continue;
+    const source = { path, line: index + 1 };
+    const zoneTitle = cells.findIndex((cell) => /^zone$/i.test(cell));
+    const header = count === 0 ? parseHeader(without(cells, zoneTitle), source) : undefined;
+    if (header?.length) {
+      columns = header;
+      zoneColumn = zoneTitle;
+      continue;
+    }
+    const { zone, rest } = splitZone(cells, zoneColumn);
+    const ordered =
+      columns?.length === rest.length ? columns.map((column) => rest[column] ?? '') : rest;
+    yield { source, text, zone, cells: splitAddress(ordered, count++) };
+  }
+}
+
+function splitZone(
+  cells: readonly string[],
+  column: number,
+): { readonly zone: string | undefined; readonly rest: readonly string[] } {
+  const [, label] = /^zone=(.*)$/i.exec(cells.at(-1) ?? '') ?? [];
+  if (label !== undefined) return { zone: label, rest: without(cells, cells.length - 1) };
+  return { zone: cells[column] || undefined, rest: without(cells, column) };
+}
+
+function without(cells: readonly string[], column: number): readonly string[] {
+  return withoutPadding(cells.filter((_cell, index) => index !== column));
+}
+
+function cellsOf(text: string): readonly string[] {
+  const cells = text
+    .split(/[,;]/.test(text) ? /[,;]/ : /\s+/)
+    .map((cell) => cell.trim().replace(/^"(.*)"$/, '$1'));
+  return withoutPadding(cells);
+}
+
+function withoutPadding(cells: readonly string[]): readonly string[] {
+  // Spreadsheets pad rows with empty cells. An empty cell inside a row must not shift the others.
+  return cells.slice(0, cells.findLastIndex((cell) => cell !== '') + 1);
+}
+
+/** The positions of the standard columns, or `undefined` if the row is not a header. */
+function parseHeader(cells: readonly string[], source: SourceLine): readonly number[] | undefined {
+  const words = cells.map((cell) => cell.toLowerCase().replace(/[-_:\s]/g, ''));
+  const columns = titles
+    .map((title) => words.findIndex((word) => title.test(word)))
+    .filter((column) => column !== -1);
+  const unknown = cells.find((_cell, column) => !columns.includes(column));
+  if (unknown === undefined) return columns;
+  if (columns.length < 3) return undefined;
+  // The column could be a misspelled peer port, so it is not skipped.
+  throw errorAt(
+    source,
+    `unknown column ${quote(unknown)}; use name, host, port, peer-port and zone.`,
+  );
+}
+
+function splitAddress(cells: readonly string[], position: number): readonly string[] {
+  const [name = '', address = '', ...rest] =
+    cells.length === 1 ? [`replica${position}`, ...cells] : cells;
+  // In `name host:1 2` the second number could be the client port or the peer port.
+  if (rest.length > 0) return cells;
+  return [name, ...(hostPortPattern.exec(address)?.slice(1) ?? [address])];
+}

@@ -1,0 +1,164 @@
+import { QuorateError } from '../../base/quorate-error.ts';
+import { quote } from '../../base/quote.ts';
+import { builtInRoles, type Grant, type KeyVerb, parseRole } from './role-line.ts';
+import { errorAt, type SourceLine, type Warn } from './source-line.ts';
+
+/**
+ * The file that says who may do what:
+ *
+ *     role shop      read,write  cart:
+ *     role shop      read        price:
+ *     user checkout  shop        sha256:2c26b4…
+ *     user ada       status      sha256:fcde2b…
+ *     user ops       admin                       # no secret: only with the certificate of this name
+ *
+ * A role has a line for each prefix, or none of them for all keys. Every user may see the state of the
+ * cluster: clients need it. The role `status` allows no more than that, and `admin` allows everything.
+ */
+export interface User {
+  readonly name: string;
+  readonly roles: readonly string[];
+  readonly isAdmin: boolean;
+  /** What the keys begin with that the user may read, and write. */
+  readonly prefixes: Readonly<Record<KeyVerb, readonly Uint8Array[]>>;
+  /** The SHA-256 of the user's secret, in hexadecimal; `undefined` if there is none. */
+  readonly secretHash: string | undefined;
+}
+
+export type { KeyVerb };
+
+const hashPattern = /^sha256:([0-9a-f]{64})$/;
+
+/** Whether a text is a valid user name. Email addresses are. */
+export function isUserName(text: string): boolean {
+  return /^[A-Za-z0-9._+@-]{1,128}$/.test(text);
+}
+
+/** The message for a name that {@link isUserName} rejects. */
+export function invalidUserName(name: string): string {
+  return `${quote(name)} cannot be a name; use 1 to 128 of the characters A-Z a-z 0-9 . _ - + @`;
+}
+
+interface UserLine extends Pick<User, 'name' | 'roles' | 'secretHash'> {
+  readonly source: SourceLine;
+}
+
+type Roles = ReadonlyMap<string, readonly Grant[]>;
+
+/**
+ * Parses a users file.
+ *
+ * @param path the file's path, for messages.
+ * @param warn called for lines that probably grant less than intended.
+ * @throws QuorateError CONFIGURATION naming file and line.
+ */
+export function parseUsers(
+  text: string,
+  path: string,
+  warn: Warn = () => undefined,
+): readonly User[] {
+  const roles = new Map<string, Grant[]>(builtInRoles.map((role) => [role, []]));
+  const users: UserLine[] = [];
+  for (const [index, line] of text.split(/\r?\n/).entries()) {
+    const { words, comment } = splitLine(line);
+    const [kind, ...rest] = words;
+    const source = { path, line: index + 1 };
+    if (kind === 'role') {
+      const grant = parseRole(rest, comment, source, warn);
+      if (!roles.has(grant.role)) roles.set(grant.role, []);
+      roles.get(grant.role)?.push(grant);
+    } else if (kind === 'user') users.push(parseUser(rest, source));
+    else if (kind !== undefined) throw errorAt(source, `${quote(kind)} is neither role nor user`);
+  }
+  rejectDuplicates(users);
+  // Users with the same roles share their prefix lists.
+  const shared = new Map<string, User['prefixes']>();
+  return users.map(({ source, ...user }) => {
+    const prefixes = shared.get(user.roles.join()) ?? prefixesOf(user.roles, roles, source);
+    shared.set(user.roles.join(), prefixes);
+    return { ...user, isAdmin: user.roles.includes('admin'), prefixes };
+  });
+}
+
+/** A word that starts with `#` begins a comment, unless it is inside double quotes. */
+function splitLine(line: string): { readonly words: readonly string[]; readonly comment: string } {
+  const words: string[] = line.match(/#.*|"(?:[^"\\]|\\.)*"\S*|\S+/gs) ?? [];
+  const comment = words.at(-1)?.startsWith('#') ? words.pop() : undefined;
+  return { words, comment: comment ?? '' };
+}
+
+function rejectDuplicates(users: readonly UserLine[]): void {
+  const names = new Set<string>();
+  const owners = new Map<string, string>();
+  for (const { name, secretHash, source } of users) {
+    if (names.has(name)) throw errorAt(source, `${name} has a line already`);
+    names.add(name);
+    if (secretHash === undefined) continue;
+    const owner = owners.get(secretHash);
+    if (owner !== undefined) {
+      throw errorAt(source, `${name} and ${owner} share an API token: give each user their own`);
+    }
+    owners.set(secretHash, name);
+  }
+}
+
+const listedRolesMax = 20;
+
+function prefixesOf(names: readonly string[], roles: Roles, source: SourceLine): User['prefixes'] {
+  const grants = [...new Set(names)].flatMap((name) => {
+    const found = roles.get(name);
+    if (found !== undefined) return found;
+    const known = [...roles.keys()].slice(0, listedRolesMax).join(', ');
+    throw errorAt(source, `there is no role ${quote(name)}: use one of ${known}`);
+  });
+  const granted = (verb: KeyVerb): readonly Uint8Array[] =>
+    grants.filter(({ verbs }) => verbs.includes(verb)).map(({ prefix }) => prefix);
+  return { read: granted('read'), write: granted('write') };
+}
+
+function parseUser(words: readonly string[], source: SourceLine): UserLine {
+  const [name = '', roleList = '', hash, ...rest] = words;
+  if (/\s|,$/.test(roleList)) throw errorAt(source, 'separate roles by commas without spaces');
+  if (roleList === '' || rest.length > 0) {
+    throw errorAt(
+      source,
+      'write "user NAME ROLE,ROLE sha256:…"; quorate user add makes such lines',
+    );
+  }
+  if (!isUserName(name)) throw errorAt(source, invalidUserName(name));
+  const [, secretHash] = hashPattern.exec(hash?.toLowerCase() ?? '') ?? [];
+  if (hash !== undefined && secretHash === undefined) {
+    throw errorAt(
+      source,
+      'expected sha256: and 64 hexadecimal digits after the roles, never a secret',
+    );
+  }
+  return { name, roles: roleList.split(','), secretHash, source };
+}
+
+/** A users file with one more user. @throws QuorateError CONFIGURATION if it would be wrong. */
+export function withUser(
+  text: string,
+  path: string,
+  { name, roles, secretHash }: Pick<User, 'name' | 'secretHash'> & { readonly roles: string },
+): string {
+  const hash = secretHash === undefined ? '' : ` sha256:${secretHash}`;
+  const begun = text === '' || text.endsWith('\n') ? text : `${text}\n`;
+  // Checked as separate words: whitespace in either could otherwise add a role or a line.
+  parseUser([name, roles], { path, line: begun.split('\n').length });
+  const added = `${begun}user ${name} ${roles}${hash}\n`;
+  parseUsers(added, path);
+  return added;
+}
+
+/** A users file without one of its users. @throws QuorateError CONFIGURATION if there is no such user. */
+export function withoutUser(text: string, path: string, name: string): string {
+  if (!parseUsers(text, path).some((user) => user.name === name)) {
+    throw new QuorateError('CONFIGURATION', { path, name }, `${path} has no user "${name}"`);
+  }
+  const isOther = (line: string) => {
+    const [kind, found] = splitLine(line).words;
+    return kind !== 'user' || found !== name;
+  };
+  return text.split('\n').filter(isOther).join('\n');
+}

@@ -1,0 +1,39 @@
+import { type Attempt, formatAttempt } from '../../../model/attempt.ts';
+import type { Change } from '../../../model/request.ts';
+import { expiringValue, type VersionedValue } from '../../../model/versioned-value.ts';
+import { numberIn, numberValue } from './change.ts';
+
+/** The record that an earlier try of a request has had replicas accept. */
+export function recordOfAttempt(
+  { version, requestId, restsOn, sum, ...made }: Attempt,
+  change: Change,
+  expireTimeMs: number | undefined,
+): VersionedValue {
+  const { value, ...expiry } =
+    change.kind === 'write'
+      ? { value: change.value, expireTimeMs: made.expireTimeMs ?? expireTimeMs }
+      : { value: sum && numberValue(sum.number, sum.kind), expireTimeMs: made.expireTimeMs };
+  return {
+    version,
+    value: value && expiringValue(value, expiry.expireTimeMs),
+    origin: { madeAt: made.madeAt, requestId, restsOn },
+  };
+}
+
+/** With what a client can repeat a request whose record may take effect. */
+export function attemptOf(
+  { version, value, origin }: VersionedValue,
+  change: Change,
+  requestId: string,
+  madeAt: bigint,
+): string {
+  const number = change.kind === 'add' && value !== undefined ? numberIn(value) : undefined;
+  return formatAttempt({
+    version,
+    requestId: origin?.requestId ?? requestId,
+    madeAt,
+    restsOn: origin?.restsOn,
+    expireTimeMs: value?.expireTimeMs,
+    sum: number === undefined || value === undefined ? undefined : { kind: value.kind, number },
+  });
+}

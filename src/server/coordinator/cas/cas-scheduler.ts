@@ -1,0 +1,167 @@
+import { bytesToMapKey } from '../../../base/bytes.ts';
+import { decisiveMsMax } from '../../../base/limits.ts';
+import { QuorateError } from '../../../base/quorate-error.ts';
+import { RecentMap } from '../../../base/recent-map.ts';
+import { clockDriftMsMax } from '../../protocol/hybrid-clock.ts';
+import { keepsHints } from '../../../model/repair-mode.ts';
+import type { ConditionalRequest } from '../../../model/request.ts';
+import { TokenSet } from '../../../model/token-set.ts';
+import { foundInLine, type LastWrite } from './answer-in-line.ts';
+import { type ConditionalListener, ConditionalOperation } from './conditional-operation.ts';
+import type { OperationContext } from '../plan/context.ts';
+import { trustedTimeMs } from '../plan/expiry.ts';
+import { IncrementBatch, type PendingWrite, resumeMember } from './increment-batch.ts';
+import { KeyLines } from './key-lines.ts';
+import { KeyTurns } from './key-turns.ts';
+import type { ReplicaPlan } from '../plan/replica-plan.ts';
+
+/** Each entry holds a value of at most 1 KiB. */
+const keptBallotsMax = 4_096;
+
+/** The parts of the coordinator that the scheduler uses. */
+interface CasHost {
+  /** @throws QuorateError if the request cannot be served now. */
+  readonly plan: (request: ConditionalRequest) => ReplicaPlan;
+  readonly inFlight: () => number;
+  /** Bracket background work that a shutdown must wait for. */
+  readonly onWriteStart: () => void;
+  readonly onWriteEnd: () => void;
+}
+
+/** Runs the conditional writes of each key one at a time, in arrival order, and batches queued increments. */
+export class CasScheduler {
+  readonly #context: OperationContext;
+  readonly #host: CasHost;
+  readonly #lines: KeyLines;
+  readonly #turns: KeyTurns;
+  /** The ballot of each key's last conditional write. */
+  readonly #kept = new RecentMap<LastWrite>(keptBallotsMax);
+  /** The last entry of each key's queue, until it starts. */
+  readonly #openBatches = new Map<string, IncrementBatch>();
+  /** Sequence number of the latest queued write. */
+  #arrivals = 0;
+
+  constructor(context: OperationContext, host: CasHost) {
+    this.#context = context;
+    this.#host = host;
+    this.#lines = new KeyLines(context.clock, context.deadlines);
+    this.#turns = new KeyTurns(context);
+  }
+
+  /** Queues a write. It is resolved or rejected by its deadline. */
+  submit(write: PendingWrite): void {
+    const open = this.#openBatches.get(bytesToMapKey(write.request.key));
+    // Earlier releases reject the versions and attempts that a batch gives to clients.
+    const canJoin = open && this.#context.capabilities?.allSupport('increment-batches');
+    if (!(canJoin && open.join(write))) this.#enqueue(resumeMember(write));
+  }
+
+  #enqueue(write: PendingWrite): void {
+    const { deadlineMs } = write;
+    const { key } = write.request;
+    const mapKey = bytesToMapKey(key);
+    const arrival = ++this.#arrivals;
+    const batch = new IncrementBatch(write);
+    this.#openBatches.set(mapKey, batch);
+    const closeBatch = () => {
+      if (this.#openBatches.get(mapKey) === batch) this.#openBatches.delete(mapKey);
+      return batch.combine((member) => this.#enqueue(member));
+    };
+    const onTurn = (leave: () => void) => {
+      this.#turns.take(key, deadlineMs, (endTurn) => {
+        const { request, resolve, reject } = closeBatch();
+        let isReleased = false;
+        const release = () => {
+          if (isReleased) return;
+          isReleased = true;
+          // In this order, the next local write can inherit the advisory lease.
+          leave();
+          endTurn();
+        };
+        const end = <Outcome>(settle: (outcome: Outcome) => void) => {
+          return (outcome: Outcome) => {
+            release();
+            settle(outcome);
+          };
+        };
+        const listener = { onResult: end(resolve), onError: end(reject), onHeldUp: release };
+        this.#start({ arrival, ...request }, deadlineMs, listener);
+      });
+    };
+    const onOverdue = () =>
+      closeBatch().reject(new QuorateError('WRITE_TIMEOUT', { mayHaveApplied: false }));
+    if (this.#lines.enter(key, deadlineMs, onTurn, onOverdue)) return;
+    const message = 'Too many conditional writes are queued for this key';
+    closeBatch().reject(QuorateError.overloaded({ inFlight: this.#host.inFlight() }, message));
+  }
+
+  #start(
+    request: ConditionalRequest & { readonly arrival: number },
+    deadlineMs: number,
+    { onResult, onError, onHeldUp }: Pick<ConditionalListener, 'onResult' | 'onError' | 'onHeldUp'>,
+  ): void {
+    const { random } = this.#context;
+    const mapKey = bytesToMapKey(request.key);
+    try {
+      const plan = this.#host.plan(request);
+      const requestId =
+        request.requestId ?? request.attempt?.requestId ?? random.uint64().toString(36);
+      const kept = this.#kept.get(mapKey);
+      const current =
+        kept && foundInLine(kept, request, request.arrival, trustedTimeMs(this.#context));
+      if (current !== undefined) return onResult({ isApplied: false, current });
+      this.#kept.delete(mapKey);
+      let shownAt = 0;
+      let doubts = 0;
+      const end = <Outcome>(tell: (outcome: Outcome) => void) => {
+        return (outcome: Outcome) => {
+          if (doubts > 0) this.#markLater(plan);
+          tell(outcome);
+        };
+      };
+      const operation = new ConditionalOperation(
+        this.#context,
+        { ...request, requestId },
+        plan,
+        deadlineMs,
+        {
+          onResult: end(onResult),
+          onError: end(onError),
+          onDecisive: (mayStore) => {
+            if (mayStore && doubts === 0) shownAt = this.#arrivals;
+            doubts += mayStore ? 1 : -1;
+          },
+          onStore: (isStored) => {
+            this.#host.onWriteStart();
+            doubts = 0;
+            if (!isStored) shownAt = this.#arrivals;
+          },
+          onStored: this.#host.onWriteEnd,
+          onKept: (ballot) => this.#kept.set(mapKey, { shownAt, ...ballot }),
+          onOutvoted: (ballot) => this.#turns.noteOther(request.key, ballot),
+          onHeldUp,
+        },
+      );
+      operation.start(kept, !this.#turns.isContended(request.key));
+    } catch (error: unknown) {
+      onError(QuorateError.from(error));
+    }
+  }
+
+  /**
+   * A replica may have stored a record on its own vote without anybody hearing of it, so there are no hints.
+   * Once it can do that no more, each replica of the token counts as lacking something.
+   */
+  #markLater({ token, replicas }: ReplicaPlan): void {
+    const { clock, hints, mode } = this.#context;
+    if (!keepsHints(mode)) return;
+    this.#host.onWriteStart();
+    clock.schedule(decisiveMsMax + 2 * clockDriftMsMax, () => {
+      const tokens = TokenSet.of([token]);
+      // If the disk does not take them, the next run finds an unclean stop.
+      Promise.all(replicas.map((node) => hints.mark(node, tokens)))
+        .catch(() => undefined)
+        .finally(this.#host.onWriteEnd);
+    });
+  }
+}

@@ -1,0 +1,148 @@
+/**
+ * Lets the increments that queue for one key share a Paxos round.
+ *
+ * Replicas see a single increment by the total. Its members take effect in arrival order at that one instant, so each
+ * gets its own sum. Only the last sum is stored. The others get intermediate versions, which sort correctly but never
+ * match a condition, exactly as if the next increment had replaced them.
+ *
+ * If the outcome is uncertain, each member receives the batch's attempt plus its own share. A retry resolves the whole
+ * batch: the member gets its sum if the batch took effect, and runs alone once the batch can no longer take effect.
+ */
+import { assert } from '../../../base/assert.ts';
+import { QuorateError } from '../../../base/quorate-error.ts';
+import { type Attempt, type BatchShare, formatAttempt, parseAttempt } from '../../../model/attempt.ts';
+import type { ConditionalRequest, ConditionalResult } from '../../../model/request.ts';
+import { batchSizeMax } from '../../../model/version.ts';
+import { numberIn, numberValue } from './change.ts';
+
+/** A conditional write with its caller. */
+export interface PendingWrite {
+  readonly request: ConditionalRequest;
+  /** On the monotonic clock. */
+  readonly deadlineMs: number;
+  readonly resolve: (result: ConditionalResult) => void;
+  readonly reject: (error: QuorateError) => void;
+}
+
+/** A queued conditional write and, if it is an increment, the increments that arrived directly after it. */
+export class IncrementBatch {
+  readonly #first: PendingWrite;
+  readonly #members: PendingWrite[];
+
+  constructor(first: PendingWrite) {
+    this.#first = first;
+    this.#members = [first];
+  }
+
+  /** Adds a write if it is compatible. The batch keeps its deadline, which may cost a member half of its time. */
+  join(write: PendingWrite): boolean {
+    const { request } = write;
+    const first = this.#first.request;
+    const lostMs = write.deadlineMs - this.#first.deadlineMs;
+    const fits =
+      this.#members.length < batchSizeMax &&
+      isBatchable(first) &&
+      isBatchable(request) &&
+      request.level === first.level &&
+      request.change.ttlMs === first.change.ttlMs &&
+      lostMs >= 0 &&
+      lostMs <= request.timeoutMs / 2;
+    if (fits) this.#members.push(write);
+    return fits;
+  }
+
+  /**
+   * Returns one write that stands for all members.
+   *
+   * @param runAlone receives each member if the batch found no number or could overflow.
+   */
+  combine(runAlone: (write: PendingWrite) => void): PendingWrite {
+    if (this.#members.length === 1) return this.#first;
+    const { request, deadlineMs } = this.#first;
+    let by = 0n;
+    let headroom = 0n;
+    const shares = this.#members
+      .toReversed()
+      .map((member, laterCount) => {
+        const { change } = member.request;
+        assert(change.kind === 'add', 'only increments are batched');
+        const share = { laterCount, laterSum: by };
+        by += change.by;
+        headroom += change.by < 0n ? -change.by : change.by;
+        return { member, share };
+      })
+      .reverse();
+    return {
+      request: { ...request, change: { kind: 'add', by, ttlMs: request.change.ttlMs, headroom } },
+      deadlineMs,
+      resolve: (result) => {
+        for (const { member, share } of shares) member.resolve(resultFor(share, result));
+      },
+      reject: (error) => {
+        for (const { member, share } of shares) {
+          if (error.code === 'NOT_A_NUMBER' && !error.mayHaveApplied) runAlone(member);
+          else member.reject(errorFor(share, error));
+        }
+      },
+    };
+  }
+}
+
+/** Adapts the retry of a batch member. Returns any other write unchanged. */
+export function resumeMember(write: PendingWrite): PendingWrite {
+  const { request, resolve, reject } = write;
+  if (request.attempt?.share === undefined) return write;
+  const { share, requestId: batchId } = request.attempt;
+  return {
+    ...write,
+    // If this member runs alone, the other members must not mistake its record for the batch's.
+    request: { ...request, requestId: `${batchId}.${share.laterCount}` },
+    resolve: (result) => {
+      const isOfBatch = result.isApplied && result.record.origin?.requestId === batchId;
+      resolve(isOfBatch ? resultFor(share, result) : result);
+    },
+    reject: (error) =>
+      reject(attemptIn(error)?.requestId === batchId ? errorFor(share, error) : error),
+  };
+}
+
+/** Keeps the total of a full batch within 64 bits. */
+const amountBitsMax = 50;
+
+/** A record holds one request id, so a request that may be retried by its own id needs its own record. */
+function isBatchable({ change, requestId, attempt, isExplained }: ConditionalRequest): boolean {
+  const isAnonymous = requestId === undefined && attempt === undefined;
+  return (
+    change.kind === 'add' &&
+    isAnonymous &&
+    !isExplained &&
+    BigInt.asIntN(amountBitsMax, change.by) === change.by
+  );
+}
+
+function resultFor(
+  { laterCount, laterSum }: BatchShare,
+  result: ConditionalResult,
+): ConditionalResult {
+  if (!result.isApplied || laterCount === 0) return result;
+  const { version, value } = result.record;
+  const total = value && numberIn(value);
+  if (value === undefined || total === undefined) return result;
+  const record = {
+    ...result.record,
+    version: { laterCount, ...version },
+    value: { ...value, bytes: numberValue(BigInt.asIntN(64, total - laterSum), value.kind).bytes },
+  };
+  return { ...result, record };
+}
+
+function errorFor(share: BatchShare, error: QuorateError): QuorateError {
+  const attempt = attemptIn(error);
+  if (attempt === undefined) return error;
+  const details = { ...error.details, attempt: formatAttempt({ ...attempt, share }) };
+  return new QuorateError(error.code, details, error.message);
+}
+
+function attemptIn({ details }: QuorateError): Attempt | undefined {
+  return parseAttempt(String(details['attempt']));
+}

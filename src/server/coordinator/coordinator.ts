@@ -1,0 +1,358 @@
+import { JoinedCalls } from '../../base/joined-calls.ts';
+import {
+  readBytesInFlightMax,
+  requestBytesInFlightMax,
+  requestsInFlightMax,
+} from '../../base/limits.ts';
+import { QuorateError } from '../../base/quorate-error.ts';
+import { Turns } from '../../base/turns.ts';
+import { type Attempt, formatAttempt } from '../../model/attempt.ts';
+import type { KeyRange } from '../../model/key-range.ts';
+import type { PackedRecord } from '../../model/packed-records.ts';
+import { tokenCount } from '../../model/partitioner.ts';
+import { isMet } from '../protocol/quorum-tally.ts';
+import type { ListQuery } from '../../model/range-request.ts';
+import type {
+  ConditionalRequest,
+  ConditionalResult,
+  ReadRequest,
+  ReadResult,
+  WriteRequest,
+  WriteResult,
+} from '../../model/request.ts';
+import type { Version } from '../../model/version.ts';
+import { unmatchedVersion } from '../../model/version.ts';
+import { raiseAttempt } from '../protocol/version-baseline.ts';
+import { recordBytes } from '../../model/versioned-value.ts';
+import { readClock, sleep } from '../../runtime/clock.ts';
+import { Deadlines } from '../../runtime/deadlines.ts';
+import { CasScheduler } from './cas/cas-scheduler.ts';
+import type { CoordinatorContext, Operation, OperationContext } from './plan/context.ts';
+import { hadExpired, unjudged } from './plan/expiry.ts';
+import { type ListContext, ListOperation } from './list/list-operation.ts';
+import { ReadOperation } from './quorum/read-operation.ts';
+import { ReadPatience } from './plan/read-patience.ts';
+import { askingFirst, haveRoom, planReplicas, type ReplicaPlan } from './plan/replica-plan.ts';
+import { votersOf } from './cas/voters.ts';
+import { WriteOperation } from './quorum/write-operation.ts';
+
+const finishTimeoutMs = 5_000;
+/** How many lists read at the same time; the others wait for some milliseconds. */
+const listsReadingMax = 8;
+/** How long a list waits for another one of the same keys, to read with those that come meanwhile. */
+const joinMsMax = 20;
+/** How late a deadline may fire: nodes answer earlier than that anyway. */
+const deadlineStepMs = 4;
+
+/**
+ * Serves client requests on this node: plans each request once, checks that it can succeed, and
+ * starts an operation for it. `accept` opens and closes it to clients.
+ */
+export class Coordinator {
+  /** By token how often clients have called for one of its keys since the start, lists aside. */
+  readonly calls = new Float64Array(tokenCount);
+  readonly #context: OperationContext;
+  #inFlight = 0;
+  #bytesInFlight = 0;
+  #openWrites = 0;
+  #isAccepting = false;
+  readonly #idleWaiters: (() => void)[] = [];
+  readonly #cas: CasScheduler;
+  readonly #listContext: ListContext;
+  readonly #onWriteEnd = () => {
+    this.#openWrites--;
+    this.#tellIdle();
+  };
+
+  constructor(context: CoordinatorContext) {
+    const deadlines = new Deadlines<Operation>(context.clock, deadlineStepMs, (operation) =>
+      operation.onDeadline(),
+    );
+    this.#context = {
+      ...context,
+      deadlines,
+      readPatience: new ReadPatience(),
+      counts: { writeBacks: 0, readBytes: 0 },
+    };
+    this.#cas = new CasScheduler(this.#context, {
+      plan: (request) => this.#planConditional(request),
+      inFlight: () => this.#inFlight,
+      onWriteStart: () => this.#openWrites++,
+      onWriteEnd: this.#onWriteEnd,
+    });
+    this.#listContext = {
+      ...this.#context,
+      get: (request) => this.get(request),
+      refusal: () => this.#refusal(),
+      openLists: {
+        count: 0,
+        reads: new Turns(listsReadingMax),
+        joined: new JoinedCalls(() => sleep(context.clock, joinMsMax)),
+      },
+    };
+  }
+
+  /** Accepts requests from now on, or answers them with NODE_NOT_READY. */
+  accept(isAccepting: boolean): void {
+    this.#isAccepting = isAccepting;
+  }
+
+  get inFlight(): number {
+    return this.#inFlight;
+  }
+
+  /** How many records reads have written back before they answered. */
+  get writeBacks(): number {
+    return this.#context.counts.writeBacks;
+  }
+
+  /** Resolves once the coordinator is idle. */
+  idle(): Promise<void> {
+    if (this.isIdle) return Promise.resolve();
+    return new Promise((resolve) => this.#idleWaiters.push(resolve));
+  }
+
+  /**
+   * Reads a key, and always ends by the deadline.
+   *
+   * @throws QuorateError NODE_NOT_READY, LEVEL_UNREACHABLE, NOT_ENOUGH_REPLICAS, OVERLOADED,
+   * READ_TIMEOUT, REPLICA_FAILURE or CANCELLED; CLOCK_SKEW for a value that
+   * expires, if this node's clock cannot be trusted to judge that.
+   */
+  get(request: ReadRequest): Promise<ReadResult> {
+    const bytes = recordBytes(request.key, undefined);
+    return this.#run(bytes, (resolve, reject) => {
+      const plan = askingFirst(this.#plan(request), request.asked);
+      requireReplicas(plan, plan.readable);
+      this.#requireRoom(plan, plan.readable, bytes);
+      const operation = new ReadOperation(this.#context, request, plan, resolve, reject);
+      request.onCancel?.(operation.canceller());
+      operation.start();
+    });
+  }
+
+  /**
+   * Lists the keys of a range that have a value, a few at a time. Each is as a get at the same level would
+   * have read it at some moment during the list.
+   *
+   * @param onCancel receives a callback that ends the list.
+   * @throws QuorateError as {@link get}
+   */
+  list(
+    query: ListQuery,
+    onCancel?: (cancel: () => void) => void,
+  ): AsyncIterable<readonly PackedRecord[]> {
+    const { node } = this.#context;
+    const isListed = (packed: PackedRecord, askedAtMs: number) => {
+      if (packed.isLasting) return true;
+      const { value } = packed.record;
+      if (value?.expireTimeMs === undefined) return false;
+      const isExpired = value.isDropped ?? hadExpired(this.#context, packed.record, askedAtMs);
+      if (isExpired === undefined) throw new QuorateError('CLOCK_SKEW', {}, unjudged(node));
+      return !isExpired;
+    };
+    const operation = new ListOperation(this.#listContext, query, isListed);
+    onCancel?.(() => operation.end());
+    return operation.run();
+  }
+
+  /**
+   * The newest records of a range, with those of deleted and expired keys. What a quorum had acknowledged
+   * before is among them.
+   *
+   * @throws QuorateError as {@link get}
+   */
+  records(range: KeyRange): AsyncIterable<readonly PackedRecord[]> {
+    const query = { range, isReverse: false, isKeysOnly: false, level: 'QUORUM' } as const;
+    return new ListOperation(this.#listContext, query).run();
+  }
+
+  /**
+   * Writes a key: a put, or a delete if the value is `undefined`. Always ends by the deadline.
+   *
+   * @throws QuorateError as {@link get}, with WRITE_TIMEOUT for READ_TIMEOUT, and CLOCK_SKEW; its
+   * `mayHaveApplied` tells a failure from an uncertain outcome.
+   */
+  write(request: WriteRequest): Promise<WriteResult> {
+    const bytes = recordBytes(request.key, undefined) + (request.value?.bytes.length ?? 0);
+    return this.#run(bytes, (resolve, reject) => {
+      const plan = this.#plan(request, request.value === undefined);
+      const isAsking = plan.isLinearizable && request.version === undefined;
+      if (isAsking) requireReplicas(plan, plan.readable);
+      requireWritable(plan);
+      this.#requireRoom(plan, plan.writable, bytes);
+      this.#judgeClock(plan);
+      this.#openWrites++;
+      const listener = { onResult: resolve, onError: reject, onEnd: this.#onWriteEnd };
+      new WriteOperation(this.#context, request, plan, listener).start();
+    });
+  }
+
+  /**
+   * Writes a key if a condition holds, or adds to a number. Always ends by the deadline. One such write
+   * of a key goes at a time, the others wait in line.
+   *
+   * @throws QuorateError as {@link write}, and NOT_A_NUMBER. If the outcome is uncertain its details
+   * have an `attempt`: with that, the same request can be repeated.
+   */
+  writeIf(request: ConditionalRequest): Promise<ConditionalResult> {
+    const { timeoutMs } = request;
+    const attempt = raiseAttempt(request.attempt, this.#context.ring.current.versionBaseline);
+    const done = this.#run<ConditionalResult>(conditionalBytes(request), (resolve, reject) => {
+      const deadlineMs = this.#context.clock.monotonicMs() + timeoutMs;
+      this.#cas.submit({ request: { ...request, attempt }, deadlineMs, resolve, reject });
+    });
+    if (attempt === undefined) return done;
+    return done.catch((error: unknown) => {
+      throw stillUncertain(QuorateError.from(error), attempt);
+    });
+  }
+
+  /** Has what was begun for a key, and may be chosen, stored. @returns the version that everybody sees then. */
+  async finishVotes(key: Uint8Array): Promise<Version | undefined> {
+    const change = {
+      kind: 'write',
+      condition: { kind: 'version', version: unmatchedVersion },
+    } as const;
+    const request = { key, level: 'QUORUM', timeoutMs: finishTimeoutMs } as const;
+    const result = await this.writeIf({
+      ...request,
+      isExplained: false,
+      change: { ...change, value: undefined },
+      isInsisting: true,
+    });
+    return (result.isApplied ? result.record : result.current.record)?.version;
+  }
+
+  #planConditional(request: ConditionalRequest): ReplicaPlan {
+    const { change } = request;
+    const plan = this.#plan(request, change.kind === 'write' && change.value === undefined);
+    const voters = votersOf(plan);
+    requireWritable(plan);
+    requireReplicas(plan, voters);
+    this.#requireRoom(plan, voters, conditionalBytes(request));
+    this.#judgeClock(plan);
+    return plan;
+  }
+
+  /** Whether no request is in flight, and all writes that replicas missed are kept as hints. */
+  get isIdle(): boolean {
+    return this.#inFlight === 0 && this.#openWrites === 0;
+  }
+
+  #tellIdle(): void {
+    while (this.isIdle && this.#idleWaiters.length > 0) this.#idleWaiters.shift()?.();
+  }
+
+  #run<Result>(
+    bytes: number,
+    start: (resolve: (result: Result) => void, reject: (error: QuorateError) => void) => void,
+  ): Promise<Result> {
+    const refusal = this.#refusal();
+    if (refusal !== undefined) return Promise.reject(refusal);
+    if (
+      this.#inFlight >= requestsInFlightMax ||
+      this.#bytesInFlight + bytes > requestBytesInFlightMax ||
+      this.#context.counts.readBytes > readBytesInFlightMax
+    ) {
+      return Promise.reject(QuorateError.overloaded({ inFlight: this.#inFlight }));
+    }
+    this.#inFlight++;
+    this.#bytesInFlight += bytes;
+    return new Promise<Result>((resolve, reject) => {
+      const settle = (result: Result) => {
+        this.#release(bytes);
+        resolve(result);
+      };
+      const fail = (error: QuorateError) => {
+        this.#release(bytes);
+        reject(error);
+      };
+      try {
+        start(settle, fail);
+      } catch (error: unknown) {
+        fail(QuorateError.from(error));
+      }
+    });
+  }
+
+  #refusal(): QuorateError | undefined {
+    if (this.#isAccepting) return undefined;
+    const details = { node: this.#context.node, mayHaveApplied: false };
+    return new QuorateError('NODE_NOT_READY', details);
+  }
+
+  #release(bytes: number): void {
+    this.#inFlight--;
+    this.#bytesInFlight -= bytes;
+    this.#tellIdle();
+  }
+
+  #plan(request: Pick<ReadRequest, 'key' | 'level'>, isDelete = false): ReplicaPlan {
+    const { ring, replicas } = this.#context;
+    const plan = planReplicas(ring.current, replicas, request.key, request.level, isDelete);
+    this.calls[plan.token] = (this.calls[plan.token] ?? 0) + 1;
+    for (const { nodes, required } of plan.quorums) {
+      if (required <= nodes.length) continue;
+      throw new QuorateError('LEVEL_UNREACHABLE', { required, replicationFactor: nodes.length });
+    }
+    return plan;
+  }
+
+  #requireRoom(plan: ReplicaPlan, asked: readonly string[], bytes: number): void {
+    if (haveRoom(this.#context.replicas, plan, asked, bytes)) return;
+    const { replicas } = this.#context;
+    const withRoom = asked.filter((node) => replicas.clientOf(node).hasRoom(bytes)).length;
+    // `roomy` is the deprecated name of `withRoom`.
+    throw QuorateError.overloaded({ required: plan.required, withRoom, roomy: withRoom });
+  }
+
+  #judgeClock(plan: ReplicaPlan): void {
+    const { clock, clockMonitor } = this.#context;
+    const verdict = clockMonitor.verdict(readClock(clock));
+    if (verdict === 'agrees' || (verdict === 'uncompared' && plan.isLinearizable)) return;
+    const sentence =
+      verdict === 'apart'
+        ? `the clock of ${this.#context.node} is more than 250 ms off those of the other nodes: correct it`
+        : `writes at ${plan.level} trust clocks, and ${this.#context.node} has not compared its clock with a majority of the other nodes yet: try again, or write at QUORUM`;
+    throw new QuorateError('CLOCK_SKEW', { verdict, mayHaveApplied: false }, sentence);
+  }
+}
+
+/** The outcome of an earlier try stays uncertain when a repetition fails, whatever the reason. */
+function stillUncertain(error: QuorateError, attempt: Attempt): QuorateError {
+  if (error.mayHaveApplied) return error;
+  const details = { ...error.details, mayHaveApplied: true, attempt: formatAttempt(attempt) };
+  return new QuorateError(error.code, details, error.message, { cause: error.cause });
+}
+
+function requireReplicas(plan: ReplicaPlan, able: readonly string[]): void {
+  const { quorums, required, replicas } = plan;
+  if (isMet(quorums, (node) => able.includes(node))) return;
+  throw new QuorateError('NOT_ENOUGH_REPLICAS', {
+    required,
+    alive: able.length,
+    mayHaveApplied: false,
+    replicas: replicas.map((node) => `${node}=${able.includes(node) ? 'up' : 'down'}`).join(' '),
+  });
+}
+
+function requireWritable(plan: ReplicaPlan): void {
+  const { quorums, required, readable, writable } = plan;
+  if (isMet(quorums, (node) => writable.includes(node))) return;
+  // Nodes that can be read but not written have full disks.
+  const isUp = (node: string) => readable.includes(node) || writable.includes(node);
+  const isRoomMissing = isMet(quorums, isUp);
+  if (!isRoomMissing) return requireReplicas(plan, writable);
+  throw new QuorateError('DISK_FULL', {
+    required,
+    alive: writable.length,
+    mayHaveApplied: false,
+    full: readable.filter((node) => !writable.includes(node)).join(' '),
+  });
+}
+
+function conditionalBytes({ key, change }: ConditionalRequest): number {
+  const value = change.kind === 'write' ? change.value : undefined;
+  return recordBytes(key, undefined) + (value?.bytes.length ?? 0);
+}

@@ -1,0 +1,128 @@
+import { QuorateError } from '../../../base/quorate-error.ts';
+import type { ConsistencyLevel } from '../../../model/consistency-level.ts';
+import type { KeyRange } from '../../../model/key-range.ts';
+import { type Token, tokensIn } from '../../../model/partitioner.ts';
+import type { Quorum } from '../../protocol/quorum-tally.ts';
+import type { Ring } from '../../../model/ring.ts';
+import { noTokens, TokenSet } from '../../../model/token-set.ts';
+import { type LivenessView, quorumsOf } from '../plan/replica-plan.ts';
+
+/** Some tokens, and the replicas that a list asks for the keys that have them. */
+export interface ListLane {
+  readonly tokens: TokenSet;
+  /** Sends the records. */
+  readonly source: string;
+  /** Each sends a digest of the same keys. */
+  readonly witnesses: readonly string[];
+}
+
+/** What a list asks of one node. */
+export interface ListPart {
+  readonly node: string;
+  /** The lanes of which it sends the records. */
+  readonly sent: TokenSet;
+  /** The lanes of which it sends a digest, whether or not it sends their records too. */
+  readonly compared: readonly ListLane[];
+  readonly tokens: TokenSet;
+  /** Its share of the tokens of the range. */
+  readonly share: number;
+}
+
+/** What each node is asked in one go, however many lanes it is in: the one with most tokens comes first. */
+export function partsOfNodes(lanes: readonly ListLane[]): readonly ListPart[] {
+  const nodes = new Set(lanes.flatMap(({ source, witnesses }) => [source, ...witnesses]));
+  const union = (some: readonly ListLane[]) => {
+    return some.reduce((all, { tokens }) => all.union(tokens), noTokens);
+  };
+  const count = (tokens: TokenSet) => tokens.tokens().length;
+  const all = count(union(lanes));
+  const parts = [...nodes].map((node) => {
+    const own = lanes.filter(({ source, witnesses }) => [source, ...witnesses].includes(node));
+    const tokens = union(own);
+    return {
+      node,
+      sent: union(own.filter(({ source }) => source === node)),
+      compared: own.filter(({ witnesses }) => witnesses.length > 0),
+      tokens,
+      share: count(tokens) / all,
+    };
+  });
+  return parts.sort((left, right) => right.share - left.share);
+}
+
+/**
+ * Chooses as many replicas for each token of a range as the level needs: the nearest, so that few nodes
+ * are asked altogether. The lanes of the nearest come first.
+ *
+ * @param avoided are asked only where there is no other way.
+ * @throws QuorateError LEVEL_UNREACHABLE, NOT_ENOUGH_REPLICAS
+ */
+export function planList(
+  ring: Ring,
+  liveness: Pick<LivenessView, 'servesReads' | 'distanceMs'>,
+  { range, level }: { readonly range: KeyRange; readonly level: ConsistencyLevel },
+  avoided: ReadonlySet<string>,
+): readonly ListLane[] {
+  const costOf = (node: string) =>
+    avoided.has(node) ? Number.POSITIVE_INFINITY : liveness.distanceMs(node);
+  const readable = ring.nodes
+    .filter((node) => liveness.servesReads(node))
+    .map((node) => ({ node, cost: costOf(node) }))
+    .sort((left, right) => (left.cost === right.cost ? 0 : left.cost - right.cost))
+    .map(({ node }) => node);
+  const tokens = tokensIn(ring.partitioner, range);
+  const lanes = new Map<string, { readonly asked: readonly string[]; readonly tokens: Token[] }>();
+  for (const token of tokens) {
+    const quorums = quorumsOf(ring, token, level);
+    const asked = fewestOf(readable, quorums);
+    if (asked === undefined) throw tooFew(token, quorums, readable);
+    const name = asked.join();
+    const lane = lanes.get(name) ?? { asked, tokens: [] };
+    lane.tokens.push(token);
+    lanes.set(name, lane);
+  }
+  return [...lanes.values()]
+    .map(({ asked: [source = '', ...witnesses], tokens: some }) => {
+      return { source, witnesses, tokens: TokenSet.of(some) };
+    })
+    .sort((left, right) => readable.indexOf(left.source) - readable.indexOf(right.source));
+}
+
+/**
+ * The first nodes that are enough for all quorums, those of the first quorum before others; `undefined` if
+ * there are too few.
+ */
+function fewestOf(
+  nodes: readonly string[],
+  quorums: readonly Quorum[],
+): readonly string[] | undefined {
+  const chosen = new Set<string>();
+  for (const { nodes: members, required } of quorums) {
+    let left = required - members.filter((node) => chosen.has(node)).length;
+    for (const node of nodes) {
+      if (left <= 0) break;
+      if (!members.includes(node) || chosen.has(node)) continue;
+      chosen.add(node);
+      left--;
+    }
+    if (left > 0) return undefined;
+  }
+  return [...chosen];
+}
+
+function tooFew(token: Token, quorums: readonly Quorum[], up: readonly string[]): QuorateError {
+  const isShort = ({ nodes, required }: Quorum) => {
+    return nodes.filter((node) => up.includes(node)).length < required;
+  };
+  const { nodes, required } = quorums.find(isShort) ?? { nodes: [], required: 0 };
+  if (required > nodes.length) {
+    const details = { required, replicationFactor: nodes.length };
+    return new QuorateError('LEVEL_UNREACHABLE', details);
+  }
+  const alive = nodes.filter((node) => up.includes(node)).length;
+  const states = nodes.map((node) => `${node}=${up.includes(node) ? 'up' : 'down'}`);
+  return new QuorateError('NOT_ENOUGH_REPLICAS', {
+    ...{ required, alive, token, mayHaveApplied: false },
+    replicas: states.join(' '),
+  });
+}

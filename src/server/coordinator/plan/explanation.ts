@@ -1,0 +1,30 @@
+import type { ReplicaState } from '../../../model/request.ts';
+import type { ReplicaPlan } from './replica-plan.ts';
+
+/** Measures how long replicas take to answer; only for requests that want an explanation. */
+export class AnswerTimes {
+  readonly #askedMs = new Map<string, number>();
+  readonly #tookMs = new Map<string, number>();
+
+  asked(node: string, nowMs: number): void {
+    this.#askedMs.set(node, nowMs);
+  }
+
+  answered(node: string, nowMs: number): void {
+    const askedMs = this.#askedMs.get(node);
+    if (askedMs !== undefined) this.#tookMs.set(node, nowMs - askedMs);
+  }
+
+  /** How long the node's last answer took; 0 if it did not answer. */
+  tookMs(node: string): number {
+    return this.#tookMs.get(node) ?? 0;
+  }
+}
+
+/** The replicas' states for the details of an error, such as `replica0=answered replica1=down`. */
+export function describeReplicas(
+  plan: ReplicaPlan,
+  stateOf: (node: string) => ReplicaState,
+): string {
+  return plan.replicas.map((node) => `${node}=${stateOf(node)}`).join(' ');
+}

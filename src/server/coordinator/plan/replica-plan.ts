@@ -1,0 +1,161 @@
+import { type ConsistencyLevel, isLinearizable, requiredAcks } from '../../../model/consistency-level.ts';
+import type { Token } from '../../../model/partitioner.ts';
+import { isMet, type Quorum } from '../../protocol/quorum-tally.ts';
+import type { Ring, RingView } from '../../../model/ring.ts';
+import type { ReplicaDirectory } from '../../protocol/ports.ts';
+
+/**
+ * The nodes that one request may ask and the answers that it needs, fixed when it starts. The
+ * request never looks at the ring or at liveness again, as with Cassandra's replica plans.
+ */
+export interface ReplicaPlan {
+  readonly key: Uint8Array;
+  readonly token: Token;
+  readonly level: ConsistencyLevel;
+  /** See {@link isLinearizable}. */
+  readonly isLinearizable: boolean;
+  /** How many answers are needed; more than there are replicas if the level is unreachable. */
+  readonly required: number;
+  /** The same, with those whose answers count. While the token is joint its next replicas have to answer too. */
+  readonly quorums: readonly Quorum[];
+  /** Whether the request stores a tombstone, which a replica with a full disk still accepts. */
+  readonly isDelete?: boolean;
+  readonly ringEpoch: number;
+  /** The key's preference list; while the token is joint followed by those that enter. */
+  readonly replicas: readonly string[];
+  /** The replicas that answer reads, nearest first. */
+  readonly readable: readonly string[];
+  /** The replicas that accept writes, nearest first. */
+  readonly writable: readonly string[];
+}
+
+/** What each node can do now, and how far away it is. */
+export interface LivenessView {
+  servesReads(node: string): boolean;
+  takesWrites(node: string, isDelete?: boolean): boolean;
+  distanceMs(node: string): number;
+}
+
+/** Plans a request for a key at a level. */
+export function planReplicas(
+  ring: Ring,
+  liveness: LivenessView,
+  key: Uint8Array,
+  level: ConsistencyLevel,
+  isDelete = false,
+): ReplicaPlan {
+  const token = ring.partitioner.tokenOf(key);
+  const { replicas: nodes, next } = ring.placeOf(token);
+  const quorums = quorumsOf(ring, token, level);
+  const replicas = next === undefined ? nodes : ring.holdersOf(token);
+  const nearest = nearestFirst(replicas, liveness);
+  const isAsked = next === undefined || isLinearizable(level);
+  const answering = isAsked ? nearest : nearest.filter((node) => nodes.includes(node));
+  return {
+    key,
+    token,
+    level,
+    isLinearizable: isLinearizable(level),
+    required: requiredAcks(level, nodes.length),
+    quorums,
+    isDelete,
+    ringEpoch: ring.epoch,
+    replicas,
+    readable: filter(answering, (node) => liveness.servesReads(node)),
+    writable: filter(nearest, (node) => liveness.takesWrites(node, isDelete)),
+  };
+}
+
+/** The answers that a request for a token needs. */
+export function quorumsOf(ring: Ring, token: Token, level: ConsistencyLevel): readonly Quorum[] {
+  const { replicas: nodes, next } = ring.placeOf(token);
+  const required = requiredAcks(level, nodes.length);
+  const quorums = [{ nodes, required }];
+  // The lower levels rest on the old replicas alone, which hold everything; the next ones get it as well.
+  if (next !== undefined && isLinearizable(level)) {
+    quorums.push({ nodes: next, required: requiredAcks(level, next.length) });
+  }
+  return quorums;
+}
+
+/**
+ * The nearest replicas that are enough. While the token is joint those that stay come first: they count twice, and
+ * who enters may have nothing yet.
+ */
+export function firstAsked({ quorums, readable, required }: ReplicaPlan): readonly string[] {
+  if (quorums.length === 1) return readable.slice(0, required);
+  const stays = (node: string) => quorums.every(({ nodes }) => nodes.includes(node));
+  const asked: string[] = [];
+  for (const node of [...readable.filter(stays), ...readable.filter((one) => !stays(one))]) {
+    const isWanted = (quorum: Quorum) =>
+      quorum.nodes.includes(node) && !isMet([quorum], (one) => asked.includes(one));
+    if (quorums.some(isWanted)) asked.push(node);
+  }
+  return asked;
+}
+
+/** The same plan, but one of the replicas counts as the nearest. */
+export function askingFirst(plan: ReplicaPlan, node: string | undefined): ReplicaPlan {
+  if (node === undefined || !plan.readable.includes(node)) return plan;
+  return { ...plan, readable: [node, ...plan.readable.filter((other) => other !== node)] };
+}
+
+/** Plans a request again if the ring has changed since; `undefined` if it has not. */
+export function planAgain(
+  { ring, replicas }: { readonly ring: RingView; readonly replicas: LivenessView },
+  { key, level, ringEpoch, isDelete }: ReplicaPlan,
+): ReplicaPlan | undefined {
+  const { current } = ring;
+  return current.epoch > ringEpoch
+    ? planReplicas(current, replicas, key, level, isDelete)
+    : undefined;
+}
+
+/**
+ * Whether this node reaches too few of the replicas now. Then it is better for a request to end early: its client
+ * may reach a node that is not cut off.
+ */
+export function isCutOff({ quorums, isDelete }: ReplicaPlan, replicas: LivenessView): boolean {
+  const isReached = (node: string) =>
+    replicas.servesReads(node) &&
+    replicas.takesWrites(node, isDelete) &&
+    replicas.distanceMs(node) < Number.POSITIVE_INFINITY;
+  return !isMet(quorums, isReached);
+}
+
+/** Sorted by distance, and otherwise in the order of the preference list. */
+function nearestFirst(replicas: readonly string[], liveness: LivenessView): readonly string[] {
+  const nearest = [...replicas];
+  const distancesMs = replicas.map((node) => liveness.distanceMs(node));
+  // There are few: insertion costs less than a sort that calls a function for each comparison.
+  for (let from = 1; from < nearest.length; from++) {
+    for (let at = from; at > 0 && (distancesMs[at - 1] ?? 0) > (distancesMs[at] ?? 0); at--) {
+      swap(nearest, at);
+      swap(distancesMs, at);
+    }
+  }
+  return nearest;
+}
+
+/** Swaps an item with the one before it. */
+function swap<Item>(items: Item[], at: number): void {
+  const [before, item] = [items[at - 1], items[at]];
+  if (before === undefined || item === undefined) return;
+  items[at - 1] = item;
+  items[at] = before;
+}
+
+/** As `Array.filter`, without a new array if all nodes pass, which is nearly always the case. */
+function filter(nodes: readonly string[], isKept: (node: string) => boolean): readonly string[] {
+  return nodes.every(isKept) ? nodes : nodes.filter(isKept);
+}
+
+/** Whether enough of the nodes have room to queue a request of this size now. */
+export function haveRoom(
+  replicas: Pick<ReplicaDirectory, 'clientOf'>,
+  { quorums }: ReplicaPlan,
+  nodes: readonly string[],
+  bytes: number,
+): boolean {
+  return isMet(quorums, (node) => nodes.includes(node) && replicas.clientOf(node).hasRoom(bytes));
+}

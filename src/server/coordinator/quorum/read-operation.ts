@@ -1,0 +1,343 @@
+import { QuorateError, type QuorateErrorCode } from '../../../base/quorate-error.ts';
+import { repairsReads } from '../../../model/repair-mode.ts';
+import {
+  isOverdue,
+  isStale,
+  type ReplicaReply,
+  type ReplicaRequest,
+} from '../../protocol/replica-messages.ts';
+import type { Explanation, ReadRequest, ReadResult, ReplicaState } from '../../../model/request.ts';
+import { formatVersion, type Version } from '../../../model/version.ts';
+import type { VersionedValue } from '../../../model/versioned-value.ts';
+import type { Deadline } from '../../../runtime/deadlines.ts';
+import type { Operation, OperationContext } from '../plan/context.ts';
+import { hadExpired, unjudged } from '../plan/expiry.ts';
+import { AnswerTimes, describeReplicas } from '../plan/explanation.ts';
+import { ReadCore } from './read-core.ts';
+import type { ReadRepair } from '../read-repair/read-repair.ts';
+import { firstAsked, planAgain, type ReplicaPlan } from '../plan/replica-plan.ts';
+
+/**
+ * The shell of one get: does what ReadCore decides, and watches the time.
+ *
+ * It asks as many replicas as the level needs, and one more whenever an answer is slow
+ * (ReadPatience). In modes with read repair, the remaining replicas are compared after the answer
+ * (ReadRepair).
+ */
+export class ReadOperation implements Operation {
+  readonly #context: OperationContext;
+  #plan: ReplicaPlan;
+  #core: ReadCore;
+  readonly #startMs: number;
+  readonly #deadlineMs: number;
+  readonly #onResult: (result: ReadResult) => void;
+  readonly #onError: (error: QuorateError) => void;
+  readonly #times: AnswerTimes | undefined;
+  readonly #repair: ReadRepair | undefined;
+  readonly #isRaw: boolean;
+  #isEnded = false;
+  #isStepping = false;
+  #deadline: Deadline<Operation> | undefined;
+  #cancellation: Cancellation | undefined;
+  #askedAtMs: number;
+  #writeBacks = 0;
+  #valueBytes = 0;
+
+  constructor(
+    context: OperationContext,
+    request: ReadRequest,
+    plan: ReplicaPlan,
+    onResult: (result: ReadResult) => void,
+    onError: (error: QuorateError) => void,
+  ) {
+    this.#context = context;
+    this.#plan = plan;
+    this.#core = new ReadCore(plan);
+    this.#startMs = context.clock.monotonicMs();
+    this.#askedAtMs = this.#startMs;
+    this.#deadlineMs = this.#startMs + request.timeoutMs;
+    this.#onResult = onResult;
+    this.#onError = onError;
+    this.#times = request.isExplained ? new AnswerTimes() : undefined;
+    this.#isRaw = request.isRaw === true;
+    this.#repair = repairsReads(context.mode) ? context.readRepair : undefined;
+  }
+
+  start(): void {
+    this.#askFirst(this.#startMs);
+    if (!this.#isEnded) this.#arm(this.#startMs);
+  }
+
+  #askFirst(nowMs: number): void {
+    const { required, isLinearizable } = this.#plan;
+    const values = isLinearizable ? 1 : required;
+    const asked = firstAsked(this.#plan);
+    // This node's own replica answers before `send` returns, but no answer counts until all are
+    // asked.
+    this.#isStepping = true;
+    for (const [index, node] of asked.entries()) this.#ask(node, index < values, nowMs);
+    this.#isStepping = false;
+    this.#advance();
+  }
+
+  /**
+   * A replica knows of a newer ring: begins anew with the replicas that the key has now.
+   *
+   * @returns whether this node knows of it too.
+   */
+  #beginAgain(): boolean {
+    const plan = planAgain(this.#context, this.#plan);
+    if (plan === undefined) return false;
+    this.#plan = plan;
+    this.#core = new ReadCore(plan);
+    this.#askedAtMs = this.#context.clock.monotonicMs();
+    this.#askFirst(this.#askedAtMs);
+    return true;
+  }
+
+  /**
+   * Goes on from what replicas have answered since the request began, and asks for what is missing.
+   *
+   * @param askedAtMs when those replicas were asked, monotonic.
+   */
+  resume(answers: Iterable<ReadAnswer>, askedAtMs: number): void {
+    this.#askedAtMs = askedAtMs;
+    for (const { node, version, record } of answers) {
+      this.#core.markAsked(node);
+      this.#core.addHeld(node, version, record);
+    }
+    this.#advance();
+    if (!this.#isEnded) this.#arm(this.#startMs);
+  }
+
+  /** Gives up: the caller is gone. */
+  cancel(): void {
+    if (!this.#isEnded) this.#fail('CANCELLED', {});
+  }
+
+  /** Cancels the read. Callers may keep it for long, so it lets go of a read that has ended. */
+  canceller(): () => void {
+    this.#cancellation ??= new Cancellation(this);
+    return this.#cancellation.callback();
+  }
+
+  #arm(nowMs: number): void {
+    const { deadlines, readPatience } = this.#context;
+    const isMoreToAsk = this.#core.nextToAsk() !== undefined;
+    const atMs = isMoreToAsk ? nowMs + readPatience.ms : this.#deadlineMs;
+    this.#deadline = deadlines.add(this, Math.min(atMs, this.#deadlineMs));
+  }
+
+  #ask(node: string, isValueWanted: boolean, nowMs: number): void {
+    this.#core.markAsked(node);
+    const operation = isValueWanted ? 'read-value' : 'read-version';
+    this.#send(node, this.#questionOf(operation), (reply) => {
+      const { clock, readPatience } = this.#context;
+      // This node's own replica answers while the others are still being asked.
+      const isRemote = !this.#isStepping && reply.outcome === 'ok';
+      if (isRemote) readPatience.answered(clock.monotonicMs() - nowMs);
+      this.#onReply(node, reply);
+    });
+  }
+
+  #questionOf(operation: 'read-value' | 'read-version'): ReplicaRequest {
+    return { operation, epoch: this.#plan.ringEpoch, key: this.#plan.key };
+  }
+
+  #send(node: string, request: ReplicaRequest, onReply: (reply: ReplicaReply) => void): void {
+    const { clock, replicas } = this.#context;
+    const core = this.#core;
+    this.#times?.asked(node, clock.monotonicMs());
+    replicas.clientOf(node).send(request, this.#deadlineMs, (reply) => {
+      // Answers to what was asked before the token changed count no more.
+      if (core === this.#core) onReply(reply);
+    });
+  }
+
+  #onReply(node: string, reply: ReplicaReply, isFetch = false): void {
+    if (this.#isEnded) return;
+    if (isOverdue(reply)) return this.onDeadline();
+    this.#times?.answered(node, this.#context.clock.monotonicMs());
+    if (isStale(reply) && this.#beginAgain()) return;
+    if (reply.outcome === 'ok') this.#hold(reply.record?.value?.bytes.length ?? 0);
+    if (reply.outcome === 'ok' && isFetch) {
+      this.#core.addFetched(node, reply.version, reply.record);
+    } else if (reply.outcome === 'ok') this.#core.addHeld(node, reply.version, reply.record);
+    else this.#core.addFailure(node);
+    this.#advance();
+  }
+
+  /** Others cannot know how large a value is before it is read. */
+  #hold(bytes: number): void {
+    this.#valueBytes += bytes;
+    this.#context.counts.readBytes += bytes;
+  }
+
+  #advance(): void {
+    if (this.#isStepping) return;
+    this.#isStepping = true;
+    while (!this.#isEnded && this.#act());
+    this.#isStepping = false;
+  }
+
+  /** Takes one step. @returns whether there may be another one to take now. */
+  #act(): boolean {
+    const step = this.#core.step();
+    switch (step.kind) {
+      case 'wait':
+        return false;
+      case 'ask':
+        this.#ask(step.node, true, this.#context.clock.monotonicMs());
+        return true;
+      case 'fetch':
+        this.#core.markFetching(step.node);
+        this.#send(step.node, this.#questionOf('read-value'), (reply) =>
+          this.#onReply(step.node, reply, true),
+        );
+        return true;
+      case 'write-back':
+        for (const node of step.nodes) {
+          this.#core.markWrittenBack(node, step.record.version);
+          this.#writeBacks++;
+          this.#context.counts.writeBacks++;
+          const { isHeld, record } = step;
+          const { key, ringEpoch: epoch } = this.#plan;
+          this.#send(node, { operation: 'spread', epoch, key, record, isHeld }, (reply) =>
+            this.#onReply(node, reply),
+          );
+        }
+        return true;
+      case 'answer':
+        this.#answer(step.record);
+        return false;
+      case 'unreachable':
+        // Requests that expired before they were sent are not failures of the replicas.
+        if (this.#context.clock.monotonicMs() >= this.#deadlineMs) this.#fail('READ_TIMEOUT', {});
+        else this.#fail('REPLICA_FAILURE', { failed: this.#core.failed, mayHaveApplied: false });
+        return false;
+    }
+  }
+
+  #answer(newest: VersionedValue | undefined): void {
+    const { expireTimeMs, isDropped } = newest?.value ?? {};
+    let record = newest;
+    if (newest !== undefined && expireTimeMs !== undefined && !this.#isRaw) {
+      const isExpired = isDropped ?? hadExpired(this.#context, newest, this.#askedAtMs);
+      if (isExpired === undefined) return this.#failToJudge();
+      if (isExpired) record = { ...newest, value: undefined };
+    }
+    this.#end();
+    const repairsStarted = this.#repair === undefined ? 0 : this.#heal(this.#repair, newest);
+    this.#onResult({
+      record,
+      expireTimeMs,
+      explanation: this.#times && this.#explain(this.#times, repairsStarted),
+    });
+  }
+
+  /** @returns how many replicas are being repaired. */
+  #heal(repair: ReadRepair, newest: VersionedValue | undefined): number {
+    const { key, quorums, readable } = this.#plan;
+    // Who enters a joint token copies all of it anyway.
+    if (quorums.length > 1) return 0;
+    const stale = this.#core.stale();
+    const unheard = readable.filter(
+      (node) => !this.#core.hasAnswered(node) && !this.#core.hasFailed(node),
+    );
+    if (stale.length > 0 || unheard.length > 0) {
+      const holder = this.#core.holderOfNewest();
+      repair.heal({ key, newest, holder, stale, unheard, readable });
+    }
+    return stale.length;
+  }
+
+  /** The deadline has passed, or an answer is slow. */
+  onDeadline(): void {
+    if (this.#isEnded) return;
+    const nowMs = this.#context.clock.monotonicMs();
+    if (nowMs >= this.#deadlineMs) return this.#fail('READ_TIMEOUT', {});
+    const node = this.#core.nextToAsk();
+    if (node !== undefined) this.#ask(node, !this.#plan.isLinearizable, nowMs);
+    if (!this.#isEnded) this.#arm(nowMs);
+  }
+
+  #failToJudge(): void {
+    this.#fail('CLOCK_SKEW', {}, unjudged(this.#context.node));
+  }
+
+  #fail(
+    code: QuorateErrorCode,
+    details: Record<string, number | boolean>,
+    sentence?: string,
+  ): void {
+    this.#end();
+    const waiting = code === 'READ_TIMEOUT' ? 'timed-out' : 'pending';
+    const error = {
+      required: this.#plan.required,
+      received: this.#core.received,
+      ...details,
+      replicas: describeReplicas(this.#plan, (node) => this.#state(node, waiting)),
+    };
+    this.#onError(new QuorateError(code, error, sentence));
+  }
+
+  #end(): void {
+    this.#isEnded = true;
+    this.#hold(-this.#valueBytes);
+    this.#cancellation?.end();
+    this.#context.deadlines.remove(this.#deadline);
+  }
+
+  #state(node: string, waiting: ReplicaState): ReplicaState {
+    if (!this.#plan.readable.includes(node)) return 'down';
+    if (this.#core.hasFailed(node)) return 'failed';
+    if (this.#core.hasAnswered(node)) return 'answered';
+    return this.#core.wasAsked(node) ? waiting : 'not-asked';
+  }
+
+  #explain(times: AnswerTimes, repairsStarted: number): Explanation {
+    return {
+      coordinator: this.#context.node,
+      ringEpoch: this.#plan.ringEpoch,
+      token: this.#plan.token,
+      consistency: this.#plan.level,
+      required: this.#plan.required,
+      received: this.#core.received,
+      replicas: this.#plan.replicas.map((node) => ({
+        node,
+        state: this.#state(node, 'pending'),
+        isHinted: false,
+        version: formatVersion(this.#core.heldBy(node)),
+        milliseconds: times.tookMs(node),
+      })),
+      writeBacks: this.#writeBacks,
+      repairsStarted,
+      hintsStarted: 0,
+      isSuperseded: false,
+    };
+  }
+}
+
+/** What a replica holds. */
+interface ReadAnswer {
+  readonly node: string;
+  readonly version: Version | undefined;
+  /** `undefined` if it holds none, or only its version was told. */
+  readonly record: VersionedValue | undefined;
+}
+
+class Cancellation {
+  #read: ReadOperation | undefined;
+
+  constructor(read: ReadOperation) {
+    this.#read = read;
+  }
+
+  callback(): () => void {
+    return () => this.#read?.cancel();
+  }
+
+  end(): void {
+    this.#read = undefined;
+  }
+}

@@ -1,0 +1,174 @@
+import type { ReplicaDirectory } from '../protocol/ports.ts';
+import { FloorClocks } from '../protocol/floor-clocks.ts';
+import type { Token } from '../../model/partitioner.ts';
+import type { RingKeeper } from '../../model/ring.ts';
+import { TokenSet } from '../../model/token-set.ts';
+import type { NodeContext } from '../protocol/node-context.ts';
+import type { GcVote, GcVotes } from '../storage/state/gc-votes.ts';
+import { StorageError } from '../storage/tables/storage-error.ts';
+import type { TokenFloors } from '../storage/state/token-floors.ts';
+import { askReplica } from '../protocol/ask-replica.ts';
+import { recoverOutcome } from './gc-consensus.ts';
+import { Pause } from '../process/pause.ts';
+
+/** Dependencies of {@link GcRecovery}. */
+export interface GcRecoveryContext extends NodeContext {
+  readonly ring: RingKeeper;
+  readonly floors: TokenFloors;
+  readonly gcVotes: GcVotes;
+  readonly replicas: ReplicaDirectory;
+  readonly arrivals: { isWhole(token: Token): boolean };
+}
+
+const retryMs = 500;
+/** Failed ballots with every acceptor reachable, after which too many must have lost their state. */
+const futileBallotsMax = 20;
+
+/**
+ * Resolves tokens that an interrupted GC round left in doubt: their closed timestamp is above their
+ * GC threshold, which blocks creates.
+ *
+ * Another replica may show the outcome. If it has raised its threshold, the round committed. If its
+ * timestamp is not closed, the round aborted or can no longer commit, because this node has left it.
+ * Otherwise a majority decides; see gc-consensus.ts.
+ */
+export class GcRecovery {
+  readonly #context: GcRecoveryContext;
+  readonly #isInRound: (token: Token) => boolean;
+  readonly #pause: Pause;
+  #isStarted = false;
+  #futileBallots = 0;
+  #running: Promise<void> | undefined;
+
+  /** @param isInRound whether this node still follows the leader of a round for the token. */
+  constructor(context: GcRecoveryContext, isInRound: (token: Token) => boolean) {
+    this.#context = context;
+    this.#isInRound = isInRound;
+    this.#pause = new Pause(context.clock);
+  }
+
+  start(): void {
+    this.#isStarted = true;
+    // A bootstrapping replica inherits closed timestamps from its sources.
+    this.#context.ring.onChange(() => this.wake());
+    this.wake();
+  }
+
+  async stop(): Promise<void> {
+    this.#isStarted = false;
+    this.#pause.end();
+    await this.#running;
+  }
+
+  /** Starts resolving, and continues until no token is in doubt. */
+  wake(): void {
+    if (this.#running !== undefined || !this.#isStarted || !this.#hasWork()) return;
+    this.#running = this.#attempt().finally(() => {
+      this.#running = undefined;
+      this.wake();
+    });
+  }
+
+  /** Whether a vote on one of the tokens is open. A new round could contradict its outcome. */
+  isVoting(tokens: TokenSet): boolean {
+    return this.#context.gcVotes
+      .all()
+      .some((vote) => this.#undecided(vote).some((token) => tokens.has(token)));
+  }
+
+  #hasWork(): boolean {
+    const { arrivals, gcVotes } = this.#context;
+    const mayNeedRecovery = (token: Token) => this.#isClosed(token) || !arrivals.isWhole(token);
+    return gcVotes.all().length > 0 || this.#held().some(mayNeedRecovery);
+  }
+
+  async #attempt(): Promise<void> {
+    const { gcVotes, node, random, replicas, ring } = this.#context;
+    await this.#pause.rest(retryMs * (0.5 + random.fraction()));
+    if (this.#pause.isEnded || !replicas.servesReads(node)) return;
+    const peers = ring.current.nodes.filter((peer) => peer !== node && replicas.servesReads(peer));
+    try {
+      await Promise.all(peers.map((peer) => this.#learnFrom(peer)));
+      await Promise.all(gcVotes.all().map((vote) => this.#decide(vote)));
+    } catch (error: unknown) {
+      // A full or failed disk is reported by the storage layer; the next attempt retries.
+      if (!(error instanceof StorageError)) throw error;
+    }
+  }
+
+  async #learnFrom(peer: string): Promise<void> {
+    const { floors, ring } = this.#context;
+    const { seals } = floors;
+    const shared = this.#held().filter(
+      (token) =>
+        this.#isClosed(token) && !this.#isInRound(token) && ring.current.holds(peer, token),
+    );
+    if (shared.length === 0) return;
+    const [complete, closed, raised] = await Promise.all([
+      askReplica(this.#context, peer, { operation: 'read-arrivals' }),
+      askReplica(this.#context, peer, { operation: 'read-seals' }),
+      askReplica(this.#context, peer, { operation: 'read-floors' }),
+    ]);
+    if (
+      complete.outcome !== 'arrived' ||
+      closed.outcome !== 'floors' ||
+      raised.outcome !== 'floors'
+    )
+      return;
+    const theirTokens = TokenSet.fromBytes(complete.tokens);
+    const theirClosed = FloorClocks.fromBytes(closed.floors);
+    const theirThresholds = FloorClocks.fromBytes(raised.floors);
+    const tokens = shared.filter(
+      (token) =>
+        theirTokens.has(token) && this.#isClosed(token) && floors.sealOf(token) === seals.of(token),
+    );
+    await Promise.all([
+      this.#apply(
+        'commit',
+        tokens.filter((token) => theirThresholds.of(token) === seals.of(token)),
+      ),
+      this.#apply(
+        'abort',
+        tokens.filter((token) => theirClosed.of(token) === floors.floorOf(token)),
+      ),
+    ]);
+  }
+
+  async #decide(vote: GcVote): Promise<void> {
+    const { gcVotes, replicas, ring } = this.#context;
+    if (this.#undecided(vote).length === 0) return gcVotes.delete(vote.round);
+    if (vote.tokens.some(this.#isInRound)) return;
+    const outcome = await recoverOutcome(this.#context, vote);
+    const members = vote.acceptors.filter((node) => ring.current.nodes.includes(node));
+    const areAllUp = members.every(
+      (node) => replicas.servesReads(node) && replicas.takesWrites(node),
+    );
+    this.#futileBallots = outcome === undefined && areAllUp ? this.#futileBallots + 1 : 0;
+    if (outcome !== undefined) return this.#apply(outcome, this.#undecided(vote));
+    // After a rollback or a restore, only a new round with every node can resolve the tokens.
+    if (this.#futileBallots > futileBallotsMax) await gcVotes.delete(vote.round);
+  }
+
+  async #apply(outcome: 'commit' | 'abort', tokens: readonly Token[]): Promise<void> {
+    const { floors, logger } = this.#context;
+    if (tokens.length === 0) return;
+    if (outcome === 'commit') await floors.raise(tokens, (token) => floors.sealOf(token));
+    else await floors.seal(tokens, (token) => floors.newest.of(token));
+    logger.info('interrupted tombstone GC round resolved', { outcome, tokens: tokens.length });
+  }
+
+  #undecided({ tokens, threshold }: GcVote): readonly Token[] {
+    const { floors } = this.#context;
+    return tokens.filter((token) => this.#isClosed(token) && floors.sealOf(token) === threshold);
+  }
+
+  #isClosed(token: Token): boolean {
+    const { arrivals, floors } = this.#context;
+    return floors.sealOf(token) > floors.floorOf(token) && arrivals.isWhole(token);
+  }
+
+  #held(): readonly Token[] {
+    const { node, ring } = this.#context;
+    return ring.current.tokensHeld(node).tokens();
+  }
+}

@@ -1,0 +1,69 @@
+import { assert } from '../../base/assert.ts';
+import { formatHostPort, type NodeAddress } from '../../model/node-address.ts';
+import type { RingView } from '../../model/ring.ts';
+
+/**
+ * Where the nodes of the ring are. For those that the replicas file names the file counts, so that an operator
+ * can correct it; the others have joined later, and the ring knows them.
+ */
+export class AddressBook {
+  readonly #file: readonly NodeAddress[];
+  readonly #ring: RingView;
+  /** Addresses that changed in a restore, by node. Each applies until the ring replaces `from`. */
+  readonly #relocations = new Map<string, { readonly from: string; readonly to: NodeAddress }>();
+
+  constructor(file: readonly NodeAddress[], ring: RingView) {
+    this.#file = file;
+    this.#ring = ring;
+  }
+
+  /** All nodes, in the order in which they came. */
+  get all(): readonly NodeAddress[] {
+    return this.#ring.current.nodes.map((node) => this.of(node));
+  }
+
+  of(node: string): NodeAddress {
+    const address = this.#find(node);
+    assert(address !== undefined, 'every node of the ring has an address');
+    return address;
+  }
+
+  /** `undefined` for a node that is not of the ring. */
+  find(node: string): NodeAddress | undefined {
+    return this.#ring.current.nodes.includes(node) ? this.#find(node) : undefined;
+  }
+
+  /** What the replicas file says of a node, whether that is of the ring or not. */
+  inFile(node: string): NodeAddress | undefined {
+    return this.#file.find(({ name }) => name === node);
+  }
+
+  /** Overrides the ring's address of a restored node until the ring is updated. */
+  relocate(to: NodeAddress): void {
+    const old = this.#inRing(to.name);
+    if (old === undefined || this.inFile(to.name) !== undefined) return;
+    const from = formatHostPort(old);
+    if (from !== formatHostPort(to)) this.#relocations.set(to.name, { from, to });
+  }
+
+  /** Whether the ring is still missing an address passed to {@link relocate}. */
+  get hasRelocations(): boolean {
+    return this.#ring.current.nodes.some((node) => this.#relocated(node) !== undefined);
+  }
+
+  #relocated(node: string): NodeAddress | undefined {
+    const relocation = this.#relocations.get(node);
+    const listed = this.#inRing(node);
+    if (listed && relocation?.from === formatHostPort(listed)) return relocation.to;
+    this.#relocations.delete(node);
+    return undefined;
+  }
+
+  #inRing(node: string): NodeAddress | undefined {
+    return this.#ring.current.addresses.find(({ name }) => name === node);
+  }
+
+  #find(node: string): NodeAddress | undefined {
+    return this.inFile(node) ?? this.#relocated(node) ?? this.#inRing(node);
+  }
+}

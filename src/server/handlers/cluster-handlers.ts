@@ -1,0 +1,272 @@
+import {
+  type DescribeClusterResponse,
+  DescribeClusterResponse_ClockVerdict,
+  DescribeClusterResponse_Status,
+  type DropHintsRequest,
+  type DropHintsResponse,
+  type HintTarget,
+  type ListEntriesRequest,
+  type ListEntriesResponse,
+  type ListHintsResponse,
+  type LocateKeyRequest,
+  type LocateKeyResponse,
+  type NodeDescription,
+  NodeDescription_Liveness,
+  type RebuildProgress,
+  type RingChange,
+} from '../../../generated/quorate/v1/cluster.ts';
+import type { Handlers } from '../api/request/engine.ts';
+import { keyAfter } from '../../base/bytes.ts';
+import { QuorateError } from '../../base/quorate-error.ts';
+import type { LinkSet } from '../peers/link-set.ts';
+import type { Membership, MembershipView } from '../membership/membership.ts';
+import type { Coordinator } from '../coordinator/coordinator.ts';
+import type { Watches } from '../watch/watches.ts';
+import type { DailyComparison } from '../repair/daily-comparison.ts';
+import type { Rebuild } from '../repair/rebuild.ts';
+import type { Scrubber } from '../repair/scrubber.ts';
+import type { ClockMonitor } from '../protocol/clock-monitor.ts';
+import type { NodeAddress } from '../../model/node-address.ts';
+import type { RepairMode } from '../../model/repair-mode.ts';
+import { isTurnedBack, tokensLeft, tokensMoving } from '../ring/ring-change.ts';
+import { zoneTolerance } from '../../model/zone-tolerance.ts';
+import type { DebtLedger } from '../hinted-handoff/debt-ledger.ts';
+import type { Storage } from '../storage/records/storage.ts';
+import { entryToWire, firstMessageOf } from '../../wire/entry-form.ts';
+import { enumWords } from '../../wire/enum-words.ts';
+import { roundMs } from '../../wire/explanation-form.ts';
+import { keyFromWire, withNumberKey } from '../../wire/key-form.ts';
+import { durationToWire, timestampToWire } from '../../wire/version-form.ts';
+import type { AddressBook } from './address-book.ts';
+import type { HealthMonitor } from './health-monitor.ts';
+import { knownDebt } from './debts.ts';
+import { exportEntries } from './export-handler.ts';
+import { type ImportComponents, importEntries } from './import-handler.ts';
+import { obstaclesOf, type RingComponents, ringHandlers } from './ring-handlers.ts';
+import { type SnapshotWriter, snapshot } from './snapshot-handler.ts';
+
+/** What the cluster service reports on. */
+export interface ClusterComponents extends RingComponents {
+  readonly baseline: ImportComponents['baseline'];
+  readonly clockMonitor: ClockMonitor;
+  readonly coordinator: Coordinator;
+  readonly healthMonitor: HealthMonitor;
+  readonly hybridClock: ImportComponents['hybridClock'];
+  readonly ledger: DebtLedger;
+  readonly membership: Membership;
+  readonly rebuild: Pick<Rebuild, 'status'> | undefined;
+  readonly scrubber: Pick<Scrubber, 'lastPassMs'>;
+  readonly dailyComparison: Pick<DailyComparison, 'lastMs'>;
+  readonly snapshots: SnapshotWriter | undefined;
+  readonly storage: Storage;
+  readonly watches: Watches;
+}
+
+export interface ClusterOptions {
+  readonly clusterName: string;
+  readonly clusterId: () => string;
+  readonly mode: RepairMode;
+  readonly addresses: Pick<AddressBook, 'all'>;
+  readonly storageKind: string;
+  /** Whether the node serves now. */
+  readonly status: () => NodeStatus;
+  /** What an operator has to see to, a sentence each. */
+  readonly warnings: () => readonly string[];
+}
+
+/** The state of a node's process. */
+export type NodeStatus = 'initializing' | 'ready' | 'draining';
+
+const sliceEntriesMax = 256;
+const sliceBytesMax = 512 * 1024;
+
+/** ClusterService: describes what this node sees. */
+export function clusterHandlers(
+  components: ClusterComponents,
+  options: ClusterOptions,
+): Handlers<'ClusterService'> {
+  return {
+    describeCluster: () => describe(components, options),
+    locateKey: (request) => locate(components, request),
+    listEntries: (request) => listEntries(components, request),
+    listHints: () => listHints(components),
+    dropHints: (request) => dropHints(components, request),
+    exportEntries: (request) => exportEntries(components, request),
+    importEntries: (request, context) => importEntries(components, request, context),
+    snapshot: (request) => snapshot(components, request),
+    ...ringHandlers(components, options),
+  };
+}
+
+const statuses = enumWords(DescribeClusterResponse_Status).values;
+const verdicts = enumWords(DescribeClusterResponse_ClockVerdict).values;
+
+function describe(components: ClusterComponents, options: ClusterOptions): DescribeClusterResponse {
+  const { node, membership, clock, clockMonitor, storage } = components;
+  const ring = components.ring.current;
+  const now = { realtimeMs: clock.realtimeMs(), monotonicMs: clock.monotonicMs() };
+  const view = membership.view();
+  const nodes = options.addresses.all.map((address) => describeNode(components, address, view));
+  const tokenRanges = ring.heldRanges();
+  return {
+    node,
+    clusterName: options.clusterName,
+    clusterId: options.clusterId(),
+    status: statuses[options.status()],
+    ringEpoch: ring.epoch,
+    partitioner: ring.partitioner.name,
+    replicationFactor: ring.replicationFactor,
+    mode: options.mode,
+    membership: view.kind,
+    membershipState: view.state,
+    serverId: ring.nodes.indexOf(node) + 1,
+    nodeCount: ring.nodes.length,
+    leader: view.leader ?? '',
+    standby: view.standby ?? '',
+    nodes,
+    toleratesZoneFailure: zoneTolerance({ nodes, tokenRanges })?.isTolerant,
+    tokenRanges: tokenRanges.map(({ first, last, next, preferenceList }) => ({
+      first,
+      last,
+      next: [...next],
+      preferenceList: [...preferenceList],
+    })),
+    storage: options.storageKind,
+    clock: verdicts[clockMonitor.verdict(now)],
+    entries: BigInt(storage.entryCount()),
+    rebuild: rebuildToWire(components.rebuild),
+    damagedKeys: BigInt(storage.damagedKeys().length),
+    lastScrubTime: timestampToWire(components.scrubber.lastPassMs),
+    lastComparisonTime: timestampToWire(components.dailyComparison.lastMs),
+    warnings: [...options.warnings(), ...components.healthMonitor.warnings()],
+    ringChange: ringChangeToWire(components),
+  };
+}
+
+function ringChangeToWire(components: ClusterComponents): RingChange | undefined {
+  const { current } = components.ring;
+  const { change } = current;
+  if (change === undefined) return undefined;
+  const { leaver = '' } = change;
+  return {
+    planId: change.id,
+    command: change.command,
+    tokensLeft: tokensLeft(current),
+    tokensTotal: tokensMoving(current),
+    tokensJoint: current.jointTokens.tokens().length,
+    isPaused: change.isPaused,
+    isAborted: isTurnedBack(current),
+    ...obstaclesOf(components, current),
+    leaver: change.without.includes(leaver) ? '' : leaver,
+  };
+}
+
+function rebuildToWire(rebuild: ClusterComponents['rebuild']): RebuildProgress | undefined {
+  const status = rebuild?.status();
+  if (status === undefined || status.isOver) return undefined;
+  const { sources, sourcesDone, keysCopied } = status;
+  return { sources, sourcesDone, keysCopied: BigInt(keysCopied) };
+}
+
+function describeNode(
+  { node, ring, links, ledger, clockMonitor, healthMonitor, storage }: ClusterComponents,
+  { name, host, port }: NodeAddress,
+  view: MembershipView,
+): NodeDescription {
+  const link = links.linkTo(name);
+  const entries = name === node ? storage.entryCount() : link?.news?.entries;
+  const incarnation = view.incarnations.get(name);
+  const debt = knownDebt({ ledger, links, ring }, name, entries ?? storage.entryCount());
+  return {
+    name,
+    host,
+    port,
+    incarnation: incarnation?.toString(16).padStart(16, '0') ?? '',
+    version: links.capabilities.versionOf(name),
+    zone: ring.current.targetZones.get(name),
+    liveness: livenessOf(links, name),
+    tokensOwned: ring.current.tokensOwned(name),
+    hintsWaiting: BigInt(ledger.hintCount(name)),
+    dirtyTokens: ledger.dirtyTokens(name).tokens().length,
+    roundTripMilliseconds: roundMs(link?.roundTripMs),
+    clockAheadMilliseconds: roundMs(clockMonitor.aheadMs(name)),
+    problem: link?.problem ?? '',
+    registered: view.registered?.has(name),
+    ...links.standingOf(name),
+    entries: entries === undefined ? undefined : BigInt(entries),
+    missedWrites: BigInt(debt.missedWrites),
+    mayLack: BigInt(debt.mayLack),
+    mayLackSince: timestampToWire(debt.sinceMs),
+    health: healthMonitor.healthOf(name),
+    downForMs: healthMonitor.downForMs(name),
+  };
+}
+
+function livenessOf(links: LinkSet, node: string): NodeDescription_Liveness {
+  if (links.isLive(node)) return NodeDescription_Liveness.UP;
+  return links.isUnknown(node) ? NodeDescription_Liveness.UNKNOWN : NodeDescription_Liveness.DOWN;
+}
+
+function locate(components: ClusterComponents, request: LocateKeyRequest): LocateKeyResponse {
+  const ring = components.ring.current;
+  const token = ring.partitioner.tokenOf(keyFromWire(request.keyForm));
+  return { token, preferenceList: [...ring.preferenceList(token)], ringEpoch: ring.epoch };
+}
+
+function* listEntries(
+  { storage, ring }: ClusterComponents,
+  request: ListEntriesRequest,
+): Iterable<ListEntriesResponse> {
+  let left = request.limit === 0 ? Number.POSITIVE_INFINITY : request.limit;
+  let start: Uint8Array = request.pageToken;
+  while (left > 0) {
+    const limit = Math.min(left, sliceEntriesMax);
+    const slice = firstMessageOf(storage.range({ start, limit, bytesMax: sliceBytesMax }));
+    const last = slice.at(-1);
+    const next = last && firstKeyFrom(storage, keyAfter(last.key));
+    const nextPageToken = Buffer.from(next ?? []);
+    const entries = slice.map((keyed) => entryToWire(keyed, ring.current));
+    yield { entries: request.numberKeys ? entries.map(withNumberKey) : entries, nextPageToken };
+    if (next === undefined) return;
+    start = next;
+    left -= slice.length;
+  }
+}
+
+function firstKeyFrom(storage: Storage, start: Uint8Array): Uint8Array | undefined {
+  return storage.range({ start, limit: 1, bytesMax: 0 })[0]?.key;
+}
+
+function listHints(components: ClusterComponents): ListHintsResponse {
+  const { node, ledger, ring } = components;
+  const isShown = (name: string) => name !== node || !ledger.dirtyTokens(name).isEmpty;
+  const shown = ring.current.nodes.filter(isShown);
+  return { targets: shown.map((name) => hintTarget(components, name)) };
+}
+
+function hintTarget({ ledger }: ClusterComponents, node: string): HintTarget {
+  const { count, bytes, oldestAgeMs, dropped } = ledger.hintSummary(node);
+  return {
+    node,
+    count: BigInt(count),
+    bytes: BigInt(bytes),
+    oldestAge: durationToWire(oldestAgeMs),
+    dirtyTokens: [...ledger.dirtyTokens(node).tokens()],
+    dropped: BigInt(dropped),
+  };
+}
+
+async function dropHints(
+  { ledger, logger, ring }: ClusterComponents,
+  { node }: DropHintsRequest,
+): Promise<DropHintsResponse> {
+  const { nodes } = ring.current;
+  if (!nodes.includes(node)) {
+    const message = `The ring has no node "${node}": say one of ${nodes.join(', ')}`;
+    throw QuorateError.invalid('node', message);
+  }
+  const dropped = ledger.dropHints(node);
+  logger.warn('hints dropped by hand', { target: node, dropped });
+  await ledger.settled();
+  return { dropped: BigInt(dropped) };
+}

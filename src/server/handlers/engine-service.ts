@@ -1,0 +1,49 @@
+import type { EngineHealth, EngineService, Handlers } from '../api/request/engine.ts';
+import {
+  type ClusterComponents,
+  type ClusterOptions,
+  clusterHandlers,
+} from './cluster-handlers.ts';
+import { keyHandlers } from './key-handlers.ts';
+import { rangeHandlers } from './range-handlers.ts';
+import { reportingFailures } from './reporting-failures.ts';
+
+/** The engine as the door sees it, inside the engine's process. */
+export class NodeEngineService implements EngineService {
+  readonly node: string;
+  readonly handlers: Handlers;
+  readonly unavailability: EngineService['unavailability'];
+  readonly numbers: EngineService['numbers'];
+  readonly exchangeActivity: EngineService['exchangeActivity'];
+  readonly #listeners: ((health: EngineHealth) => void)[] = [];
+  #health: EngineHealth = { isReady: false, isMembershipCurrent: false };
+
+  constructor(
+    components: ClusterComponents & Pick<EngineService, 'numbers' | 'exchangeActivity'>,
+    options: ClusterOptions,
+  ) {
+    this.node = components.node;
+    this.numbers = components.numbers;
+    this.exchangeActivity = components.exchangeActivity;
+    this.unavailability = (level) => components.healthMonitor.unavailability(level);
+    this.handlers = reportingFailures(components.healthMonitor, {
+      ...keyHandlers(components.coordinator),
+      ...rangeHandlers(components),
+      ...clusterHandlers(components, options),
+    });
+  }
+
+  get health(): EngineHealth {
+    return this.#health;
+  }
+
+  onHealth(listener: (health: EngineHealth) => void): void {
+    this.#listeners.push(listener);
+  }
+
+  /** Changes what it says of the node's health. */
+  report(change: Partial<EngineHealth>): void {
+    this.#health = { ...this.#health, ...change };
+    for (const listener of this.#listeners) listener(this.#health);
+  }
+}

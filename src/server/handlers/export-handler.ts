@@ -1,0 +1,29 @@
+import type {
+  ExportEntriesRequest,
+  ExportEntriesResponse,
+} from '../../../generated/quorate/v1/cluster.ts';
+import { keyAfter } from '../../base/bytes.ts';
+import type { Coordinator } from '../coordinator/coordinator.ts';
+import type { RingView } from '../../model/ring.ts';
+import { entryToWire, firstMessageOf } from '../../wire/entry-form.ts';
+import { keyFromWire } from '../../wire/key-form.ts';
+
+interface ExportComponents {
+  readonly coordinator: Coordinator;
+  readonly ring: RingView;
+}
+
+/** Streams the newest record of every key. */
+export async function* exportEntries(
+  { ring, coordinator }: ExportComponents,
+  { keyForm }: ExportEntriesRequest,
+): AsyncIterable<ExportEntriesResponse> {
+  const start = keyForm === undefined ? new Uint8Array() : keyAfter(keyFromWire(keyForm));
+  for await (const records of coordinator.records({ start, end: undefined })) {
+    for (let rest = records; rest.length > 0; ) {
+      const sent = firstMessageOf(rest);
+      yield { entries: sent.map((keyed) => entryToWire(keyed, ring.current)) };
+      rest = rest.slice(sent.length);
+    }
+  }
+}

@@ -1,0 +1,165 @@
+/**
+ * ImportEntries. A batch is compared with the cluster before any of it is written, so an edited
+ * record cannot attach a second value to an existing version.
+ */
+import {
+  type ImportEntriesRequest,
+  type ImportEntriesResponse,
+  ImportEntriesResponse_Outcome as Outcome,
+} from '../../../generated/quorate/v1/cluster.ts';
+import { bytesToMapKey } from '../../base/bytes.ts';
+import { QuorateError } from '../../base/quorate-error.ts';
+import type { Coordinator } from '../coordinator/coordinator.ts';
+import { aheadOfClocks, olderThanForgotten } from '../coordinator/quorum/write-operation.ts';
+import { type HybridClock, isTooFarAhead } from '../protocol/hybrid-clock.ts';
+import { asPlainRecord, decideImport, type ImportDecision } from '../protocol/import-decision.ts';
+import { formatKey } from '../config/key-spelling.ts';
+import type { CallContext, ReadRequest } from '../../model/request.ts';
+import type { RingView } from '../../model/ring.ts';
+import { formatVersion, laterClock } from '../../model/version.ts';
+import { type KeyedRecord, madeAt, type VersionedValue } from '../../model/versioned-value.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import { entryFromWire } from '../../wire/entry-form.ts';
+import type { BaselineKeeper } from '../topology/baseline-keeper.ts';
+
+export interface ImportComponents {
+  readonly baseline: Pick<BaselineKeeper, 'advancePast'>;
+  readonly clock: Clock;
+  readonly hybridClock: Pick<HybridClock, 'timeAt'>;
+  readonly coordinator: Pick<Coordinator, 'get' | 'write' | 'writeIf'>;
+  readonly ring: RingView;
+}
+
+interface Batch extends ImportComponents {
+  readonly request: ImportEntriesRequest;
+  readonly deadlineMs: number;
+}
+
+interface PlannedRecord extends KeyedRecord {
+  readonly decision: ImportDecision | 'ahead';
+}
+
+/** Stores records under their own versions, or their values as new writes. */
+export async function importEntries(
+  components: ImportComponents,
+  request: ImportEntriesRequest,
+  { timeoutMs }: CallContext,
+): Promise<ImportEntriesResponse> {
+  const batch = { ...components, request, deadlineMs: components.clock.monotonicMs() + timeoutMs };
+  const records = request.entries.map(entryFromWire);
+  if (request.asNew) {
+    const { versionBaseline } = batch.ring.current;
+    const recent = records.filter(({ record }) => madeAt(record) > versionBaseline);
+    if (!request.dryRun) await advanceBaseline(batch, await plan(batch, recent));
+    return collect(
+      batch,
+      records.map((keyed) => writeAsNew(batch, keyed)),
+    );
+  }
+  const planned = await plan(batch, records);
+  rejectConflicts(planned);
+  await advanceBaseline(batch, planned);
+  return collect(
+    batch,
+    planned.map((record) => restore(batch, record)),
+  );
+}
+
+function plan(batch: Batch, records: readonly KeyedRecord[]): Promise<readonly PlannedRecord[]> {
+  return Promise.all(
+    records.map(async ({ key, record }): Promise<PlannedRecord> => {
+      // Such a version would block writes to the key until the clocks catch up.
+      const clock = laterClock(madeAt(record), record.version.clock);
+      if (isTooFarAhead(clock, batch.hybridClock.timeAt(batch.clock.realtimeMs())))
+        return { key, record, decision: 'ahead' };
+      return { key, record, decision: decideImport(record, await readCurrent(batch, key)) };
+    }),
+  );
+}
+
+/** Reads at ALL when possible, because a version may exist on a single replica. */
+async function readCurrent(batch: Batch, key: Uint8Array): Promise<VersionedValue | undefined> {
+  const request = quorumRequest(batch, key);
+  const { record } = await batch.coordinator
+    .get({ ...request, isRaw: true, level: 'ALL', timeoutMs: request.timeoutMs / 4 })
+    .catch(() => batch.coordinator.get({ ...quorumRequest(batch, key), isRaw: true }));
+  return record;
+}
+
+function rejectConflicts(planned: readonly PlannedRecord[]): void {
+  const seen = new Map<string, VersionedValue>();
+  for (const { key, record, decision } of planned) {
+    const version = formatVersion(record.version);
+    const id = `${version} ${bytesToMapKey(key)}`;
+    if (decision === 'conflict' || decideImport(record, seen.get(id)) === 'conflict') {
+      const message = `version ${version} of ${formatKey(key)} already has a different value (import edited records with --as-new --overwrite)`;
+      throw QuorateError.invalid('version', message, 'INVALID_VALUE');
+    }
+    seen.set(id, record);
+  }
+}
+
+/** A record that the cluster is missing comes from another cluster, which issued later versions too. */
+async function advanceBaseline(batch: Batch, planned: readonly PlannedRecord[]): Promise<void> {
+  const missing = planned.filter(({ decision }) => decision === 'write');
+  if (missing.length === 0) return;
+  await batch.baseline.advancePast(missing.map(({ record }) => madeAt(record)).reduce(laterClock));
+}
+
+async function restore(batch: Batch, { key, record, decision }: PlannedRecord): Promise<Outcome> {
+  if (decision === 'ahead') return Outcome.AHEAD_OF_CLOCK;
+  if (decision === 'collected') return Outcome.BELOW_FLOOR;
+  if (decision === 'superseded') return Outcome.KEPT;
+  if (decision === 'present') return Outcome.STORED;
+  try {
+    const request = { ...quorumRequest(batch, key), ...asPlainRecord(record), isExplained: true };
+    const { explanation } = await batch.coordinator.write(request);
+    return explanation?.isSuperseded === true ? Outcome.KEPT : Outcome.STORED;
+  } catch (error: unknown) {
+    const { reason } = QuorateError.from(error).details;
+    if (reason === olderThanForgotten) return Outcome.BELOW_FLOOR;
+    if (reason === aheadOfClocks) return Outcome.AHEAD_OF_CLOCK;
+    throw error;
+  }
+}
+
+async function writeAsNew(batch: Batch, { key, record: { value } }: KeyedRecord): Promise<Outcome> {
+  const { clock, coordinator } = batch;
+  const { overwrite, dryRun } = batch.request;
+  const { expireTimeMs = Number.POSITIVE_INFINITY } = value ?? {};
+  if (value === undefined || expireTimeMs <= clock.realtimeMs()) return Outcome.GONE;
+  const request = quorumRequest(batch, key);
+  if (overwrite) {
+    if (!dryRun) await coordinator.write({ ...request, value });
+    return Outcome.STORED;
+  }
+  const change = { kind: 'write', condition: { kind: 'absent' }, value } as const;
+  const isWritten = dryRun
+    ? (await coordinator.get(request)).record?.value === undefined
+    : (await coordinator.writeIf({ ...request, change })).isApplied;
+  return isWritten ? Outcome.STORED : Outcome.KEPT;
+}
+
+/** Waits for every write, so that an error can say whether any record may have been stored. */
+async function collect(
+  { request }: Batch,
+  writes: readonly Promise<Outcome>[],
+): Promise<ImportEntriesResponse> {
+  const outcomes: Outcome[] = [];
+  const errors: QuorateError[] = [];
+  for (const result of await Promise.allSettled(writes)) {
+    if (result.status === 'fulfilled') outcomes.push(result.value);
+    else errors.push(QuorateError.from(result.reason));
+  }
+  const [first] = errors;
+  if (first === undefined) return { outcomes };
+  const mayHaveApplied =
+    !(request.asNew && request.dryRun) &&
+    (outcomes.includes(Outcome.STORED) || errors.some((error) => error.mayHaveApplied));
+  throw new QuorateError(first.code, { ...first.details, mayHaveApplied }, first.message);
+}
+
+function quorumRequest({ clock, deadlineMs }: Batch, key: Uint8Array): ReadRequest {
+  const timeoutMs = Math.max(1, deadlineMs - clock.monotonicMs());
+  return { key, level: 'QUORUM', isExplained: false, timeoutMs };
+}

@@ -1,0 +1,192 @@
+import {
+  ChangeRingRequest_Action,
+  type ChangeRingResponse,
+} from '../../../generated/quorate/v1/cluster.ts';
+import type { Handlers } from '../api/request/engine.ts';
+import { QuorateError } from '../../base/quorate-error.ts';
+import type { LinkSet } from '../peers/link-set.ts';
+import type { RingChanges } from '../topology/ring-changes.ts';
+import type { Ring } from '../../model/ring.ts';
+import {
+  abortChange,
+  areTokensSettled,
+  beginChange,
+  canDoWithout,
+  isTurnedBack,
+  pauseChange,
+  resumeChange,
+} from '../ring/ring-change.ts';
+import {
+  planBalance,
+  planJoin,
+  planLeave,
+  planMove,
+  planReplace,
+  type RingPlan,
+  requireNode,
+} from '../ring/ring-plan.ts';
+import { type Load, mergeLoads, unpackLoads } from '../ring/token-loads.ts';
+import { planZones, requireZoneSupport, zoneWarning } from '../ring/zone-plan.ts';
+import { parseZones } from '../../model/zones.ts';
+import type { NodeContext } from '../protocol/node-context.ts';
+import { enumWords } from '../../wire/enum-words.ts';
+import type { LoadMeter } from '../topology/load-meter.ts';
+
+/** What operators do to the ring: they see a plan first, and the nodes carry it out. */
+export interface RingComponents extends NodeContext {
+  readonly links: LinkSet;
+  readonly ringChanges: RingChanges;
+  readonly loadMeter: Pick<LoadMeter, 'packed'>;
+}
+
+const actions = enumWords(ChangeRingRequest_Action).words;
+
+/** Plans changes of the ring, begins them and steers them. */
+export function ringHandlers(
+  components: RingComponents,
+  { storageKind }: { readonly storageKind: string },
+): Pick<Handlers<'ClusterService'>, 'changeRing'> {
+  return {
+    changeRing: async (request) => {
+      const action = actions[request.action];
+      if (action === undefined) {
+        throw QuorateError.invalid(
+          'action',
+          'say what is to be done: join, replace, leave, move, balance, zone, pause, resume or abort',
+        );
+      }
+      if (action === 'pause' || action === 'resume' || action === 'abort') {
+        await steer(components, action, request.without);
+        return answer(components.ring.current, undefined, false);
+      }
+      if (storageKind === 'memory') {
+        const message = 'nodes that keep all in memory forget the ring too: it cannot change';
+        throw QuorateError.invalid('action', message);
+      }
+      const { node, replaced } = request;
+      const planOf = {
+        balance: (ring: Ring) => planBalance(ring, loadsOf(components), request.planId),
+        join: (ring: Ring) => planJoin(ring, node),
+        leave: (ring: Ring) => planLeave(ring, node),
+        move: (ring: Ring) => planMove(ring, request),
+        replace: (ring: Ring) => planReplace(ring, replaced, node),
+        zone: (ring: Ring) => planZones(ring, parseZones(request.zones ?? '')),
+      }[action];
+      const isGone = action === 'replace' && !components.links.isLive(replaced);
+      const without = request.without === '' ? [] : request.without.split(',');
+      const all = new Set(isGone ? [replaced, ...without] : without);
+      return change(components, { planId: request.planId, without: [...all] }, planOf);
+    },
+  };
+}
+
+/** What there is of each token and how often it is called, as far as the nodes have told. */
+function loadsOf({ links, loadMeter, ring }: RingComponents): readonly Load[] {
+  const others = ring.current.nodes.flatMap((node) => links.linkTo(node)?.news?.loads ?? []);
+  return mergeLoads([loadMeter.packed, ...others].map(unpackLoads));
+}
+
+/** Shows a plan, or begins to carry it out if the request has its id. */
+async function change(
+  components: RingComponents,
+  { planId, without }: { readonly planId: string; readonly without: readonly string[] },
+  planOf: (ring: Ring) => RingPlan,
+): Promise<ChangeRingResponse> {
+  const { logger, ring, ringChanges } = components;
+  const { current } = ring;
+  // Whoever repeats the command has not heard that it was done.
+  if (planId !== '' && current.change?.id === planId) return answer(current, undefined, true);
+  refuseSecond(current);
+  const plan = planOf(current);
+  if (plan.zones !== undefined) requireZoneSupport(current, components.links.capabilities);
+  if (planId === '') return answer(current, plan, false);
+  if (planId !== plan.id) throw stalePlan(current);
+  const { id, command, leaver, owners, zones } = plan;
+  const wanted = { id, command, owners, isPaused: false, without, leaver, zones };
+  const begun = beginChange(current, wanted);
+  for (const gone of without) requireGone(components, begun, gone);
+  requireOthers(components, begun);
+  await ringChanges.decide((now) => {
+    if (now.change?.id === id) return undefined;
+    refuseSecond(now);
+    if (now.epoch !== current.epoch) throw stalePlan(now);
+    return beginChange(now, wanted);
+  });
+  logger.info('a change of the ring has begun', { command, id });
+  return answer(ring.current, plan, true);
+}
+
+/** The nodes that hold a change up, and those of them that may be given up. */
+export function obstaclesOf({ links }: Pick<RingComponents, 'links'>, ring: Ring) {
+  const without = ring.change?.without ?? [];
+  const waitsFor = ring.nodes.filter((node) => !links.isLive(node) && !without.includes(node));
+  return { waitsFor, dispensable: waitsFor.filter((node) => canDoWithout(ring, node)) };
+}
+
+/** A change copies from every old replica, so it would wait for a node that is down now. */
+function requireOthers(components: RingComponents, ring: Ring): void {
+  const { waitsFor, dispensable } = obstaclesOf(components, ring);
+  if (waitsFor.length === 0) return;
+  const [gone] = dispensable;
+  const all = [...(ring.change?.without ?? []), gone].join();
+  const way = gone === undefined ? '' : `, or if it is gone for good, add --without ${all}`;
+  const sentence = `${waitsFor.join(', ')} cannot be reached, and a change needs every node: start it first${way}`;
+  const details = { alive: ring.nodes.length - waitsFor.length, mayHaveApplied: false };
+  throw new QuorateError('NOT_ENOUGH_REPLICAS', details, sentence);
+}
+
+function refuseSecond({ change }: Ring): void {
+  if (change === undefined) return;
+  const message = `another change is under way: ${change.command} (${change.id}); wait for it, or abort it`;
+  throw QuorateError.invalid('action', message);
+}
+
+function stalePlan({ epoch }: Ring): QuorateError {
+  const message = `the ring has changed since this plan, its epoch is ${epoch}: look at the new plan`;
+  return QuorateError.invalid('plan_id', message);
+}
+
+async function steer(
+  components: RingComponents,
+  action: 'pause' | 'resume' | 'abort',
+  gone: string,
+): Promise<void> {
+  await components.ringChanges.decide((ring) => {
+    if (ring.change === undefined) throw QuorateError.invalid('action', 'no change is under way');
+    if (action === 'pause') return pauseChange(ring);
+    if (action === 'abort') return turnBack(ring);
+    if (gone === '') return resumeChange(ring);
+    requireGone(components, ring, gone);
+    return resumeChange(ring, gone);
+  });
+}
+
+function turnBack(ring: Ring): Ring | undefined {
+  if (isTurnedBack(ring)) return undefined;
+  if (!areTokensSettled(ring)) return abortChange(ring);
+  const message = `all tokens have moved: ${ring.change?.leaver} only hands over what others may lack`;
+  throw QuorateError.invalid('action', message);
+}
+
+/** Giving a node up is for those that never come back: what only they had is gone with them. */
+function requireGone({ links }: RingComponents, ring: Ring, node: string): void {
+  const refuse = (message: string) => QuorateError.invalid('without', message);
+  requireNode(ring, node, 'without');
+  if (links.isLive(node)) throw refuse(`${node} answers: nothing has to go on without it`);
+  if (canDoWithout(ring, node)) return;
+  throw refuse(
+    `the change needs ${node}, for it is to get tokens, or too few others have what it has: start it, with --rebuild if its disk is lost, or abort the change`,
+  );
+}
+
+function answer(ring: Ring, plan: RingPlan | undefined, isBegun: boolean): ChangeRingResponse {
+  return {
+    ringEpoch: ring.epoch,
+    planId: plan?.id ?? ring.change?.id ?? '',
+    isBegun,
+    warning: plan && zoneWarning(ring, plan),
+    shares: (plan?.shares ?? []).map((share) => {
+      return { ...share, load: share.load, loadAfter: share.loadAfter };
+    }),
+  };
+}

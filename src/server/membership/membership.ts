@@ -1,0 +1,94 @@
+import type { RingView } from '../../model/ring.ts';
+
+/**
+ * Which nodes are registered, and in which incarnation. The ring says who owns what, and the links
+ * who can be reached.
+ *
+ * A node has recovered if its incarnation or its registration is new, not if its name reappears: a
+ * node that restarts between two looks has the same name both times.
+ */
+export interface Membership {
+  /** The current state. */
+  view(): MembershipView;
+  /** Calls back with the name of each node that has recovered. */
+  onRecovered(listener: (node: string) => void): void;
+  /** Reports the incarnation that a link has met. */
+  reportIncarnation(node: string, incarnation: bigint): void;
+}
+
+export interface MembershipView {
+  readonly kind: 'static' | 'zookeeper';
+  /**
+   * Whether the registrations are up to date: `connected` means yes; in `suspended` and `lost` the
+   * last known ones remain. Always `static` without ZooKeeper.
+   */
+  readonly state: 'static' | 'connected' | 'suspended' | 'lost';
+  /** The node with the cluster's duties, and its successor; `undefined` where none is elected. */
+  readonly leader: string | undefined;
+  readonly standby: string | undefined;
+  /** The registered nodes; `undefined` without ZooKeeper. */
+  readonly registered: ReadonlySet<string> | undefined;
+  /** Every node of the ring with its last known incarnation; `undefined` if never met. */
+  readonly incarnations: ReadonlyMap<string, bigint | undefined>;
+}
+
+/** The last known incarnation of each node, and the listeners for new ones. */
+export class Incarnations {
+  readonly #ring: RingView;
+  readonly #known = new Map<string, bigint>();
+  readonly #listeners: ((node: string) => void)[] = [];
+
+  /** @param ring whose nodes count; others are ignored. */
+  constructor(ring: RingView) {
+    this.#ring = ring;
+  }
+
+  /** A copy of the current state. */
+  snapshot(): ReadonlyMap<string, bigint | undefined> {
+    return new Map(this.#ring.current.nodes.map((node) => [node, this.#known.get(node)]));
+  }
+
+  onRecovered(listener: (node: string) => void): void {
+    this.#listeners.push(listener);
+  }
+
+  /** Remembers a node's incarnation, and calls the listeners if it is new. */
+  report(node: string, incarnation: bigint): void {
+    const isInRing = this.#ring.current.nodes.includes(node);
+    if (!isInRing || this.#known.get(node) === incarnation) return;
+    this.#known.set(node, incarnation);
+    this.tellRecovered(node);
+  }
+
+  tellRecovered(node: string): void {
+    for (const listener of this.#listeners) listener(node);
+  }
+}
+
+/** The nodes of the ring. Their incarnations come from the links. */
+export class StaticMembership implements Membership {
+  readonly #incarnations: Incarnations;
+
+  constructor(ring: RingView) {
+    this.#incarnations = new Incarnations(ring);
+  }
+
+  view(): MembershipView {
+    return {
+      kind: 'static',
+      state: 'static',
+      leader: undefined,
+      standby: undefined,
+      registered: undefined,
+      incarnations: this.#incarnations.snapshot(),
+    };
+  }
+
+  onRecovered(listener: (node: string) => void): void {
+    this.#incarnations.onRecovered(listener);
+  }
+
+  reportIncarnation(node: string, incarnation: bigint): void {
+    this.#incarnations.report(node, incarnation);
+  }
+}

@@ -1,0 +1,285 @@
+import { decodeText, encodeText } from '../../base/bytes.ts';
+import type { Timer } from '../../runtime/clock.ts';
+import type { NodeContext } from '../protocol/node-context.ts';
+import { shortId } from '../../runtime/random.ts';
+import { MemberList, type Registration } from './member-list.ts';
+import { Incarnations, type Membership, type MembershipView } from './membership.ts';
+import { LeaderElection } from './leader-election.ts';
+import { memberPath, membersPath } from '../../zookeeper/paths.ts';
+import { RegistrationKeeper } from './registration-keeper.ts';
+import type { SessionState } from '../../zookeeper/session-keeper.ts';
+import { decodeMember, type MemberRecord, ringPath } from '../../zookeeper/znode-data.ts';
+import { ZookeeperError } from '../../zookeeper/zookeeper-error.ts';
+import type { ZookeeperSession } from '../../zookeeper/zookeeper-session.ts';
+
+/**
+ * Membership in ZooKeeper: this node registers itself and reads who else is registered.
+ *
+ * An event is only a hint to read everything again. That also happens with each connection and
+ * every 10 s, since events may be merged or lost. If ZooKeeper is lost, only the state changes: the
+ * last list remains, the links still report incarnations, and the node serves as before.
+ */
+export interface ZookeeperMembershipContext extends NodeContext {
+  readonly session: ZookeeperSession;
+  readonly own: MemberRecord;
+  /** The id of this node's cluster; empty while it is in none. */
+  readonly clusterId: () => string;
+  /** How long a new cluster waits for all its nodes before it starts without some, in ms. */
+  readonly startupWindowMs: number;
+}
+
+const rereadMs = 10_000;
+const retryMs = 500;
+const clusterPath = '/cluster';
+
+export class ZookeeperMembership implements Membership {
+  readonly #context: ZookeeperMembershipContext;
+  readonly #incarnations: Incarnations;
+  readonly #list: MemberList;
+  readonly #registration: RegistrationKeeper;
+  readonly #election: LeaderElection;
+  #reading: Promise<void> | undefined;
+  #isReadingStale = false;
+  #timer: Timer | undefined;
+  /** The timers that end the waiting in `start`. */
+  readonly #limits: Timer[] = [];
+  #isStopped = false;
+  #alarm: string | undefined;
+  #problem: string | undefined;
+  /** The transaction that wrote the ring, once it was read. */
+  #ringCzxid: bigint | undefined;
+  #onReady: (() => void) | undefined;
+  #windowEndsMs = Number.POSITIVE_INFINITY;
+  #hasRead = false;
+  /** Whether the last failure was a refusal that needs an operator. */
+  #isDenied = false;
+
+  constructor(context: ZookeeperMembershipContext) {
+    this.#context = context;
+    this.#incarnations = new Incarnations(context.ring);
+    this.#list = new MemberList(context.ring);
+    this.#registration = new RegistrationKeeper(context, context.session, context.own);
+    this.#election = new LeaderElection(context, context.session);
+  }
+
+  /**
+   * Connects and registers; resolves when the cluster is ready. A new cluster waits for all its
+   * nodes, or until the startup window ends. If ZooKeeper does not answer within `waitMs`, or
+   * refuses, this resolves too, and the node registers when ZooKeeper is back.
+   */
+  start(waitMs: number): Promise<void> {
+    const { clock, logger, session } = this.#context;
+    this.#windowEndsMs = clock.monotonicMs() + this.#context.startupWindowMs;
+    session.onState(({ state }) => {
+      logger.info('ZooKeeper', { state });
+      if (state === 'connected') this.#refresh();
+    });
+    session.start();
+    return new Promise((resolve) => {
+      const goOn = (why: string | undefined) => {
+        if (why !== undefined) logger.warn(why);
+        for (const limit of this.#limits.splice(0)) limit.cancel();
+        resolve();
+      };
+      this.#onReady = () => goOn(undefined);
+      const lookWhetherAway = () => {
+        if (this.#hasRead) return;
+        // ZooKeeper answers: the cluster is just not ready yet.
+        if (session.state === 'connected' && !this.#isDenied) lookLater();
+        else goOn('cannot reach ZooKeeper: serving with the ring from the replicas file');
+      };
+      const lookLater = () => this.#limits.push(clock.schedule(waitMs, lookWhetherAway));
+      lookLater();
+      // The node that should have declared the cluster ready, or ZooKeeper, has gone in the
+      // meantime.
+      const isForgotten = clock.schedule(this.#context.startupWindowMs + waitMs, () =>
+        goOn('no node has declared the cluster ready: serving anyway'),
+      );
+      this.#limits.push(isForgotten);
+    });
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+    for (const limit of this.#limits.splice(0)) limit.cancel();
+    await this.#reading;
+    await this.#context.session.stop();
+  }
+
+  /** How the ring or cluster in ZooKeeper differs from this node's, for people. */
+  get problem(): string | undefined {
+    return this.#problem;
+  }
+
+  /**
+   * Returns the cluster id in ZooKeeper, or stores the proposed one if there is none yet;
+   * `undefined` if ZooKeeper cannot be reached.
+   */
+  async agree(proposed: string): Promise<string | undefined> {
+    try {
+      await this.#context.session.ensure(membersPath);
+      return (await this.#readOrPut(clusterPath, proposed)).text;
+    } catch (error: unknown) {
+      if (error instanceof ZookeeperError) return undefined;
+      throw error;
+    }
+  }
+
+  view(): MembershipView {
+    return {
+      kind: 'zookeeper',
+      state: this.#context.session.state,
+      leader: this.#election.leadership.leader,
+      standby: this.#election.leadership.standby,
+      registered: new Set(this.#list.members.keys()),
+      incarnations: this.#incarnations.snapshot(),
+    };
+  }
+
+  onRecovered(listener: (node: string) => void): void {
+    this.#incarnations.onRecovered(listener);
+  }
+
+  /** Calls back when the registrations become up to date or stale. */
+  onState(listener: (state: SessionState) => void): void {
+    this.#context.session.onState(({ state }) => listener(state));
+  }
+
+  reportIncarnation(node: string, incarnation: bigint): void {
+    this.#incarnations.report(node, incarnation);
+  }
+
+  /** Reads everything, now or right after the current reading. */
+  readonly #refresh = (): void => {
+    if (this.#isStopped) return;
+    this.#isReadingStale = true;
+    this.#reading ??= this.#readWhileStale().finally(() => {
+      this.#reading = undefined;
+    });
+  };
+
+  async #readWhileStale(): Promise<void> {
+    let isRead = true;
+    while (this.#isReadingStale && !this.#isStopped) {
+      this.#isReadingStale = false;
+      isRead = await this.#tryRead();
+    }
+    this.#timer?.cancel();
+    if (this.#isStopped) return;
+    const delayMs = isRead && this.#isSettled() ? rereadMs : retryMs;
+    this.#timer = this.#context.clock.schedule(delayMs, this.#refresh);
+  }
+
+  /** There is no event when the cluster becomes ready, or when a second candidate appears. */
+  #isSettled(): boolean {
+    if (this.#problem !== undefined) return true;
+    const isAlone = this.#list.members.size < 2;
+    const { standby } = this.#election.leadership;
+    return this.#election.isClusterReady && (isAlone || standby !== undefined);
+  }
+
+  async #tryRead(): Promise<boolean> {
+    try {
+      await this.#read();
+      this.#hasRead = true;
+      this.#isDenied = false;
+      if (this.#problem !== undefined || this.#election.isClusterReady) this.#onReady?.();
+      return true;
+    } catch (error: unknown) {
+      if (!(error instanceof ZookeeperError)) throw error;
+      const isDenied = error.code === 'NO_AUTH' || error.code === 'REFUSED';
+      const level = isDenied && !this.#isDenied ? 'error' : 'debug';
+      this.#context.logger[level]('reading or writing in ZooKeeper failed', {
+        reason: error.message,
+      });
+      this.#isDenied = isDenied;
+      return false;
+    }
+  }
+
+  async #read(): Promise<void> {
+    const { session } = this.#context;
+    await session.ensure(membersPath);
+    const problem = (await this.#compareRing()) ?? (await this.#compareCluster());
+    if (problem !== undefined && problem !== this.#problem) this.#context.logger.error(problem);
+    this.#problem = problem;
+    if (problem !== undefined) return;
+    const isRegistered = await this.#registration.ensure(this.#refresh);
+    const names = (await session.children(membersPath, this.#refresh)) ?? [];
+    const registrations = await Promise.all(names.map((name) => this.#readMember(name)));
+    this.#take(registrations.filter((registration) => registration !== undefined));
+    // If another process has this name, taking part would remove that process from the election.
+    if (!isRegistered) return;
+    const isWindowOver = this.#context.clock.monotonicMs() >= this.#windowEndsMs;
+    const isComplete = this.#list.members.size === this.#context.ring.current.nodes.length;
+    await this.#election.refresh(isComplete || isWindowOver, this.#refresh);
+  }
+
+  async #readMember(node: string): Promise<Registration | undefined> {
+    const znode = await this.#context.session.get(memberPath(node));
+    const record = znode && decodeMember(znode.data);
+    if (znode === undefined || record === undefined) return undefined;
+    return { node, czxid: znode.stat.czxid, incarnation: record.incarnation };
+  }
+
+  #take(registrations: readonly Registration[]): void {
+    const { logger } = this.#context;
+    const { recovered, gone, alarm } = this.#list.update(registrations);
+    if (alarm !== undefined && alarm !== this.#alarm) {
+      logger.error('ignoring an implausible member list: the last one remains', {
+        alarm,
+        listed: registrations.length,
+        known: this.#list.members.size,
+      });
+    }
+    this.#alarm = alarm;
+    for (const node of gone) logger.warn('member is gone', { member: node });
+    for (const { node, incarnation } of recovered) {
+      logger.info('member is registered', { member: node });
+      const before = this.#incarnations.snapshot().get(node);
+      this.#incarnations.report(node, incarnation);
+      // The same process has registered again, because it was paused or cut off from ZooKeeper.
+      if (before === incarnation) this.#incarnations.tellRecovered(node);
+    }
+  }
+
+  async #compareRing(): Promise<string | undefined> {
+    // The first ring tells one cluster from another; the nodes themselves know what has changed since.
+    const own = this.#context.ring.current.origin;
+    const { text, czxid, isNew } = await this.#readOrPut(ringPath, own);
+    // The node that writes it again sees that it was gone; the others see that it is a new znode.
+    if (this.#ringCzxid !== undefined && (isNew || this.#ringCzxid !== czxid)) {
+      this.#context.logger.error(
+        'ZooKeeper has lost its data: this node keeps the ring that it has',
+      );
+    }
+    this.#ringCzxid = czxid;
+    if (text === own) return undefined;
+    return `the ring in ZooKeeper is ${text}, this node has ${own}: use the replicas file and flags of the cluster, or another root`;
+  }
+
+  async #compareCluster(): Promise<string | undefined> {
+    const own = this.#context.clusterId();
+    if (own === '') return undefined;
+    const { text } = await this.#readOrPut(clusterPath, own);
+    if (text === own) return undefined;
+    return `ZooKeeper has cluster ${shortId(text)} under this root, this node belongs to cluster ${shortId(own)}: use another root, or the data directory of that cluster`;
+  }
+
+  /** The text of a znode, which is created with the proposed text if it does not exist. */
+  async #readOrPut(path: string, proposed: string) {
+    const { session } = this.#context;
+    for (let isNew = false; ; isNew = true) {
+      const znode = await session.get(path);
+      if (znode !== undefined) {
+        return { text: decodeText(znode.data) ?? '', czxid: znode.stat.czxid, isNew };
+      }
+      try {
+        await session.createPersistent(path, encodeText(proposed));
+      } catch (error: unknown) {
+        if (!(error instanceof ZookeeperError) || error.code !== 'NODE_EXISTS') throw error;
+      }
+    }
+  }
+}

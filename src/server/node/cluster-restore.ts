@@ -1,0 +1,107 @@
+/**
+ * The steps of a snapshot restore that involve other nodes.
+ *
+ * The restored ring has the old addresses. The replicas file overrides those of the founding nodes.
+ * A node that joined later announces its new address to the first node of the ring, which must reach
+ * every node to found the cluster. Before any node serves clients, the new addresses and a new
+ * version baseline are committed to the ring.
+ */
+import { QuorateError } from '../../base/quorate-error.ts';
+import { everyHost, formatHostPort } from '../../model/node-address.ts';
+import { nextEpoch } from '../ring/ring-change.ts';
+import { readClock, sleep } from '../../runtime/clock.ts';
+import type { NodeContext } from '../protocol/node-context.ts';
+import type { RestoreMarker } from '../storage/state/restore-marker.ts';
+import type { AddressBook } from '../handlers/address-book.ts';
+import type { Engine } from './engine.ts';
+import type { HomeOptions } from './home.ts';
+import { type JoinWish, joinCluster } from './joining.ts';
+import type { PeerIdentity } from './peer-identity.ts';
+
+interface RestoreContext extends NodeContext {
+  readonly addresses: AddressBook;
+  readonly identity: PeerIdentity | undefined;
+  readonly marker: RestoreMarker;
+}
+
+const retryMs = 1_000;
+const announceAttemptsMax = 30;
+const clockPollMs = 20;
+const clockPollsMax = 100;
+
+export class ClusterRestore {
+  readonly #context: RestoreContext;
+
+  constructor(context: RestoreContext) {
+    this.#context = context;
+  }
+
+  /**
+   * Exchanges addresses with the restored cluster, if this node is not in the replicas file.
+   *
+   * @throws QuorateError CONNECTION_FAILED or CONFIGURATION.
+   */
+  async announce(options: HomeOptions, clusterName: string): Promise<void> {
+    const { addresses, marker, node, ring } = this.#context;
+    if (!marker.isSet || addresses.inFile(node) !== undefined) return;
+    const old = addresses.of(node);
+    const { host = old.host, port = old.port, join: through } = options;
+    const [first = node] = ring.current.nodes;
+    if (first === node) {
+      if (!everyHost.includes(host)) addresses.relocate({ name: node, host, port });
+    } else if (through !== undefined) {
+      // Like a node that rebuilds, this one claims an existing name without a cluster id.
+      const wish = { node, host, port, clusterName, clusterId: '', isRebuilding: true };
+      await this.#announceTo({ ...wish, through });
+      const founder = formatHostPort(addresses.of(first));
+      if (founder !== through) await this.#announceTo({ ...wish, through: founder });
+    }
+  }
+
+  /** Commits the restore to the ring, retrying until that succeeds or the node stops. */
+  async commit(engine: Engine, isStopping: () => boolean): Promise<void> {
+    const { addresses, clock, logger, marker } = this.#context;
+    while (!isStopping() && marker.isSet) {
+      try {
+        await this.#untilClocksAreCompared(engine);
+        await engine.ringChanges.decide((ring) =>
+          addresses.hasRelocations ? nextEpoch(ring, { addresses: addresses.all }) : undefined,
+        );
+        await engine.baseline.advancePast(0n);
+        if (addresses.hasRelocations || isStopping()) continue;
+        return await marker.clear();
+      } catch (error: unknown) {
+        logger.warn('the restore is not complete yet', {
+          reason: QuorateError.from(error).message,
+        });
+        await sleep(clock, retryMs);
+      }
+    }
+  }
+
+  async #announceTo(wish: JoinWish, attempt = 1): Promise<void> {
+    const { addresses, clock, identity, logger } = this.#context;
+    try {
+      const { ring } = await joinCluster(this.#context, wish, identity?.credentialsFor());
+      for (const address of ring.addresses) addresses.relocate(address);
+    } catch (error: unknown) {
+      if (QuorateError.from(error).code !== 'CONNECTION_FAILED') throw error;
+      const old = addresses.of(wish.node);
+      const isAtOldAddress = old.host === wish.host && old.port === wish.port;
+      const isPeerAtOldAddress = addresses.all.map(formatHostPort).includes(wish.through);
+      if (isAtOldAddress && isPeerAtOldAddress && !addresses.hasRelocations) return;
+      if (attempt === announceAttemptsMax) throw error;
+      if (attempt === 1) logger.info('waiting for a restored node', { address: wish.through });
+      await sleep(clock, retryMs);
+      await this.#announceTo(wish, attempt + 1);
+    }
+  }
+
+  async #untilClocksAreCompared({ clockMonitor }: Engine): Promise<void> {
+    const { clock } = this.#context;
+    for (let poll = 0; poll < clockPollsMax; poll++) {
+      if (clockMonitor.verdict(readClock(clock)) !== 'uncompared') return;
+      await sleep(clock, clockPollMs);
+    }
+  }
+}

@@ -1,0 +1,30 @@
+import type { NodeAddress } from '../../model/node-address.ts';
+import { type PartitionerName, partitionerNamed } from '../../model/partitioner.ts';
+import { alternateZones } from '../../model/placement.ts';
+import { evenOwners, Ring } from '../../model/ring.ts';
+import { type Zones, zonesOf } from '../../model/zones.ts';
+
+/** What decides who holds which key; it must be the same for all nodes. */
+export interface NodeRingOptions {
+  /** All nodes, in the order of the replicas file. */
+  readonly replicas: readonly NodeAddress[];
+  /** By default that of the existing data, or `hash` if there is none. */
+  readonly partitioner?: PartitionerName | undefined;
+  /** 3 by default. */
+  readonly replicationFactor?: number;
+}
+
+const ringEpochFirst = 1;
+
+/** The ring of nodes with these options. */
+export function nodeRing(options: NodeRingOptions, zones: Zones = zonesOf(options.replicas)): Ring {
+  const names = options.replicas.map(({ name }) => name);
+  return new Ring({
+    epoch: ringEpochFirst,
+    partitioner: partitionerNamed(options.partitioner ?? 'hash'),
+    replicationFactor: options.replicationFactor ?? 3,
+    owners: evenOwners(alternateZones(names, zones)),
+    zones,
+    addresses: options.replicas,
+  });
+}

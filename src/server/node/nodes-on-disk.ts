@@ -1,0 +1,37 @@
+import { existsSync, readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import type { NodeAddress } from '../../model/node-address.ts';
+import { alternateZones } from '../../model/placement.ts';
+import { ringOfOrigin } from '../../model/ring-origin.ts';
+import { ringFileName } from '../storage/directory/files.ts';
+import { DiskStateFile } from '../storage/state/disk-state-file.ts';
+import { ringFormat } from '../storage/state/durable-ring.ts';
+
+/**
+ * The nodes of a cluster that ran here before. A replicas file says how it began; since then nodes may have
+ * joined and left, which the data of all of them tells.
+ *
+ * @param root where each node has a folder of its name.
+ */
+export function nodesOnDisk(
+  root: string,
+  replicas: readonly NodeAddress[],
+): readonly NodeAddress[] {
+  const names = replicas.map(({ name }) => name);
+  const folders = existsSync(root) ? readdirSync(root) : [];
+  const rings = folders.flatMap((folder) => {
+    const ring = DiskStateFile.salvage(ringFormat, join(root, folder, ringFileName))?.state.ring;
+    const first = ring && ringOfOrigin(ring.origin);
+    return first && first.nodes.join() === alternateZones(names, first.zones).join() ? [ring] : [];
+  });
+  const [newest] = rings.sort((left, right) => right.epoch - left.epoch);
+  if (newest === undefined) return replicas;
+  const known = [...replicas, ...newest.addresses];
+  return newest.nodes.flatMap((node) => known.find(({ name }) => name === node) ?? []);
+}
+
+/** Whether a node's data directory records its address, as it does after the node has joined. */
+export function hasStoredAddress(directory: string, node: string): boolean {
+  const ring = DiskStateFile.salvage(ringFormat, join(directory, ringFileName))?.state.ring;
+  return ring?.addresses.some(({ name }) => name === node) ?? false;
+}

@@ -1,0 +1,39 @@
+import type { ReplicaService } from '../peers/peer-session.ts';
+import type { ReplicaClient } from '../protocol/ports.ts';
+import type { ReplicaReply, ReplicaRequest } from '../protocol/replica-messages.ts';
+
+/**
+ * The node's own replica, called without a link. Reads are answered at once; stores wait for others
+ * that follow from the same message, since one batch costs far less than many single stores.
+ */
+export class OwnReplica implements ReplicaClient {
+  readonly #service: ReplicaService;
+  #stores: ReplicaRequest[] = [];
+  #onReplies: ((reply: ReplicaReply) => void)[] = [];
+
+  constructor(service: ReplicaService) {
+    this.#service = service;
+  }
+
+  hasRoom(): boolean {
+    return true;
+  }
+
+  send(request: ReplicaRequest, _deadlineMs: number, onReply: (reply: ReplicaReply) => void): void {
+    if (!('record' in request)) {
+      this.#service.handle([request], (_index, reply) => onReply(reply));
+      return;
+    }
+    this.#stores.push(request);
+    this.#onReplies.push(onReply);
+    if (this.#stores.length === 1) void Promise.resolve().then(() => this.#store());
+  }
+
+  #store(): void {
+    const stores = this.#stores;
+    const onReplies = this.#onReplies;
+    this.#stores = [];
+    this.#onReplies = [];
+    this.#service.handle(stores, (index, reply) => onReplies[index]?.(reply));
+  }
+}

@@ -1,0 +1,95 @@
+import type { RequestListener } from 'node:http';
+import { Audit } from '../api/auth/audit.ts';
+import { createServer } from '../api/grpc/create-server.ts';
+import type { Door } from '../api/door.ts';
+import { Front } from '../api/front.ts';
+import type { Proof } from '../../tls/proof.ts';
+import type { LinkSet } from '../peers/link-set.ts';
+import { formatCertificateName } from '../../model/certificate-name.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import type { Logger } from '../../runtime/logger.ts';
+import type { Admission } from './admission.ts';
+import type { PeerIdentity } from './peer-identity.ts';
+import { peerHandlers, peerService } from './peer-stream.ts';
+
+interface PeerComponents {
+  readonly admission: Admission;
+  readonly links: LinkSet;
+  readonly logger: Logger;
+  readonly transportClock: Clock;
+  /** Without it, every caller that reaches the port is trusted to be a node. */
+  readonly identity: PeerIdentity | undefined;
+}
+
+/** Serves peers on the client port, where each call must be authorized instead of each connection. */
+export function servePeersOnClientPort(
+  components: PeerComponents,
+  api: Pick<Door, 'addService' | 'proofOf'>,
+): void {
+  const { identity } = components;
+  const isNode = nodeCheck(components);
+  const admits = (peer: string): boolean => {
+    const proof = api.proofOf(peer);
+    return proof === undefined ? identity?.tls.isRequired !== true : isNode(proof, peer);
+  };
+  const provenNode = (peer: string) => identity?.nodeIn(api.proofOf(peer));
+  api.addService(peerService, peerHandlers({ ...components, provenNode, admits }));
+}
+
+/** Returns a check for node certificates that records rejections in the audit log. */
+function nodeCheck({
+  transportClock: clock,
+  logger,
+  identity,
+}: PeerComponents): (proof: Proof, peer: string) => boolean {
+  const audit = new Audit({ clock, logger });
+  return (proof, peer) => {
+    if (identity?.nodeIn(proof) !== undefined) return true;
+    const user = proof.name && formatCertificateName(proof.name);
+    const reason = proof.name === undefined ? proof.problem : 'this port is for the nodes';
+    audit.refused({ user, peer, method: 'Connect' }, reason);
+    return false;
+  };
+}
+
+/** The dedicated peer port, which serves nothing to clients. */
+export class PeerServer {
+  readonly #front: Front;
+
+  constructor(components: PeerComponents) {
+    const server = createServer({});
+    const { logger, transportClock: clock, identity } = components;
+    const provenNode = (peer: string) => identity?.nodeIn(this.#front.proofOf(peer));
+    server.addService(peerService, peerHandlers({ ...components, provenNode }));
+    this.#front = new Front({
+      clock,
+      logger,
+      server,
+      onRequest: sendAway,
+      tls: identity?.tls,
+      admits: nodeCheck(components),
+    });
+  }
+
+  /** Listens. @returns the port. @throws QuorateError CONFIGURATION if it cannot. */
+  listen(host: string, port: number): Promise<number> {
+    const advice = 'give the node another peer port, the fourth column of its line in replicas.txt';
+    return this.#front.listen(host, port, advice);
+  }
+
+  kill(): void {
+    this.#front.kill();
+  }
+
+  /** The links are over by now, so nobody needs time. */
+  stop(): Promise<void> {
+    return this.#front.stop(0);
+  }
+}
+
+const sendAway: RequestListener = (_request, response) => {
+  response.writeHead(404, { 'content-type': 'text/plain' });
+  response.end(
+    'This port is for the other nodes of the cluster. Clients have a port of their own.\n',
+  );
+};

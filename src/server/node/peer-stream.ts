@@ -1,0 +1,185 @@
+import {
+  ChannelCredentials,
+  type ChannelOptions,
+  Client,
+  type ServerDuplexStream,
+  type ServerUnaryCall,
+  type ServiceDefinition,
+  type ServiceError,
+  type sendUnaryData,
+  status,
+  type UntypedServiceImplementation,
+} from '@grpc/grpc-js';
+import {
+  type JoinRequest,
+  type JoinResponse,
+  PeerServiceService,
+} from '../../../generated/quorate/internal/v1/peer.ts';
+import { messageLimits } from '../api/grpc/create-server.ts';
+import { QuorateError } from '../../base/quorate-error.ts';
+import type { FrameChannel, FrameDialer, RequestFrame, ResponseFrame } from '../peers/codecs/frames.ts';
+import type { LinkSet } from '../peers/link-set.ts';
+import { resolvedTarget } from '../../runtime/grpc-resolver.ts';
+import type { Logger } from '../../runtime/logger.ts';
+import {
+  decodeRequestFrame,
+  decodeResponseFrame,
+  encodeRequestFrame,
+  encodeResponseFrame,
+} from '../peers/codecs/frame-codec.ts';
+import { connectionProblem } from '../../wire/transport-failure.ts';
+
+/** PeerService over gRPC: frames in and out of a bidirectional stream, and nothing more. */
+
+const { path } = PeerServiceService.connect;
+
+/** The service as gRPC sees it, with frames instead of generated messages. */
+export const peerService = {
+  connect: {
+    path,
+    requestStream: true,
+    responseStream: true,
+    requestSerialize: encodeRequestFrame,
+    requestDeserialize: decodeRequestFrame,
+    responseSerialize: encodeResponseFrame,
+    responseDeserialize: decodeResponseFrame,
+  },
+  join: PeerServiceService.join,
+} as const satisfies ServiceDefinition;
+
+/** Hands the streams that peers open to the links. */
+export function peerHandlers(components: {
+  readonly admission: {
+    /** @param proven as below. */
+    admit(request: JoinRequest, proven: string | undefined): Promise<JoinResponse>;
+  };
+  readonly links: LinkSet;
+  readonly logger: Logger;
+  /** The node that has proved to be at an `address:port`; `undefined` where no proof is asked for. */
+  readonly provenNode: (peer: string) => string | undefined;
+  /** Whether `address:port` may call the service; by default the listener has already decided. */
+  readonly admits?: (peer: string) => boolean;
+}): UntypedServiceImplementation {
+  const { admits = () => true } = components;
+  const denied = {
+    code: status.PERMISSION_DENIED,
+    details: 'this service requires a node certificate',
+  };
+  return {
+    join: (
+      call: ServerUnaryCall<JoinRequest, JoinResponse>,
+      respond: sendUnaryData<JoinResponse>,
+    ) => {
+      if (!admits(call.getPeer())) return respond(denied);
+      const proven = components.provenNode(call.getPeer());
+      void components.admission.admit(call.request, proven).then((answer) => respond(null, answer));
+    },
+    connect: (call: ServerDuplexStream<RequestFrame, ResponseFrame>) => {
+      if (!admits(call.getPeer())) return void call.emit('error', denied);
+      const proven = components.provenNode(call.getPeer());
+      const session = components.links.accept({
+        send: (frame) => !call.writable || call.write(frame),
+        close: () => call.end(),
+      });
+      call.on('data', (frame: RequestFrame) => {
+        try {
+          if (frame.kind === 'hello' && proven !== undefined && proven !== frame.hello.node) {
+            const message = `${frame.hello.node} comes with the certificate of ${proven}: give it its own`;
+            return session.refuse({ reason: 'protocol', message });
+          }
+          session.onFrame(frame);
+        } catch (error: unknown) {
+          components.logger.error('a peer stream failed', { reason: String(error) });
+          session.close();
+        }
+      });
+      call.on('drain', () => session.onDrain());
+      call.on('end', () => session.close());
+      for (const event of ['error', 'cancelled', 'close']) call.on(event, () => session.onClosed());
+    },
+  };
+}
+
+/** Asks a node to let another one join. @throws QuorateError CONNECTION_FAILED if it does not answer. */
+export function askToJoin(
+  address: string,
+  { request, deadline }: { readonly request: JoinRequest; readonly deadline: number },
+  credentials = ChannelCredentials.createInsecure(),
+): Promise<JoinResponse> {
+  const { join } = PeerServiceService;
+  const client = new Client(address, credentials, connectionOptions);
+  return new Promise((resolve, reject) => {
+    const onAnswer = (error: ServiceError | null, answer?: JoinResponse) => {
+      client.close();
+      if (answer !== undefined) return resolve(answer);
+      const reason = connectionProblem(error?.details ?? '');
+      const message = `the node does not answer at ${address}, its port for peers (${reason}): open it between the nodes`;
+      reject(new QuorateError('CONNECTION_FAILED', { reason }, message));
+    };
+    const { path, requestSerialize, responseDeserialize } = join;
+    client.makeUnaryRequest(
+      path,
+      requestSerialize,
+      responseDeserialize,
+      request,
+      { deadline },
+      onAnswer,
+    );
+  });
+}
+
+/**
+ * Dials one peer. Each stream has a connection of its own, which ends with it: gRPC would reconnect by
+ * itself, but without a time limit for each attempt, and with a second back-off on top of ours.
+ */
+export class GrpcDialer implements FrameDialer {
+  readonly #address: () => string;
+  readonly #credentials: ChannelCredentials;
+
+  /** @param address where the peer is now, as `host:port`. */
+  constructor(address: () => string, credentials = ChannelCredentials.createInsecure()) {
+    this.#address = address;
+    this.#credentials = credentials;
+  }
+
+  dial(handlers: Parameters<FrameDialer['dial']>[0]): FrameChannel<RequestFrame> {
+    const client = new Client(
+      resolvedTarget(this.#address()),
+      this.#credentials,
+      connectionOptions,
+    );
+    const call = client.makeBidiStreamRequest(path, encodeRequestFrame, decodeResponseFrame);
+    let isClosed = false;
+    const closed = (reason: string) => {
+      if (isClosed) return;
+      isClosed = true;
+      client.close();
+      handlers.onClosed(reason);
+    };
+    call.on('data', (frame: ResponseFrame) => handlers.onFrame(frame));
+    call.on('drain', () => handlers.onDrain());
+    call.on('error', ({ details }: ServiceError) => closed(connectionProblem(details)));
+    call.on('end', () => closed('the peer ended the stream'));
+    return {
+      send: (frame) => call.write(frame),
+      close: () => {
+        if (isClosed) return;
+        isClosed = true;
+        call.cancel();
+        client.close();
+      },
+    };
+  }
+}
+
+const connectionOptions: ChannelOptions = {
+  ...messageLimits,
+  'grpc.enable_channelz': 0,
+  'grpc.enable_retries': 0,
+  'grpc.use_local_subchannel_pool': 1,
+  'grpc.enable_http_proxy': 0,
+  'grpc.service_config_disable_resolution': 1,
+  'grpc.keepalive_time_ms': 5_000,
+  'grpc.keepalive_timeout_ms': 2_000,
+  'grpc.keepalive_permit_without_calls': 1,
+};

@@ -1,0 +1,42 @@
+import type { LinkSet } from '../peers/link-set.ts';
+import type { ReplicaService } from '../peers/peer-session.ts';
+import type { ReplicaClient, ReplicaDirectory } from '../protocol/ports.ts';
+import { canStore, refused } from '../protocol/replica-messages.ts';
+import { OwnReplica } from './own-replica.ts';
+
+/** The replicas as the coordinator sees them: the node's own, called directly, and the peers. */
+export class NodeReplicaDirectory implements ReplicaDirectory {
+  readonly #node: string;
+  readonly #own: ReplicaClient;
+  readonly #links: LinkSet;
+
+  constructor(node: string, replica: ReplicaService, links: LinkSet) {
+    this.#node = node;
+    this.#links = links;
+    this.#own = new OwnReplica(replica);
+  }
+
+  clientOf(node: string): ReplicaClient {
+    if (node === this.#node) return this.#own;
+    return this.#links.linkTo(node) ?? goneReplica;
+  }
+
+  servesReads(node: string): boolean {
+    return this.#links.standingOf(node).servesReads;
+  }
+
+  takesWrites(node: string, isDelete = false): boolean {
+    return canStore(this.#links.standingOf(node), isDelete);
+  }
+
+  distanceMs(node: string): number {
+    if (node === this.#node) return -1;
+    return this.#links.linkTo(node)?.roundTripMs ?? Number.POSITIVE_INFINITY;
+  }
+}
+
+/** A node that has left the ring since a request was planned. */
+const goneReplica: ReplicaClient = {
+  send: (_request, _deadlineMs, onReply) => onReply(refused('not-sent')),
+  hasRoom: () => true,
+};

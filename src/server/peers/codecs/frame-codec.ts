@@ -1,0 +1,318 @@
+/**
+ * Frames to and from the bytes of ConnectRequest and ConnectResponse. Batches must be fast, so they are
+ * written and read without generated objects (a test compares them with the generated code); all other
+ * frames go through the generated types.
+ *
+ * One item of a batch that cannot be read or written fails alone. Only a broken frame ends the stream.
+ */
+import {
+  ConnectRequest,
+  ConnectResponse,
+  Refusal_Reason,
+  type Hello as WireHello,
+  type NodeNews as WireNews,
+} from '../../../../generated/quorate/internal/v1/peer.ts';
+import { assert } from '../../../base/assert.ts';
+import { asBuffer } from '../../../base/bytes.ts';
+import { QuorateError } from '../../../base/quorate-error.ts';
+import type {
+  Hello,
+  LinkReply,
+  LinkRequest,
+  RefusedFor,
+  RequestFrame,
+  ResponseFrame,
+  RingFrame,
+} from './frames.ts';
+import type { NodeNews } from '../../protocol/node-news.ts';
+import type { ReplicaStanding } from '../../protocol/replica-messages.ts';
+import { formatRing } from '../../ring/ring-text.ts';
+import { invert, noBytes, PeerReader } from './peer-record-codec.ts';
+import { failed, readReply, writeReply } from './peer-reply-codec.ts';
+import { readRequest, unreadable, writeRequest } from './peer-request-codec.ts';
+import { encodeMessage } from '../../../wire/protobuf.ts';
+import { ringFromText } from './ring-codec.ts';
+
+const requestsTag = (3 << 3) | 2;
+const repliesTag = (4 << 3) | 2;
+const clockTag = (1 << 3) | 1;
+const itemRequestTag = (1 << 3) | 2;
+const itemReplyTag = (2 << 3) | 2;
+
+export function encodeRequestFrame(frame: RequestFrame): Buffer {
+  if (frame.kind === 'requests') {
+    return encodeBatch(frame.requests, encodeRequests, ({ id }) => unreadable(id, ''));
+  }
+  return asBuffer(ConnectRequest.encode({ frame: requestToWire(frame) }).finish());
+}
+
+/** @throws QuorateError INVALID_ARGUMENT for anything that is not a frame. */
+export function decodeRequestFrame(bytes: Buffer): RequestFrame {
+  if (bytes[0] === requestsTag) return { kind: 'requests', requests: decodeRequests(bytes) };
+  const { frame } = ConnectRequest.decode(bytes);
+  switch (frame?.$case) {
+    case 'hello':
+      return { kind: 'hello', hello: helloFromWire(frame.value), stream: frame.value.stream };
+    case 'ping':
+    case 'confirm':
+      return { kind: frame.$case, ...frame.value } as RequestFrame;
+    case 'ring':
+      return ringFromWire(frame.value);
+    default:
+      throw notUnderstood();
+  }
+}
+
+export function encodeResponseFrame(frame: ResponseFrame): Buffer {
+  if (frame.kind === 'replies') {
+    return encodeBatch(frame.replies, encodeReplies, ({ id }) => failed(id));
+  }
+  return asBuffer(ConnectResponse.encode({ frame: responseToWire(frame) }).finish());
+}
+
+/** @throws QuorateError INVALID_ARGUMENT for anything that is not a frame. */
+export function decodeResponseFrame(bytes: Buffer): ResponseFrame {
+  if (bytes[0] === repliesTag) return { kind: 'replies', replies: decodeReplies(bytes) };
+  const { frame } = ConnectResponse.decode(bytes);
+  switch (frame?.$case) {
+    case 'welcome':
+      return {
+        kind: 'welcome',
+        hello: helloFromWire(frame.value),
+        replaced: frame.value.formerDataIds,
+      };
+    case 'confirmed':
+      return { kind: 'confirmed', ...frame.value };
+    case 'ring':
+      return ringFromWire(frame.value);
+    case 'refusal': {
+      const reason = reasonsByNumber[frame.value.reason] ?? 'protocol';
+      return { kind: 'refusal', refusal: { reason, message: frame.value.message } };
+    }
+    case 'pong':
+      return {
+        kind: 'pong',
+        id: frame.value.id,
+        clockMs: Number(frame.value.clockMs),
+        standing: frame.value.standing ?? noStanding,
+        mark: frame.value.mark,
+        news: newsFromWire(frame.value.news),
+      };
+    default:
+      throw notUnderstood();
+  }
+}
+
+/** @param instead takes the place of an item that cannot be written. */
+function encodeBatch<Item>(
+  items: readonly Item[],
+  encode: (items: readonly Item[]) => Buffer,
+  instead: (item: Item) => Item,
+): Buffer {
+  try {
+    return encode(items);
+  } catch {
+    return encode(items.map((item) => (isWritable(item, encode) ? item : instead(item))));
+  }
+}
+
+function isWritable<Item>(item: Item, encode: (items: readonly Item[]) => Buffer): boolean {
+  try {
+    encode([item]);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+function encodeRequests(requests: readonly LinkRequest[]): Buffer {
+  return encodeMessage((writer) => {
+    writer.uint32(requestsTag).fork();
+    for (const request of requests) writeRequest(writer.uint32(itemRequestTag), request);
+    writer.join();
+  });
+}
+
+function encodeReplies(replies: readonly LinkReply[]): Buffer {
+  const answered = replies.find(({ reply }) => reply.outcome === 'ok')?.reply;
+  const clockMs = answered?.outcome === 'ok' ? answered.clockMs : 0;
+  return encodeMessage((writer) => {
+    writer.uint32(repliesTag).fork();
+    writer.uint32(clockTag).fixed64(BigInt(Math.floor(clockMs)));
+    for (const reply of replies) writeReply(writer.uint32(itemReplyTag), reply);
+    writer.join();
+  });
+}
+
+function decodeRequests(bytes: Buffer): readonly LinkRequest[] {
+  const reader = new PeerReader(bytes);
+  const requests: LinkRequest[] = [];
+  reader.uint32();
+  const end = endOfMessage(reader);
+  while (reader.pos < end) {
+    if (reader.uint32() !== itemRequestTag) throw notUnderstood();
+    requests.push(readRequest(reader));
+  }
+  if (reader.pos !== reader.len) throw notUnderstood();
+  return requests;
+}
+
+function decodeReplies(bytes: Buffer): readonly LinkReply[] {
+  const reader = new PeerReader(bytes);
+  const replies: LinkReply[] = [];
+  reader.uint32();
+  const end = endOfMessage(reader);
+  let clockMs = 0;
+  while (reader.pos < end) {
+    const tag = reader.uint32();
+    if (tag === clockTag) clockMs = Number(reader.fixed64());
+    else if (tag === itemReplyTag) replies.push(readReply(reader, clockMs));
+    else throw notUnderstood();
+  }
+  if (reader.pos !== reader.len) throw notUnderstood();
+  return replies;
+}
+
+function endOfMessage(reader: PeerReader): number {
+  const length = reader.uint32();
+  const end = reader.pos + length;
+  if (end > reader.len) throw notUnderstood();
+  return end;
+}
+
+function requestToWire(
+  frame: Exclude<RequestFrame, { kind: 'requests' }>,
+): ConnectRequest['frame'] {
+  switch (frame.kind) {
+    case 'hello':
+      return { $case: 'hello', value: { ...helloToWire(frame.hello), stream: frame.stream } };
+    case 'ping':
+      return { $case: 'ping', value: frame };
+    case 'confirm':
+      return { $case: 'confirm', value: frame };
+    case 'ring':
+      return { $case: 'ring', value: { text: formatRing(frame.ring) } };
+  }
+}
+
+function responseToWire(
+  frame: Exclude<ResponseFrame, { kind: 'replies' }>,
+): ConnectResponse['frame'] {
+  switch (frame.kind) {
+    case 'welcome':
+      return {
+        $case: 'welcome',
+        value: { ...helloToWire(frame.hello), formerDataIds: [...frame.replaced] },
+      };
+    case 'confirmed':
+      return { $case: 'confirmed', value: frame };
+    case 'ring':
+      return { $case: 'ring', value: { text: formatRing(frame.ring) } };
+    case 'refusal': {
+      const { reason, message } = frame.refusal;
+      return { $case: 'refusal', value: { reason: refusalReasons[reason], message } };
+    }
+    case 'pong': {
+      const { id, clockMs, standing, mark, news } = frame;
+      const value = { id, clockMs: msToWire(clockMs), standing, mark, news: newsToWire(news) };
+      return { $case: 'pong', value };
+    }
+  }
+}
+
+function newsToWire({
+  entries,
+  debts,
+  activity,
+  loads,
+  health,
+  versionTimeMsMin,
+}: NodeNews): WireNews {
+  return {
+    health,
+    versionTimeMsMin: versionTimeMsMin === undefined ? undefined : msToWire(versionTimeMsMin),
+    loads: asBuffer(loads),
+    activity: activity as WireNews['activity'],
+    entries: BigInt(entries),
+    hints: debts.map(({ count, sinceMs, ...same }) => {
+      return { ...same, count: BigInt(count), sinceMs: msToWire(sinceMs) };
+    }),
+  };
+}
+
+function newsFromWire(wire: WireNews | undefined): NodeNews {
+  const { entries = 0n, hints = [], activity = [], loads = noBytes } = wire ?? {};
+  return {
+    ...(wire?.health && { health: wire.health }),
+    ...(wire?.versionTimeMsMin !== undefined && {
+      versionTimeMsMin: Number(wire.versionTimeMsMin),
+    }),
+    activity,
+    loads,
+    entries: Number(entries),
+    debts: hints.map(({ node, count, dirtyTokens, sinceMs }) => {
+      return { node, count: Number(count), dirtyTokens, sinceMs: Number(sinceMs) };
+    }),
+  };
+}
+
+const refusalReasons = {
+  'protocol-version': Refusal_Reason.PROTOCOL_VERSION,
+  'cluster-name': Refusal_Reason.CLUSTER_NAME,
+  'cluster-id': Refusal_Reason.CLUSTER_ID,
+  'unknown-node': Refusal_Reason.UNKNOWN_NODE,
+  ring: Refusal_Reason.RING,
+  'duplicate-node': Refusal_Reason.DUPLICATE_NODE,
+  unconfirmed: Refusal_Reason.UNCONFIRMED,
+  data: Refusal_Reason.DATA_ID,
+  protocol: Refusal_Reason.PROTOCOL,
+} as const satisfies Record<RefusedFor, Refusal_Reason>;
+
+const reasonsByNumber = invert<RefusedFor>(refusalReasons);
+
+function helloToWire({ data, ringOrigin, release, ...hello }: Hello): WireHello {
+  return {
+    ...hello,
+    ringDigest: ringOrigin,
+    clockMs: msToWire(hello.clockMs),
+    dataId: data.id,
+    isRebuilding: data.isRebuilding,
+    replacedDataIds: [...data.replaced],
+    marks: [...data.marks],
+    stream: 0n,
+    formerDataIds: [],
+    release: release && { version: release.version, capabilities: [...release.capabilities] },
+  };
+}
+
+function helloFromWire(wire: WireHello): Hello {
+  const { dataId: id, isRebuilding, replacedDataIds: replaced, marks } = wire;
+  return {
+    protocolVersion: wire.protocolVersion,
+    clusterName: wire.clusterName,
+    clusterId: wire.clusterId,
+    node: wire.node,
+    incarnation: wire.incarnation,
+    ringOrigin: wire.ringDigest,
+    epoch: wire.epoch,
+    clockMs: Number(wire.clockMs),
+    data: { id, isRebuilding, replaced, marks },
+    standing: wire.standing ?? noStanding,
+    ...(wire.release && { release: wire.release }),
+  };
+}
+
+function ringFromWire({ text }: { readonly text: string }): RingFrame {
+  return { kind: 'ring', ring: ringFromText(text) };
+}
+
+const noStanding: ReplicaStanding = { servesReads: false, takesWrites: false };
+
+function msToWire(ms: number): bigint {
+  assert(ms >= 0, 'the clock is after 1970');
+  return BigInt(Math.floor(ms));
+}
+
+function notUnderstood(): QuorateError {
+  return new QuorateError('INVALID_ARGUMENT', {}, 'the frame is not understood');
+}

@@ -1,0 +1,281 @@
+/**
+ * The parts of the messages between nodes: Record, KeyedVersion and VersionDifference of peer.proto.
+ */
+
+import { BinaryReader, type BinaryWriter } from '@bufbuild/protobuf/wire';
+import { Record_Kind } from '../../../../generated/quorate/internal/v1/peer.ts';
+import { keyBytesMax, valueBytesMax } from '../../../base/limits.ts';
+import { QuorateError } from '../../../base/quorate-error.ts';
+import { isRequestId } from '../../../model/attempt.ts';
+import { nodeNameAt } from '../../../model/node-names.ts';
+import type {
+  ComparedVersion,
+  KeyedProposal,
+  KeyedVersion,
+  VersionDifference,
+} from '../../protocol/replica-messages.ts';
+import { type Version, versionWith } from '../../../model/version.ts';
+import {
+  droppedValue,
+  expiringValue,
+  type Origin,
+  type Value,
+  type VersionedValue,
+} from '../../../model/versioned-value.ts';
+import { enumWords } from '../../../wire/enum-words.ts';
+import { bytes, fixed64, varint } from '../../../wire/protobuf.ts';
+
+/** Reads the messages of peers. */
+export class PeerReader extends BinaryReader {
+  readonly #message: Buffer;
+
+  constructor(message: Buffer) {
+    super(message);
+    this.#message = message;
+  }
+
+  /** Reads a text that is the name of a node. */
+  nodeName(): string {
+    const length = this.uint32();
+    const start = this.pos;
+    this.pos += length;
+    if (this.pos > this.len) throw new RangeError('a name that ends outside its message');
+    return nodeNameAt(this.#message, start, this.pos);
+  }
+}
+
+const kinds = enumWords(Record_Kind);
+
+export function writeRecord(writer: BinaryWriter, record: VersionedValue): void {
+  const { version, value, origin } = record;
+  writer.fork();
+  writer.uint32(fixed64(1)).fixed64(version.clock);
+  writer.uint32(bytes(2)).string(version.node);
+  writer
+    .uint32(varint(3))
+    .uint32(kinds.values[value?.isDropped ? 'dropped' : (value?.kind ?? 'tombstone')]);
+  if (value !== undefined && value.bytes.length > 0) writer.uint32(bytes(4)).bytes(value.bytes);
+  if (value?.expireTimeMs !== undefined) {
+    writer.uint32(fixed64(5)).fixed64(BigInt(value.expireTimeMs));
+  }
+  if (origin !== undefined) {
+    writer.uint32(varint(6)).uint64(version.number ?? 0);
+    writer.uint32(fixed64(7)).fixed64(origin.madeAt);
+    writer.uint32(bytes(8)).string(origin.requestId);
+    if (origin.restsOn !== undefined) writer.uint32(fixed64(9)).fixed64(origin.restsOn);
+  }
+  writer.join();
+}
+
+export function readRecord(reader: PeerReader): VersionedValue {
+  const end = endOf(reader);
+  let clock = 0n;
+  let node = '';
+  let kind = 0;
+  let value: Uint8Array = noBytes;
+  let expireTimeMs = 0;
+  let origin: NumberedOrigin | undefined;
+  while (reader.pos < end) {
+    const tag = reader.uint32();
+    if (tag === fixed64(1)) clock = BigInt(reader.fixed64());
+    else if (tag === bytes(2)) node = reader.nodeName();
+    else if (tag === varint(3)) kind = reader.uint32();
+    else if (tag === bytes(4)) value = reader.bytes();
+    else if (tag === fixed64(5)) expireTimeMs = Number(reader.fixed64());
+    else {
+      origin ??= { number: 0, madeAt: 0n, requestId: '', restsOn: undefined };
+      readOriginPart(tag, reader, origin);
+    }
+  }
+  check(node !== '' && node.length <= nodeNameLengthMax, 'a version without a node');
+  check(value.length <= valueBytesMax, 'a value that is too long');
+  check(expireTimeMs <= Number.MAX_SAFE_INTEGER, 'a time of expiry that is no time');
+  const stored = storedValue(kind, value, expireTimeMs);
+  if (origin === undefined) return { version: { clock, node }, value: stored };
+  const { number, ...others } = origin;
+  check(number > 0 && isRequestId(origin.requestId), 'a conditional write of no request');
+  return { version: { clock, node, number }, value: stored, origin: others };
+}
+
+/** An origin, and the number of the version that it belongs to. */
+type NumberedOrigin = { -readonly [Name in keyof Origin]: Origin[Name] } & { number: number };
+
+function readOriginPart(tag: number, reader: PeerReader, origin: NumberedOrigin): void {
+  if (tag === varint(6)) origin.number = readNumber(reader);
+  else if (tag === fixed64(7)) origin.madeAt = BigInt(reader.fixed64());
+  else if (tag === bytes(8)) origin.requestId = reader.string();
+  else if (tag === fixed64(9)) origin.restsOn = BigInt(reader.fixed64());
+  else reader.skip(tag & 7, tag >>> 3);
+}
+
+/** The number of a version. */
+export function readNumber(reader: PeerReader): number {
+  const number = Number(reader.uint64());
+  check(Number.isSafeInteger(number), 'a version with a number that is too large');
+  return number;
+}
+
+/** Writes a version, or a ballot, as a message of its own. */
+export function writeVersionMessage(writer: BinaryWriter, version: Version): void {
+  writer.fork();
+  writer.uint32(fixed64(1)).fixed64(version.clock);
+  writer.uint32(bytes(2)).string(version.node);
+  if (version.number !== undefined) writer.uint32(varint(3)).uint64(version.number);
+  writer.join();
+}
+
+/** Reads a version, or a ballot. */
+export function readVersionMessage(reader: PeerReader): Version {
+  const end = endOf(reader);
+  let clock = 0n;
+  let node = '';
+  let number = 0;
+  while (reader.pos < end) {
+    const tag = reader.uint32();
+    if (tag === fixed64(1)) clock = BigInt(reader.fixed64());
+    else if (tag === bytes(2)) node = reader.nodeName();
+    else if (tag === varint(3)) number = readNumber(reader);
+    else reader.skip(tag & 7, tag >>> 3);
+  }
+  check(node.length <= nodeNameLengthMax, 'a version of a node with a long name');
+  return versionWith(clock, node, number);
+}
+
+export function writeKeyedProposal(writer: BinaryWriter, proposal: KeyedProposal): void {
+  writer.fork();
+  writer.uint32(bytes(1)).bytes(proposal.key);
+  writeVersionMessage(writer.uint32(bytes(2)), proposal.ballot);
+  writeRecord(writer.uint32(bytes(3)), proposal.record);
+  writer.join();
+}
+
+export function readKeyedProposal(reader: PeerReader): KeyedProposal {
+  const end = endOf(reader);
+  let key: Uint8Array = noBytes;
+  let ballot: Version | undefined;
+  let record: VersionedValue | undefined;
+  while (reader.pos < end) {
+    const tag = reader.uint32();
+    if (tag === bytes(1)) key = reader.bytes();
+    else if (tag === bytes(2)) ballot = readVersionMessage(reader);
+    else if (tag === bytes(3)) record = readRecord(reader);
+    else reader.skip(tag & 7, tag >>> 3);
+  }
+  check(key.length >= 1 && key.length <= keyBytesMax, 'a key of a wrong length');
+  check(ballot !== undefined && record !== undefined, 'an empty proposal');
+  return { key, ballot, record };
+}
+
+/** Writes a key and its version, if it has one. */
+export function writeKeyedVersion(writer: BinaryWriter, { key, version }: ComparedVersion): void {
+  writer.fork();
+  writer.uint32(bytes(1)).bytes(key);
+  writeVersion(writer, version);
+  writer.join();
+}
+
+/** Reads a key and its version, if it has one. */
+export function readComparedVersion(reader: PeerReader): ComparedVersion {
+  const { key, version } = readVersioned(reader);
+  check(key.length >= 1 && key.length <= keyBytesMax, 'a key of a wrong length');
+  return { key, version };
+}
+
+export function readKeyedVersion(reader: PeerReader): KeyedVersion {
+  const { key, version } = readComparedVersion(reader);
+  check(version !== undefined, 'a version without a node');
+  return { key, version };
+}
+
+export function writeDifference(writer: BinaryWriter, difference: VersionDifference): void {
+  writer.fork();
+  writer.uint32(varint(1)).uint32(difference.index);
+  writeVersion(writer, difference.version);
+  writer.join();
+}
+
+export function readDifference(reader: PeerReader): VersionDifference {
+  const { index, version } = readVersioned(reader);
+  return { index, version };
+}
+
+/** Reads a KeyedVersion, which has a key, or a VersionDifference, which has an index. */
+function readVersioned(reader: PeerReader) {
+  const end = endOf(reader);
+  let key: Uint8Array = noBytes;
+  let index = 0;
+  let clock = 0n;
+  let node = '';
+  let number = 0;
+  while (reader.pos < end) {
+    const tag = reader.uint32();
+    if (tag === bytes(1)) key = reader.bytes();
+    else if (tag === varint(1)) index = reader.uint32();
+    else if (tag === fixed64(2)) clock = BigInt(reader.fixed64());
+    else if (tag === bytes(3)) node = reader.nodeName();
+    else if (tag === varint(4)) number = readNumber(reader);
+    else reader.skip(tag & 7, tag >>> 3);
+  }
+  return { key, index, version: versionOf(clock, node, number) };
+}
+
+function writeVersion(writer: BinaryWriter, version: Version | undefined): void {
+  if (version === undefined) return;
+  writer.uint32(fixed64(2)).fixed64(version.clock);
+  writer.uint32(bytes(3)).string(version.node);
+  if (version.number !== undefined) writer.uint32(varint(4)).uint64(version.number);
+}
+
+function storedValue(kind: number, value: Uint8Array, expireTimeMs: number): Value | undefined {
+  const known = kinds.words[kind];
+  check(known !== undefined, 'a record of an unknown kind');
+  if (known === 'tombstone') return undefined;
+  if (known === 'dropped') {
+    check(expireTimeMs > 0, 'a value that expired at no time');
+    return droppedValue(expireTimeMs);
+  }
+  return expiringValue(
+    { kind: known, bytes: value },
+    expireTimeMs === 0 ? undefined : expireTimeMs,
+  );
+}
+
+/** The longest node name, by the contract. */
+const nodeNameLengthMax = 63;
+
+export const noBytes = new Uint8Array();
+
+/** The version of a clock, a node and a number that were read; none without a node. */
+export function versionOf(clock: bigint, node: string, number: number): Version | undefined {
+  check(node.length <= nodeNameLengthMax, 'a version of a node with a long name');
+  return node === '' ? undefined : versionWith(clock, node, number);
+}
+
+/** Where the message ends that begins here. */
+export function endOf(reader: PeerReader): number {
+  const length = reader.uint32();
+  check(reader.pos + length <= reader.len, 'a message that ends early');
+  return reader.pos + length;
+}
+
+/** Goes on behind an item that could not be read. @returns its id, which all nodes write first; 0 without one. */
+export function readId(reader: PeerReader, start: number, end: number): number {
+  reader.pos = start;
+  const id = start < end && reader.uint32() === varint(1) ? reader.uint32() : 0;
+  reader.pos = end;
+  return id;
+}
+
+/** @throws QuorateError INVALID_ARGUMENT if a peer sent what no node of ours would send. */
+export function check(condition: boolean, what: string): asserts condition {
+  if (!condition) throw new QuorateError('INVALID_ARGUMENT', {}, `a peer sent ${what}`);
+}
+
+/** The names that numbers stand for. */
+export function invert<Name extends string>(
+  numbers: Readonly<Record<Name, number>>,
+): readonly (Name | undefined)[] {
+  const names: (Name | undefined)[] = [];
+  for (const name of Object.keys(numbers) as Name[]) names[numbers[name]] = name;
+  return names;
+}

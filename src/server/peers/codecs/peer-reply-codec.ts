@@ -1,0 +1,308 @@
+/** PeerReply of peer.proto, read and written as peer-request-codec.ts does it. */
+
+import type { BinaryWriter } from '@bufbuild/protobuf/wire';
+import { PeerReply_Outcome } from '../../../../generated/quorate/internal/v1/peer.ts';
+import type { LinkReply } from './frames.ts';
+import { floorsBytes } from '../../protocol/floor-clocks.ts';
+import {
+  type KeyedProposal,
+  type KeyedVersion,
+  type RangeDigest,
+  type RefusalReason,
+  type ReplicaReply,
+  type RingVote,
+  refused,
+  type VersionDifference,
+} from '../../protocol/replica-messages.ts';
+import type { SliceReply } from '../../protocol/slice-messages.ts';
+import { tokenSetBytes } from '../../../model/token-set.ts';
+import type { VersionedValue } from '../../../model/versioned-value.ts';
+import {
+  check,
+  endOf,
+  invert,
+  noBytes,
+  type PeerReader,
+  readDifference,
+  readId,
+  readKeyedProposal,
+  readKeyedVersion,
+  readNumber,
+  readRecord,
+  versionOf,
+  writeDifference,
+  writeKeyedProposal,
+  writeKeyedVersion,
+  writeRecord,
+} from './peer-record-codec.ts';
+import { bytes, fixed64, varint } from '../../../wire/protobuf.ts';
+import { readRingVote, writeTokensReply } from './ring-codec.ts';
+import { readDigest, readSlice, writeDigests, writeSlice } from './slice-codec.ts';
+import { noPromise, type PromiseParts, readPromise, writePromise } from './vote-codec.ts';
+import { type ChangesParts, readChanges, writeChanges } from './watch-codec.ts';
+
+const refusals = {
+  'clock-ahead': PeerReply_Outcome.CLOCK_AHEAD,
+  'not-a-replica': PeerReply_Outcome.NOT_A_REPLICA,
+  rebuilding: PeerReply_Outcome.REBUILDING,
+  'read-only': PeerReply_Outcome.READ_ONLY,
+  damaged: PeerReply_Outcome.DAMAGED,
+  'below-floor': PeerReply_Outcome.BELOW_FLOOR,
+  'not-now': PeerReply_Outcome.NOT_NOW,
+  superseded: PeerReply_Outcome.SUPERSEDED,
+  'stale-ring': PeerReply_Outcome.STALE_RING,
+  unreadable: PeerReply_Outcome.UNREADABLE,
+} as const satisfies Partial<Record<RefusalReason, PeerReply_Outcome>>;
+
+const refusalsByNumber = invert<keyof typeof refusals>(refusals);
+
+export function writeReply(writer: BinaryWriter, { id, reply }: LinkReply): void {
+  writer.fork();
+  writer.uint32(varint(1)).uint32(id);
+  writer.uint32(varint(2)).uint32(outcomeOf(reply));
+  if (reply.outcome === 'ok') writeHeld(writer, reply);
+  else if (reply.outcome === 'prepared') {
+    writeHeld(writer, reply);
+    writePromise(writer.uint32(bytes(12)), reply);
+  } else if (reply.outcome === 'outvoted') writePromise(writer.uint32(bytes(12)), reply);
+  else if (reply.outcome === 'proposals') {
+    writer.uint32(fixed64(3)).fixed64(reply.promised);
+    for (const proposal of reply.proposals) writeKeyedProposal(writer.uint32(bytes(13)), proposal);
+    writeNext(writer, reply.next);
+  } else if (reply.outcome === 'listed') writeListed(writer, reply);
+  else if (reply.outcome === 'changes') {
+    for (const keyed of reply.changes) writeKeyedVersion(writer.uint32(bytes(6)), keyed);
+    writeChanges(writer.uint32(bytes(14)), reply);
+  } else writeRare(writer, reply);
+  writer.join();
+}
+
+function writeRare(writer: BinaryWriter, reply: ReplicaReply): void {
+  if (reply.outcome === 'slice') writeSlice(writer.uint32(bytes(15)), reply);
+  else if (reply.outcome === 'gc-vote') writer.uint32(fixed64(3)).fixed64(reply.ballot);
+  else if (reply.outcome === 'digested') writeDigests(writer, reply.digests);
+  else if (reply.outcome === 'compared') {
+    for (const difference of reply.differences) {
+      writeDifference(writer.uint32(bytes(10)), difference);
+    }
+  } else writeTokensReply(writer, reply);
+}
+
+/** Writes a record, or the version of one that is not asked for. */
+function writeHeld(
+  writer: BinaryWriter,
+  { version, record }: Extract<ReplicaReply, { readonly record: unknown }>,
+): void {
+  if (record !== undefined) writeRecord(writer.uint32(bytes(5)), record);
+  else if (version !== undefined) {
+    writer.uint32(fixed64(3)).fixed64(version.clock);
+    writer.uint32(bytes(4)).string(version.node);
+    if (version.number !== undefined) writer.uint32(varint(11)).uint64(version.number);
+  }
+}
+
+/** Writes where the next slice begins. */
+function writeNext(writer: BinaryWriter, next: Uint8Array | undefined): void {
+  if (next !== undefined) writer.uint32(bytes(7)).bytes(next);
+}
+
+function writeListed(
+  writer: BinaryWriter,
+  { keys, damaged, next }: Extract<ReplicaReply, { outcome: 'listed' }>,
+): void {
+  for (const keyed of keys) writeKeyedVersion(writer.uint32(bytes(6)), keyed);
+  writeNext(writer, next);
+  for (const key of damaged) writer.uint32(bytes(9)).bytes(key);
+}
+
+/**
+ * Reads a reply of a batch whose sender's clock showed `clockMs`. One that makes no sense says nothing about
+ * what the replica has done.
+ */
+export function readReply(reader: PeerReader, clockMs: number): LinkReply {
+  const end = endOf(reader);
+  const start = reader.pos;
+  try {
+    const reply = readParts(reader, end, clockMs);
+    check(reader.pos === end, 'a reply that ends late');
+    return reply;
+  } catch (error: unknown) {
+    return { ...failed(readId(reader, start, end)), problem: String(error) };
+  }
+}
+
+/** Takes the place of a reply that cannot be read or written. */
+export function failed(id: number): LinkReply {
+  return { id, reply: { outcome: 'unknown', reason: 'failed' } };
+}
+
+function readParts(reader: PeerReader, end: number, clockMs: number): LinkReply {
+  let id = 0;
+  let outcome: number = PeerReply_Outcome.UNSPECIFIED;
+  let clock = 0n;
+  let node = '';
+  let number = 0;
+  let record: VersionedValue | undefined;
+  let rare: RareReply | undefined;
+  while (reader.pos < end) {
+    const tag = reader.uint32();
+    switch (tag) {
+      case varint(1):
+        id = reader.uint32();
+        break;
+      case varint(2):
+        outcome = reader.uint32();
+        break;
+      case fixed64(3):
+        clock = BigInt(reader.fixed64());
+        break;
+      case bytes(4):
+        node = reader.nodeName();
+        break;
+      case bytes(5):
+        record = readRecord(reader);
+        break;
+      case varint(11):
+        number = readNumber(reader);
+        break;
+      default:
+        rare ??= noRareReply();
+        readRareReplyPart(tag, reader, rare);
+    }
+  }
+  const version = record?.version ?? versionOf(clock, node, number);
+  if (outcome === PeerReply_Outcome.OK) {
+    return { id, reply: { outcome: 'ok', version, record, clockMs } };
+  }
+  if (outcome === PeerReply_Outcome.PREPARED) {
+    const { isPromised, proposal, known, isWhole } = rare?.promise ?? noPromise;
+    return {
+      id,
+      reply: { outcome: 'prepared', isPromised, version, record, isWhole, proposal, known },
+    };
+  }
+  return { id, reply: rareReplyOf(outcome, clock, rare ?? noRareReply()) };
+}
+
+/** The parts that only conditional writes and maintenance need. */
+interface RareReply {
+  next: Uint8Array | undefined;
+  floors: Uint8Array;
+  readonly keys: KeyedVersion[];
+  readonly damaged: Uint8Array[];
+  readonly differences: VersionDifference[];
+  readonly proposals: KeyedProposal[];
+  promise: PromiseParts;
+  changes: ChangesParts | undefined;
+  slice: SliceReply | undefined;
+  accepted: RingVote | undefined;
+  tokens: Uint8Array;
+  readonly digests: RangeDigest[];
+}
+
+function noRareReply(): RareReply {
+  return {
+    next: undefined,
+    floors: noBytes,
+    keys: [],
+    damaged: [],
+    differences: [],
+    proposals: [],
+    promise: noPromise,
+    changes: undefined,
+    slice: undefined,
+    accepted: undefined,
+    tokens: noBytes,
+    digests: [],
+  };
+}
+
+function readRareReplyPart(tag: number, reader: PeerReader, rare: RareReply): void {
+  if (tag === bytes(6)) rare.keys.push(readKeyedVersion(reader));
+  else if (tag === bytes(7)) rare.next = reader.bytes();
+  else if (tag === bytes(8)) rare.floors = reader.bytes();
+  else if (tag === bytes(9)) rare.damaged.push(reader.bytes());
+  else if (tag === bytes(10)) rare.differences.push(readDifference(reader));
+  else if (tag === bytes(12)) rare.promise = readPromise(reader);
+  else if (tag === bytes(13)) rare.proposals.push(readKeyedProposal(reader));
+  else if (tag === bytes(14)) rare.changes = readChanges(reader);
+  else if (tag === bytes(15)) rare.slice = readSlice(reader);
+  else if (tag === bytes(16)) rare.accepted = readRingVote(reader);
+  else if (tag === bytes(17)) rare.tokens = reader.bytes();
+  else if (tag === bytes(18)) rare.digests.push(readDigest(reader));
+  else reader.skip(tag & 7, tag >>> 3);
+}
+
+function rareReplyOf(outcome: number, clock: bigint, rare: RareReply): ReplicaReply {
+  const { keys, damaged, next, floors, differences } = rare;
+  switch (outcome) {
+    case PeerReply_Outcome.LISTED:
+      return { outcome: 'listed', keys, damaged, next };
+    case PeerReply_Outcome.FLOORS:
+      check(floors.length === floorsBytes, 'floors of a wrong length');
+      return { outcome: 'floors', floors };
+    case PeerReply_Outcome.COMPARED:
+      return { outcome: 'compared', differences };
+    case PeerReply_Outcome.CHANGES:
+      check(rare.changes !== undefined, 'changes up to nowhere');
+      return { outcome: 'changes', changes: keys, ...rare.changes };
+    case PeerReply_Outcome.ARRIVED:
+      check(rare.tokens.length === tokenSetBytes, 'tokens of a wrong length');
+      return { outcome: 'arrived', tokens: rare.tokens };
+    case PeerReply_Outcome.RING_PROMISED:
+      return { outcome: 'ring-promised', accepted: rare.accepted };
+    case PeerReply_Outcome.PROPOSALS:
+      return { outcome: 'proposals', promised: clock, proposals: rare.proposals, next };
+    case PeerReply_Outcome.DIGESTED:
+      return { outcome: 'digested', digests: rare.digests };
+    case PeerReply_Outcome.SLICE:
+      check(rare.slice !== undefined, 'no slice in its place');
+      return rare.slice;
+    case PeerReply_Outcome.OUTVOTED: {
+      const { promised } = rare.promise;
+      check(promised !== undefined, 'a refusal without the greater ballot');
+      return { outcome: 'outvoted', promised };
+    }
+    case PeerReply_Outcome.GC_COMMIT:
+    case PeerReply_Outcome.GC_ABORT:
+      return {
+        outcome: 'gc-vote',
+        ballot: clock,
+        isCommit: outcome === PeerReply_Outcome.GC_COMMIT,
+      };
+    case PeerReply_Outcome.COPIED:
+    case PeerReply_Outcome.COPYING:
+      return { outcome: 'copying', isDone: outcome === PeerReply_Outcome.COPIED };
+    default: {
+      const reason = refusalsByNumber[outcome];
+      return reason === undefined ? { outcome: 'unknown', reason: 'failed' } : refused(reason);
+    }
+  }
+}
+
+const outcomes = {
+  ok: PeerReply_Outcome.OK,
+  listed: PeerReply_Outcome.LISTED,
+  floors: PeerReply_Outcome.FLOORS,
+  compared: PeerReply_Outcome.COMPARED,
+  prepared: PeerReply_Outcome.PREPARED,
+  outvoted: PeerReply_Outcome.OUTVOTED,
+  proposals: PeerReply_Outcome.PROPOSALS,
+  changes: PeerReply_Outcome.CHANGES,
+  slice: PeerReply_Outcome.SLICE,
+  arrived: PeerReply_Outcome.ARRIVED,
+  'ring-promised': PeerReply_Outcome.RING_PROMISED,
+  digested: PeerReply_Outcome.DIGESTED,
+} as const;
+
+function outcomeOf(reply: ReplicaReply): number {
+  if (reply.outcome === 'copying') {
+    return reply.isDone ? PeerReply_Outcome.COPIED : PeerReply_Outcome.COPYING;
+  }
+  if (reply.outcome === 'gc-vote') {
+    return reply.isCommit ? PeerReply_Outcome.GC_COMMIT : PeerReply_Outcome.GC_ABORT;
+  }
+  if (reply.outcome === 'unknown') return PeerReply_Outcome.FAILED;
+  if (reply.outcome !== 'refused') return outcomes[reply.outcome];
+  return reply.reason === 'not-sent' ? PeerReply_Outcome.FAILED : refusals[reply.reason];
+}

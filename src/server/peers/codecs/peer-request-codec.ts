@@ -1,0 +1,304 @@
+/**
+ * PeerRequest of peer.proto, read and written without a generated object in between. Bytes that are
+ * read are views of the message they came in: whoever keeps them copies.
+ *
+ * What a peer sends is checked here, so that a broken one cannot poison the storage. A request that makes no
+ * sense costs only itself: those that came with it, and the link, go on.
+ */
+
+import type { BinaryWriter } from '@bufbuild/protobuf/wire';
+import { PeerRequest_Operation } from '../../../../generated/quorate/internal/v1/peer.ts';
+import { keyBytesMax } from '../../../base/limits.ts';
+import type { LinkRequest } from './frames.ts';
+import { floorsBytes } from '../../protocol/floor-clocks.ts';
+import type { ComparedVersion, ReplicaRequest, RingVote } from '../../protocol/replica-messages.ts';
+import { tokenSetBytes } from '../../../model/token-set.ts';
+import type { VersionedValue } from '../../../model/versioned-value.ts';
+import { enumWords } from '../../../wire/enum-words.ts';
+import {
+  check,
+  endOf,
+  noBytes,
+  type PeerReader,
+  readComparedVersion,
+  readId,
+  readRecord,
+  writeKeyedVersion,
+  writeRecord,
+} from './peer-record-codec.ts';
+import { bytes, fixed64, varint } from '../../../wire/protobuf.ts';
+import { readRingVote, writeRingParts } from './ring-codec.ts';
+import { readSliceRequest, type SliceParts, writeSliceRequest } from './slice-codec.ts';
+import { readVote, type VoteParts, writeVote } from './vote-codec.ts';
+import { readWatched, type WatchedParts, writeWatched } from './watch-codec.ts';
+
+const operations = enumWords(PeerRequest_Operation);
+type ReadableOperation = Exclude<ReplicaRequest['operation'], 'unreadable'>;
+const numbers: Readonly<Record<ReplicaRequest['operation'], number>> = {
+  ...operations.values,
+  unreadable: PeerRequest_Operation.UNSPECIFIED,
+};
+
+export function writeRequest(writer: BinaryWriter, { id, timeoutMs, request }: LinkRequest): void {
+  writer.fork();
+  writer.uint32(varint(1)).uint32(id);
+  writer.uint32(varint(2)).uint32(numbers[request.operation]);
+  writer.uint32(varint(3)).uint32(timeoutMs);
+  if (request.epoch !== undefined) writer.uint32(varint(12)).uint32(request.epoch);
+  if ('key' in request) writer.uint32(bytes(4)).bytes(request.key);
+  if ('record' in request) writeRecord(writer.uint32(bytes(5)), request.record);
+  if ('tokens' in request) writer.uint32(bytes(6)).bytes(request.tokens);
+  if ('round' in request) writer.uint32(fixed64(7)).fixed64(request.round);
+  if ('clock' in request) writer.uint32(fixed64(8)).fixed64(request.clock);
+  if ('floors' in request) writer.uint32(bytes(9)).bytes(request.floors);
+  writeRangeParts(writer, request);
+  writeRingParts(writer, request);
+  if ('compared' in request) {
+    for (const compared of request.compared) {
+      writeKeyedVersion(writer.uint32(bytes(10)), compared);
+    }
+  }
+  if ('ballot' in request) writeVote(writer.uint32(bytes(11)), request);
+  if ('proposal' in request) writeRecord(writer.uint32(bytes(5)), request.proposal);
+  if ('since' in request) writeWatched(writer.uint32(bytes(13)), request);
+  if ('groups' in request) writeSliceRequest(writer.uint32(bytes(14)), request);
+  writer.join();
+}
+
+/** Writes where a list or digests end, and how many keys a digest stands for. */
+function writeRangeParts(writer: BinaryWriter, request: ReplicaRequest): void {
+  if (request.operation !== 'list' && request.operation !== 'digest') return;
+  if (request.end !== undefined) writer.uint32(bytes(17)).bytes(request.end);
+  if (request.operation !== 'digest') return;
+  writer.uint32(varint(18)).uint32(request.partKeys);
+  if (request.coversValues) writer.uint32(varint(30)).bool(true);
+  if (request.firstNumber !== undefined) writer.uint32(varint(19)).uint32(request.firstNumber);
+}
+
+/** Reads a request; what no node of ours would send is `unreadable`. */
+export function readRequest(reader: PeerReader): LinkRequest {
+  const end = endOf(reader);
+  const start = reader.pos;
+  try {
+    const request = readParts(reader, end);
+    check(reader.pos === end, 'a request that ends late');
+    return request;
+  } catch (error: unknown) {
+    return unreadable(readId(reader, start, end), String(error));
+  }
+}
+
+/** Takes the place of a request that cannot be read or written. */
+export function unreadable(id: number, reason: string): LinkRequest {
+  return { id, timeoutMs: 1, request: { operation: 'unreadable', reason } };
+}
+
+function readParts(reader: PeerReader, end: number): LinkRequest {
+  let id = 0;
+  let timeoutMs = 0;
+  let operation: ReadableOperation | undefined;
+  let key: Uint8Array = noBytes;
+  let record: VersionedValue | undefined;
+  let epoch: number | undefined;
+  let isHeld: boolean | undefined;
+  let rare: RareParts | undefined;
+  while (reader.pos < end) {
+    const tag = reader.uint32();
+    switch (tag) {
+      case varint(1):
+        id = reader.uint32();
+        break;
+      case varint(2):
+        operation = operations.words[reader.uint32()];
+        break;
+      case varint(3):
+        timeoutMs = reader.uint32();
+        break;
+      case bytes(4):
+        key = reader.bytes();
+        break;
+      case bytes(5):
+        record = readRecord(reader);
+        break;
+      case varint(12):
+        epoch = reader.uint32();
+        break;
+      case varint(16):
+        isHeld = reader.bool();
+        break;
+      default:
+        rare ??= noRareParts();
+        readRarePart(tag, reader, rare);
+    }
+  }
+  return { id, timeoutMs, request: requestOf(operation, epoch, key, record, isHeld, rare) };
+}
+
+/** The parts that only conditional writes and maintenance need. */
+interface RareParts {
+  tokens: Uint8Array;
+  round: bigint;
+  clock: bigint;
+  floors: Uint8Array;
+  readonly compared: ComparedVersion[];
+  vote: VoteParts | undefined;
+  watched: WatchedParts | undefined;
+  slice: SliceParts | undefined;
+  ringVote: RingVote | undefined;
+  end: Uint8Array | undefined;
+  partKeys: number;
+  coversValues: boolean;
+  firstNumber: number | undefined;
+}
+
+function noRareParts(): RareParts {
+  return {
+    tokens: noBytes,
+    round: 0n,
+    clock: 0n,
+    floors: noBytes,
+    compared: [],
+    vote: undefined,
+    watched: undefined,
+    slice: undefined,
+    ringVote: undefined,
+    end: undefined,
+    partKeys: 0,
+    coversValues: false,
+    firstNumber: undefined,
+  };
+}
+
+function readRarePart(tag: number, reader: PeerReader, rare: RareParts): void {
+  if (tag === bytes(6)) rare.tokens = reader.bytes();
+  else if (tag === fixed64(7)) rare.round = BigInt(reader.fixed64());
+  else if (tag === fixed64(8)) rare.clock = BigInt(reader.fixed64());
+  else if (tag === bytes(9)) rare.floors = reader.bytes();
+  else if (tag === bytes(10)) rare.compared.push(readComparedVersion(reader));
+  else if (tag === bytes(11)) rare.vote = readVote(reader);
+  else if (tag === bytes(13)) rare.watched = readWatched(reader);
+  else if (tag === bytes(14)) rare.slice = readSliceRequest(reader);
+  else if (tag === bytes(15)) rare.ringVote = readRingVote(reader);
+  else if (tag === bytes(17)) rare.end = reader.bytes();
+  else if (tag === varint(18)) rare.partKeys = reader.uint32();
+  else if (tag === varint(30)) rare.coversValues = reader.bool();
+  else if (tag === varint(19)) rare.firstNumber = reader.uint32();
+  else reader.skip(tag & 7, tag >>> 3);
+}
+
+function requestOf(
+  operation: ReadableOperation | undefined,
+  epoch: number | undefined,
+  key: Uint8Array,
+  record: VersionedValue | undefined,
+  isHeld: boolean | undefined,
+  rare: RareParts | undefined,
+): ReplicaRequest {
+  check(operation !== undefined, 'an unknown operation');
+  switch (operation) {
+    case 'query-version':
+    case 'read-version':
+    case 'read-value':
+    case 'store':
+    case 'spread':
+      checkKey(key);
+      if (operation !== 'store' && operation !== 'spread') return { operation, epoch, key };
+      check(record !== undefined, 'a store without a record');
+      return { operation, epoch, key, record, isHeld };
+    case 'prepare':
+    case 'accept':
+      checkKey(key);
+      check(rare?.vote !== undefined, 'a vote without a ballot');
+      return voteOf(operation, epoch, key, record, rare.vote);
+    default:
+      return { epoch, ...rareRequestOf(operation, key, rare ?? noRareParts()) };
+  }
+}
+
+function voteOf(
+  operation: 'prepare' | 'accept',
+  epoch: number | undefined,
+  key: Uint8Array,
+  record: VersionedValue | undefined,
+  { isDecisive, ...vote }: VoteParts,
+): ReplicaRequest {
+  if (operation === 'prepare') return { operation, epoch, key, ...vote };
+  check(record?.origin !== undefined, 'a proposal that is no conditional write');
+  return { operation, epoch, key, ballot: vote.ballot, proposal: record, isDecisive };
+}
+
+function checkKey(key: Uint8Array): void {
+  check(key.length >= 1 && key.length <= keyBytesMax, 'a key of a wrong length');
+}
+
+function rareRequestOf(
+  operation: Exclude<ReadableOperation, CallOperation>,
+  key: Uint8Array,
+  { tokens, round, clock, floors, compared, watched, slice, ringVote, ...rest }: RareParts,
+): ReplicaRequest {
+  switch (operation) {
+    case 'read-floors':
+    case 'read-seals':
+    case 'read-arrivals':
+    case 'hand-over':
+    case 'query-clock':
+      return { operation };
+    case 'promise-ring':
+    case 'accept-ring':
+      check(ringVote !== undefined, 'a vote without a ballot');
+      check(operation === 'promise-ring' || ringVote.ring !== undefined, 'a vote for no ring');
+      return { operation, vote: ringVote };
+    case 'compare':
+      return { operation, compared };
+    case 'watch':
+      check(watched !== undefined && key.length <= keyBytesMax, 'a watch of no range');
+      return { operation, key, ...watched };
+    case 'promise-reclaim':
+    case 'commit-reclaim':
+    case 'abort-reclaim':
+      return { operation, round, clock };
+    case 'prepare-reclaim':
+    case 'settle-reclaim':
+    case 'seal-reclaim':
+    case 'raise-reclaim':
+    case 'end-reclaim':
+    case 'leave-reclaim':
+      return { operation, round };
+    case 'take-turn':
+    case 'end-turn':
+      checkKey(key);
+      return { operation, key, round };
+    case 'list-reclaim':
+      check(key.length <= keyBytesMax, 'a place in a list that is too long');
+      return { operation, round, key };
+    case 'open-reclaim':
+      check(floors.length === floorsBytes, 'floors of a wrong length');
+      return { operation, round, floors };
+    default:
+  }
+  check(tokens.length === tokenSetBytes, 'tokens of a wrong length');
+  if (operation === 'copy') return { operation, tokens, round };
+  if (operation === 'join-reclaim') return { operation, tokens, round, clock };
+  if (operation === 'read-slice') {
+    check(slice !== undefined, 'a request for no slice');
+    return { operation, tokens, ...slice };
+  }
+  // The slice after a key begins one byte longer.
+  check(key.length <= keyBytesMax + 1, 'a key of a wrong length');
+  if (operation === 'list-proposals') return { operation, key, tokens };
+  const { end, partKeys, firstNumber, coversValues } = rest;
+  check(end === undefined || end.length <= keyBytesMax + 1, 'a range of keys that are too long');
+  if (operation === 'list') return { operation, key, end, tokens };
+  check(partKeys > 0, 'a digest of no keys');
+  const digest = { operation, key, end, tokens, partKeys, round, firstNumber };
+  return coversValues ? { ...digest, coversValues } : digest;
+}
+
+type CallOperation =
+  | 'query-version'
+  | 'read-version'
+  | 'read-value'
+  | 'store'
+  | 'spread'
+  | 'prepare'
+  | 'accept';

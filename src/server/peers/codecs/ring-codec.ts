@@ -1,0 +1,44 @@
+/** Rings as they travel between nodes: as text, alone or with a vote. */
+
+import type { BinaryWriter } from '@bufbuild/protobuf/wire';
+import { RingVote as WireVote } from '../../../../generated/quorate/internal/v1/peer.ts';
+import type { ReplicaReply, ReplicaRequest, RingVote } from '../../protocol/replica-messages.ts';
+import type { Ring } from '../../../model/ring.ts';
+import { formatRing, parseRing } from '../../ring/ring-text.ts';
+import { check, type PeerReader } from './peer-record-codec.ts';
+import { bytes, varint } from '../../../wire/protobuf.ts';
+
+/** Writes what a request has only because the ring changes. */
+export function writeRingParts(writer: BinaryWriter, request: ReplicaRequest): void {
+  if ('vote' in request) writeRingVote(writer.uint32(bytes(15)), request.vote);
+  if ('isHeld' in request && request.isHeld) writer.uint32(varint(16)).bool(true);
+}
+
+function writeRingVote(writer: BinaryWriter, { ballot, ring }: RingVote): void {
+  const { clock, node } = ballot;
+  const text = ring === undefined ? '' : formatRing(ring);
+  const vote: WireVote = { ballot: { clock, node, number: 0n }, ring: text };
+  WireVote.encode(vote, writer.fork()).join();
+}
+
+/** Writes what is said of all tokens, or of the next ring. */
+export function writeTokensReply(writer: BinaryWriter, reply: ReplicaReply): void {
+  if (reply.outcome === 'floors') writer.uint32(bytes(8)).bytes(reply.floors);
+  if (reply.outcome === 'arrived') writer.uint32(bytes(17)).bytes(reply.tokens);
+  if (reply.outcome !== 'ring-promised' || reply.accepted === undefined) return;
+  writeRingVote(writer.uint32(bytes(16)), reply.accepted);
+}
+
+export function readRingVote(reader: PeerReader): RingVote {
+  const { ballot, ring } = WireVote.decode(reader, reader.uint32());
+  check(ballot !== undefined, 'a vote without a ballot');
+  const { clock, node } = ballot;
+  return { ballot: { clock, node }, ring: ring === '' ? undefined : ringFromText(ring) };
+}
+
+/** @throws QuorateError INVALID_ARGUMENT for anything that is no ring. */
+export function ringFromText(text: string): Ring {
+  const ring = parseRing(text);
+  check(ring !== undefined, 'a ring that is not understood');
+  return ring;
+}

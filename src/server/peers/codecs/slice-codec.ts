@@ -1,0 +1,82 @@
+/** SliceRequest, Slice and RangeDigest of peer.proto: what is asked and answered about a range of keys. */
+
+import type { BinaryWriter } from '@bufbuild/protobuf/wire';
+import {
+  RangeDigest as WireDigest,
+  SliceRequest as WireSliceRequest,
+} from '../../../../generated/quorate/internal/v1/peer.ts';
+import { asBuffer } from '../../../base/bytes.ts';
+import { keyBytesMax } from '../../../base/limits.ts';
+import { PackedRecords } from '../../../model/packed-records.ts';
+import type { RangeDigest } from '../../protocol/replica-messages.ts';
+import type { SliceReply, SliceRequest } from '../../protocol/slice-messages.ts';
+import { tokenSetBytes } from '../../../model/token-set.ts';
+import { check, endOf, noBytes, type PeerReader } from './peer-record-codec.ts';
+import { bytes } from '../../../wire/protobuf.ts';
+
+/** A request without its operation and tokens. */
+export type SliceParts = Omit<SliceRequest, 'operation' | 'tokens'>;
+
+export function writeSliceRequest(writer: BinaryWriter, request: SliceParts): void {
+  const { range, isReverse, limit, bytesMax, sent, isOutline, groups } = request;
+  const [start, end] = [asBuffer(range.start), asBuffer(range.end ?? noBytes)];
+  const others = { sent: asBuffer(sent), isOutline, groups: groups.map(asBuffer) };
+  const wire = { start, end, isReverse, limit, bytesMax, ...others };
+  WireSliceRequest.encode(wire, writer.fork()).join();
+}
+
+export function readSliceRequest(reader: PeerReader): SliceParts {
+  const { start, end, ...others } = WireSliceRequest.decode(reader, reader.uint32());
+  // A range may begin directly behind the longest key.
+  const isRange = Math.max(start.length, end.length) <= keyBytesMax + 1;
+  check(isRange, 'a range of keys that are too long');
+  const areTokens = [others.sent, ...others.groups].every(({ length }) => length === tokenSetBytes);
+  check(areTokens, 'tokens of a wrong length');
+  return { range: { start, end: end.length === 0 ? undefined : end }, ...others };
+}
+
+export function writeSlice(writer: BinaryWriter, slice: SliceReply): void {
+  writer.fork();
+  writer.uint32(bytes(1)).bytes(slice.records.bytes);
+  for (const digest of slice.digests) writer.uint32(bytes(2)).bytes(digest);
+  for (const key of slice.damaged) writer.uint32(bytes(3)).bytes(key);
+  if (slice.last !== undefined) writer.uint32(bytes(4)).bytes(slice.last);
+  writer.join();
+}
+
+export function readSlice(reader: PeerReader): SliceReply {
+  const end = endOf(reader);
+  const digests: Uint8Array[] = [];
+  const damaged: Uint8Array[] = [];
+  let packed: Uint8Array = noBytes;
+  let last: Uint8Array | undefined;
+  while (reader.pos < end) {
+    const tag = reader.uint32();
+    if (tag === bytes(1)) packed = reader.bytes();
+    else if (tag === bytes(2)) digests.push(reader.bytes());
+    else if (tag === bytes(3)) damaged.push(reader.bytes());
+    else if (tag === bytes(4)) last = reader.bytes();
+    else reader.skip(tag & 7, tag >>> 3);
+  }
+  const records = PackedRecords.from(asBuffer(packed));
+  check(records !== undefined, 'records that are none');
+  return { outcome: 'slice', records, digests, damaged, last };
+}
+
+/** Writes the digests of a reply. */
+export function writeDigests(writer: BinaryWriter, digests: readonly RangeDigest[]): void {
+  for (const { end = noBytes, sum, number } of digests) {
+    const isUnsettled = sum === undefined;
+    const wire = { endKey: asBuffer(end), sum: sum ?? 0n, isUnsettled, number };
+    WireDigest.encode(wire, writer.uint32(bytes(18)).fork()).join();
+  }
+}
+
+export function readDigest(reader: PeerReader): RangeDigest {
+  const { endKey, sum, isUnsettled, number } = WireDigest.decode(reader, reader.uint32());
+  return {
+    end: endKey.length === 0 ? undefined : endKey,
+    sum: isUnsettled ? undefined : sum,
+    number,
+  };
+}

@@ -1,0 +1,63 @@
+/**
+ * Watched and Changes of peer.proto: what the question about changes, and the answer to it, have beyond a
+ * key and versions.
+ */
+
+import type { BinaryWriter } from '@bufbuild/protobuf/wire';
+import {
+  Changes,
+  Watched,
+  type ChangePosition as WirePosition,
+} from '../../../../generated/quorate/internal/v1/peer.ts';
+import { keyBytesMax } from '../../../base/limits.ts';
+import type { ChangePosition, ChangesReply, WatchQuestion } from '../../protocol/replica-messages.ts';
+import { check, noBytes, type PeerReader } from './peer-record-codec.ts';
+
+/** What a question says besides its operation and its first key. */
+export type WatchedParts = Omit<WatchQuestion, 'operation' | 'key'>;
+
+/** What an answer says besides the keys that have changed. */
+export type ChangesParts = Omit<ChangesReply, 'outcome' | 'changes'>;
+
+export function writeWatched(writer: BinaryWriter, { end, since, isPatient }: WatchedParts): void {
+  const watched = {
+    end: Buffer.from(end ?? noBytes),
+    since: since && positionToWire(since),
+    isPatient,
+  };
+  Watched.encode(watched, writer.fork()).join();
+}
+
+export function readWatched(reader: PeerReader): WatchedParts {
+  const { end, since, isPatient } = Watched.decode(reader, reader.uint32());
+  // The key after a key is one byte longer.
+  check(end.length <= keyBytesMax + 1, 'the end of a range that is too long');
+  return {
+    end: end.length === 0 ? undefined : end,
+    since: since && positionFromWire(since),
+    isPatient,
+  };
+}
+
+export function writeChanges(
+  writer: BinaryWriter,
+  { position, isComplete, hasMore }: ChangesParts,
+): void {
+  const changes = { position: positionToWire(position), isIncomplete: !isComplete, hasMore };
+  Changes.encode(changes, writer.fork()).join();
+}
+
+export function readChanges(reader: PeerReader): ChangesParts {
+  const { position, isIncomplete, hasMore } = Changes.decode(reader, reader.uint32());
+  check(position !== undefined, 'changes up to nowhere');
+  return { position: positionFromWire(position), isComplete: !isIncomplete, hasMore };
+}
+
+function positionToWire({ memory, number }: ChangePosition): WirePosition {
+  return { memory, number: BigInt(number) };
+}
+
+function positionFromWire({ memory, number }: WirePosition): ChangePosition {
+  check(number <= Number.MAX_SAFE_INTEGER, 'a position that is too far');
+  return { memory, number: Number(number) };
+}

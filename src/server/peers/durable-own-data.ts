@@ -1,0 +1,66 @@
+import { nextMark, type OwnData } from './data-history.ts';
+import type { DurableState } from '../storage/state/durable-state.ts';
+import { marksMax, type NodeState, type Provenance, replacedMax } from '../storage/state/node-state.ts';
+
+/**
+ * The provenance of this node's data, in the state file, which can be written even when the disk is
+ * full.
+ */
+export class DurableOwnData implements OwnData {
+  readonly lineage: string | undefined;
+  readonly #state: DurableState<NodeState>;
+  readonly #id: string;
+  readonly #isRebuilding: () => boolean;
+
+  constructor(
+    state: DurableState<NodeState>,
+    id: string,
+    isRebuilding: () => boolean,
+    lineage?: string,
+  ) {
+    this.lineage = lineage;
+    this.#state = state;
+    this.#id = id;
+    this.#isRebuilding = isRebuilding;
+  }
+
+  get origin(): OwnData['origin'] {
+    const { replaced, marks } = this.#state.durable.provenance;
+    return { id: this.#id, isRebuilding: this.#isRebuilding(), replaced, marks };
+  }
+
+  get clusterId(): string {
+    return this.#state.durable.provenance.clusterId;
+  }
+
+  joinCluster(clusterId: string): Promise<void> {
+    return this.#change((provenance) => ({ ...provenance, clusterId }));
+  }
+
+  addReplaced(ids: readonly string[]): void {
+    const isNew = (id: string) =>
+      id !== this.#id && !this.#state.latest.provenance.replaced.includes(id);
+    const added = ids.filter(isNew);
+    if (added.length === 0) return;
+    this.#changeSoon((provenance) => ({
+      ...provenance,
+      replaced: [...provenance.replaced, ...added].slice(-replacedMax),
+    }));
+  }
+
+  mark(chance: bigint): void {
+    this.#changeSoon((provenance) => {
+      const mark = nextMark(provenance.marks.at(-1) ?? 0n, chance);
+      return { ...provenance, marks: [...provenance.marks, mark].slice(-marksMax) };
+    });
+  }
+
+  /** If the state cannot be written, DurableState ends the process. */
+  #changeSoon(change: (provenance: Provenance) => Provenance): void {
+    this.#change(change).catch(() => undefined);
+  }
+
+  #change(change: (provenance: Provenance) => Provenance): Promise<void> {
+    return this.#state.update((state) => ({ ...state, provenance: change(state.provenance) }));
+  }
+}

@@ -1,0 +1,144 @@
+import { capabilities, type Release } from '../../model/capabilities.ts';
+import type { Ring } from '../../model/ring.ts';
+import { programVersion } from '../process/program-version.ts';
+import { shortId } from '../../runtime/random.ts';
+import type { DataFault } from './data-history.ts';
+import type { Hello, Refusal } from './codecs/frames.ts';
+
+/**
+ * Who may talk to whom. A stream opens in three steps:
+ *
+ *     caller                                   callee
+ *     hello, with a random id of the stream →  compares it with its own ring and names
+ *                                              calls the address that its replicas file has for the
+ *                                              caller's name, and asks: is this stream yours?
+ *                                           ←  welcome, or refusal
+ *
+ * So nobody is trusted for what they claim: a process that does not answer at a node's address
+ * cannot speak for that node, whatever ids it has seen. And a node only remembers what it has
+ * learned from nodes that it called itself.
+ */
+
+/** Peers must agree on this number, so raising it prevents rolling upgrades. Add a capability instead. */
+export const protocolVersion = 6;
+
+/** The release that this program announces to its peers. */
+export const ownRelease: Release = { version: programVersion(), capabilities };
+
+/**
+ * Judges a node that calls or answers. The quorums of two nodes whose rings have nothing in common might
+ * not overlap, so every such difference is refused, with a message that names both sides.
+ */
+export function judgeHello(
+  other: Hello,
+  own: Hello,
+  nodes: readonly string[],
+): Refusal | undefined {
+  if (other.protocolVersion !== own.protocolVersion) {
+    return {
+      reason: 'protocol-version',
+      message: `${own.node} speaks peer protocol ${own.protocolVersion}, ${other.node} speaks ${other.protocolVersion}: run the same version of Quorate on both`,
+    };
+  }
+  if (other.clusterName !== own.clusterName) {
+    return {
+      reason: 'cluster-name',
+      message: `${own.node} is in cluster "${own.clusterName}", ${other.node} in "${other.clusterName}": check --cluster-name and the addresses in the replicas file`,
+    };
+  }
+  if (own.clusterId !== '' && other.clusterId !== '' && other.clusterId !== own.clusterId) {
+    return {
+      reason: 'cluster-id',
+      message: `two clusters named "${own.clusterName}" have met: ${own.node} belongs to cluster ${shortId(own.clusterId)}, the other ${other.node} to cluster ${shortId(other.clusterId)}; an address in a replicas file belongs to the wrong cluster: correct it; the data of both nodes is fine, do not rebuild it`,
+    };
+  }
+  if (!nodes.includes(other.node)) return refuseStranger(other, own);
+  if (other.ringOrigin !== own.ringOrigin) {
+    const zoneAdvice = [own, other].some(({ ringOrigin }) => ringOrigin.includes(' zones='))
+      ? '; the file must have the zones with which the cluster was created, even after quorate ring zone'
+      : '';
+    return {
+      reason: 'ring',
+      message: `the rings differ: ${own.node} has ${own.ringOrigin}, ${other.node} has ${other.ringOrigin}: use the same replicas file, in the same order, and the same --partitioner and --replication-factor on both; a node that is new to a running cluster joins it with --join and no file${zoneAdvice}`,
+    };
+  }
+  // Among nodes of a cluster the newest ring wins. Without one they were restored, each with its own data.
+  if (own.clusterId === '' && other.clusterId === '' && other.epoch !== own.epoch) {
+    return {
+      reason: 'ring',
+      message: `the snapshots differ: ${own.node} was restored with epoch ${own.epoch} of the ring, ${other.node} with epoch ${other.epoch}, so keys could be missing: restore snapshots between which the ring did not change`,
+    };
+  }
+  if (other.node === own.node) {
+    const message =
+      other.incarnation === own.incarnation
+        ? `${own.node} has called itself: its replicas file lists its own address for another node`
+        : `another process also runs as ${own.node}: stop one of the two, or use another name`;
+    return { reason: 'duplicate-node', message };
+  }
+  return undefined;
+}
+
+/** A release without zone support would drop the labels from every ring that it stores or proposes. */
+export function refuseWithoutZones(
+  ring: Ring,
+  node: string,
+  announced: readonly string[] = [],
+): Refusal | undefined {
+  if (!ring.hasZones || announced.includes('zones')) return undefined;
+  return {
+    reason: 'protocol-version',
+    message: `the ring has zones, which the release on ${node} does not support: upgrade ${node}`,
+  };
+}
+
+/** The ring that this node knows does not have the other one. */
+function refuseStranger(other: Hello, { clusterId, epoch, node }: Hello): Refusal {
+  // Whoever knows the newer ring will bring it.
+  if (other.epoch > epoch) {
+    return {
+      reason: 'unconfirmed',
+      message: `${node} has not heard yet that ${other.node} has joined: this ends when another node has told it`,
+    };
+  }
+  // Nobody is taken out of the ring before the others have all that it had.
+  const hasLeft = clusterId !== '' && other.clusterId === clusterId;
+  return {
+    reason: 'unknown-node',
+    message: hasLeft
+      ? `${other.node} has left the cluster, and ${node} and the others have all that it had: do not start it again, and delete its data directory`
+      : `${node} knows no node named "${other.node}": use the same replicas file on both`,
+  };
+}
+
+/** The process at the caller's address says that it did not call. */
+export function refuseImpostor(caller: string, by: string): Refusal {
+  return {
+    reason: 'duplicate-node',
+    message: `${by} was called by a process that says it is ${caller}, but another one answers at the address of ${caller} in the replicas file of ${by}: stop one of the two, or correct the replicas file`,
+  };
+}
+
+/** Nothing answers at the caller's address. */
+export function refuseUnconfirmed(caller: string, by: string, problem: string): Refusal {
+  return {
+    reason: 'unconfirmed',
+    message: `${by} cannot reach ${caller} at the address in its replicas file (${problem}): nodes must be able to call each other`,
+  };
+}
+
+/** @param by the node that remembers other data. */
+export function refuseData(node: string, by: string, fault: DataFault): Refusal {
+  return { reason: 'data', message: dataSentences[fault](node, by) };
+}
+
+const dataSentences: Record<DataFault, (node: string, by: string) => string> = {
+  'in-memory': (node, by) =>
+    `${node} comes without the data directory that ${by} knows: start it with that directory, or with --rebuild if it is lost`,
+  other: (node, by) =>
+    `${node} comes with another data directory than the one that ${by} knows: start it with its own directory, or with --rebuild if that is lost`,
+  replaced: (node, by) =>
+    `${node} comes with a data directory that has been replaced, as ${by} knows: start it with the newer one, or with --rebuild if that is lost`,
+  'old-copy': (node, by) =>
+    `${node} comes with an old copy of its data directory: ${by} has seen a newer one, whose writes are missing here; start ${node} with the newest one, or with --rebuild if that is lost`,
+};

@@ -1,0 +1,371 @@
+import { assert } from '../../base/assert.ts';
+import { CapabilityGate, type Release } from '../../model/capabilities.ts';
+import type { ClockMonitor } from '../protocol/clock-monitor.ts';
+import type { NodeNews } from '../protocol/node-news.ts';
+import type { ReplicaStanding } from '../protocol/replica-messages.ts';
+import type { Timer } from '../../runtime/clock.ts';
+import { ClusterJoining, type ClusterRegister } from './cluster-joining.ts';
+import {
+  formerIds,
+  judgeData,
+  learnData,
+  type OwnData,
+  type PeerDataBook,
+} from './data-history.ts';
+import type { FrameChannel, FrameDialer, Hello, Refusal, ResponseFrame } from './codecs/frames.ts';
+import {
+  judgeHello,
+  ownRelease,
+  protocolVersion,
+  refuseData,
+  refuseImpostor,
+  refuseUnconfirmed,
+  refuseWithoutZones,
+} from './handshake.ts';
+import type { Membership } from '../membership/membership.ts';
+import { PeerLink, type PeerLinkContext } from './peer-link.ts';
+import { PeerSession, type ReplicaService } from './peer-session.ts';
+
+/**
+ * All streams of a node: its links to the other nodes, and the sessions of nodes that ask it. It
+ * knows who is live, reports incarnations to the membership and clocks to the clock monitor.
+ */
+export interface LinkSetContext extends PeerLinkContext {
+  readonly clusterName: string;
+  /** The run of this process: random 64 bits. */
+  readonly incarnation: bigint;
+  readonly membership: Membership;
+  readonly clockMonitor: ClockMonitor;
+  readonly service: ReplicaService;
+  /** What this node tells the others of itself. */
+  readonly news: () => NodeNews;
+  /** Called with each heartbeat of a live peer. */
+  readonly onNews?: (news: NodeNews) => void;
+  readonly ownData: OwnData;
+  readonly peerData: PeerDataBook;
+  /** Where a new cluster gets its id, if not from its first node. */
+  readonly register?: ClusterRegister | undefined;
+  /** How to reach each other node. */
+  readonly dialerOf: (node: string) => FrameDialer;
+  /** Overrides the announced release, to simulate a mixed-version cluster. */
+  readonly release?: Release | undefined;
+}
+
+/** A node that has not answered by then counts as down, no longer as unknown. */
+const firstAnswerMsMax = 2_000;
+/** A caller that cannot be called back by then is told so, before it gives up by itself. */
+const confirmMsMax = 1_500;
+const noStanding: ReplicaStanding = { servesReads: false, takesWrites: false };
+
+export class LinkSet {
+  readonly capabilities: CapabilityGate;
+  readonly #release: Release;
+  readonly #context: LinkSetContext;
+  readonly #links = new Map<string, PeerLink>();
+  readonly #sessions = new Set<PeerSession>();
+  /** By node why it was refused last: it calls again every second, and the log needs to say it once. */
+  readonly #refusals = new Map<string, string>();
+  readonly #unknown = new Set<string>();
+  readonly #liveListeners: ((node: string) => void)[] = [];
+  readonly #dataRefusedListeners: ((refusal: Refusal) => void)[] = [];
+  readonly #joining: ClusterJoining;
+  /** The incarnations whose data was accepted when this node called them. */
+  readonly #accepted = new Map<string, bigint>();
+  #onSettled: (() => void) | undefined;
+  #timer: Timer | undefined;
+  #isStarted = false;
+  #isStopped = false;
+
+  constructor(context: LinkSetContext) {
+    this.#context = context;
+    this.#release = context.release ?? ownRelease;
+    this.capabilities = new CapabilityGate(context.ring);
+    this.capabilities.record(context.node, this.#release);
+    this.#followRing();
+    for (const peer of this.#links.keys()) this.#unknown.add(peer);
+    context.ring.onChange(() => {
+      this.#tellRing();
+      this.#followRing();
+    });
+    this.#joining = new ClusterJoining({
+      ...context,
+      heard: () => this.#clustersHeard(),
+      onJoined: () => this.#onJoined(),
+    });
+  }
+
+  /** Whether this node is in a cluster; until then it neither serves nor asks other nodes. */
+  get isJoined(): boolean {
+    return this.#clusterId !== '';
+  }
+
+  /** Starts all links; resolves when each has connected or failed once, or after 2 s. */
+  start(): Promise<void> {
+    this.#isStarted = true;
+    for (const link of this.#links.values()) link.start();
+    return new Promise((resolve) => {
+      const settle = () => {
+        this.#timer?.cancel();
+        this.#unknown.clear();
+        this.#joining.start();
+        resolve();
+      };
+      this.#onSettled = settle;
+      this.#timer = this.#context.clock.schedule(firstAnswerMsMax, settle);
+      if (this.#unknown.size === 0) settle();
+    });
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+    this.#joining.stop();
+    for (const link of this.#links.values()) link.stop();
+    for (const session of [...this.#sessions]) session.close();
+  }
+
+  /** Accepts a stream that a peer has opened. */
+  accept(channel: FrameChannel<ResponseFrame>): PeerSession {
+    const session = new PeerSession(
+      this.#context.clock,
+      {
+        service: this.#context.service,
+        ring: this.#context.ring,
+        onHello: (hello, stream, greeted) => this.#onHello(hello, stream, greeted),
+        isOwnStream: (node, stream) => this.#links.get(node)?.isStream(stream) === true,
+        mark: () => this.#context.ownData.origin.marks.at(-1) ?? 0n,
+        news: () => this.#context.news(),
+        onEnded: (ended) => this.#sessions.delete(ended),
+      },
+      channel,
+    );
+    if (this.#isStopped) session.close();
+    else this.#sessions.add(session);
+    return session;
+  }
+
+  /** The link to another node of the ring. */
+  linkTo(peer: string): PeerLink | undefined {
+    return this.#links.get(peer);
+  }
+
+  /** Whether a node can be reached now; this node always can. */
+  isLive(node: string): boolean {
+    return node === this.#context.node || this.#links.get(node)?.isLive() === true;
+  }
+
+  /** Whether a node has shown its ring, and this node knows no older one. */
+  hasShownRing(node: string): boolean {
+    const welcome = this.#links.get(node)?.welcome;
+    return welcome !== undefined && welcome.epoch <= this.#context.ring.current.epoch;
+  }
+
+  /** What a node can do for others now; nothing while it is unreachable. */
+  standingOf(node: string): ReplicaStanding {
+    if (node === this.#context.node) return this.#context.service.standing;
+    const link = this.#links.get(node);
+    return link?.isLive() === true ? link.standing : noStanding;
+  }
+
+  /** Whether a node has neither answered nor failed to since this node started. */
+  isUnknown(node: string): boolean {
+    return this.#unknown.has(node);
+  }
+
+  /** Calls back with the name of each node that becomes reachable. */
+  onLive(listener: (node: string) => void): void {
+    this.#liveListeners.push(listener);
+  }
+
+  /**
+   * Calls back when a peer refuses this node because of its data: the writes that this node has
+   * acknowledged are on another disk.
+   */
+  onDataRefused(listener: (refusal: Refusal) => void): void {
+    this.#dataRefusedListeners.push(listener);
+  }
+
+  /** Why other nodes refuse this one; empty if at least one peer accepts it. */
+  outcastFor(): readonly Refusal[] {
+    const links = [...this.#links.values()];
+    if (links.some((link) => link.welcome !== undefined)) return [];
+    // A peer that cannot call this node back yet may still accept it.
+    return links
+      .flatMap(({ refusal }) => refusal ?? [])
+      .filter(({ reason }) => reason !== 'unconfirmed');
+  }
+
+  /** Has a link to each other node of the ring, and to no others. */
+  #followRing(): void {
+    if (this.#isStopped) return;
+    const { node, peerData, ring } = this.#context;
+    const { nodes } = ring.current;
+    for (const [peer, link] of this.#links) {
+      if (nodes.includes(peer)) continue;
+      this.#links.delete(peer);
+      this.capabilities.forget(peer);
+      link.stop();
+      for (const session of [...this.#sessions]) {
+        if (session.peer?.node === peer) session.close();
+      }
+    }
+    for (const peer of nodes) {
+      if (peer === node || this.#links.has(peer)) continue;
+      const link = this.#createLink(peer);
+      this.#links.set(peer, link);
+      if (!this.#isStarted) continue;
+      peerData.forget(peer);
+      link.start();
+    }
+  }
+
+  #createLink(peer: string): PeerLink {
+    const { nodes } = this.#context.ring.current;
+    return new PeerLink(this.#context, {
+      peer,
+      dialer: this.#context.dialerOf(peer),
+      // So that nodes on one machine, or started together, do not all ping at once.
+      pingPhase: nodes.indexOf(this.#context.node) / nodes.length,
+      hello: () => this.#hello(),
+      judge: (welcome) => this.#judge(welcome),
+      isTogether: ({ clusterId }) => clusterId !== '' && clusterId === this.#clusterId,
+      listener: {
+        onWelcome: (welcome, replaced) => this.#onWelcome(welcome, replaced),
+        onMark: (node, mark) => this.#onMark(node, mark),
+        onLive: (node) => {
+          for (const listener of this.#liveListeners) listener(node);
+        },
+        onNotLive: (node) => this.#context.clockMonitor.forget(node),
+        onRefused: (refusal) => {
+          if (refusal.reason !== 'data') return;
+          for (const listener of this.#dataRefusedListeners) listener(refusal);
+        },
+        onAttempted: (node) => this.#onAttempted(node),
+        onClock: (node, clockMs, sent, received) => {
+          this.#context.clockMonitor.addSample(node, clockMs, sent, received);
+          const news = this.linkTo(node)?.news;
+          if (news !== undefined && this.isLive(node)) this.#context.onNews?.(news);
+        },
+      },
+    });
+  }
+
+  /** At once: what is planned with the new ring must come after it. */
+  #tellRing(): void {
+    for (const link of this.#links.values()) link.tellRing();
+    for (const session of this.#sessions) session.tellRing();
+  }
+
+  get #clusterId(): string {
+    return this.#context.ownData.clusterId;
+  }
+
+  #hello(): Hello {
+    return {
+      protocolVersion,
+      clusterName: this.#context.clusterName,
+      clusterId: this.#clusterId,
+      node: this.#context.node,
+      incarnation: this.#context.incarnation,
+      ringOrigin: this.#context.ring.current.origin,
+      epoch: this.#context.ring.current.epoch,
+      clockMs: this.#context.clock.realtimeMs(),
+      data: this.#context.ownData.origin,
+      standing: this.#context.service.standing,
+      release: this.#release,
+    };
+  }
+
+  /** Judges a node that is known to be at its own address. */
+  #judge(other: Hello): Refusal | undefined {
+    const ring = this.#context.ring.current;
+    const refusal =
+      judgeHello(other, this.#hello(), ring.nodes) ??
+      refuseWithoutZones(ring, other.node, other.release?.capabilities);
+    if (refusal !== undefined) return refusal;
+    // A hello sent before the latest mark does not mean an old copy.
+    if (this.#accepted.get(other.node) === other.incarnation) return undefined;
+    const fault = judgeData(other.data, this.#context.peerData.knownOf(other.node));
+    return fault && refuseData(other.node, this.#context.node, fault);
+  }
+
+  /** A caller claims to be a node: asks that node, at its address, whether it has called. */
+  #onHello(hello: Hello, stream: bigint, session: PeerSession): void {
+    const { node } = this.#context;
+    const refusal = judgeHello(hello, this.#hello(), this.#context.ring.current.nodes);
+    if (refusal !== undefined) return this.#refuse(session, hello.node, refusal);
+    const link = this.#links.get(hello.node);
+    assert(link !== undefined, 'each other node of the ring has a link');
+    const limit = this.#context.clock.schedule(confirmMsMax, () => {
+      link.forget(stream);
+      this.#refuse(session, hello.node, refuseUnconfirmed(hello.node, node, link.problem));
+    });
+    link.confirm(stream, (isOwn) => {
+      limit.cancel();
+      if (isOwn) this.#admit(hello, session);
+      else this.#refuse(session, hello.node, refuseImpostor(hello.node, node));
+    });
+  }
+
+  #admit(hello: Hello, session: PeerSession): void {
+    const refusal = this.#judge(hello);
+    if (refusal !== undefined) return this.#refuse(session, hello.node, refusal);
+    for (const other of [...this.#sessions]) {
+      if (other !== session && other.peer?.node === hello.node) other.close();
+    }
+    this.capabilities.record(hello.node, hello.release);
+    this.#welcome(hello, session);
+  }
+
+  #welcome({ node, data }: Hello, session: PeerSession): void {
+    this.#refusals.delete(node);
+    session.welcome(this.#hello(), formerIds(data.id, this.#context.peerData.knownOf(node)));
+  }
+
+  #refuse(session: PeerSession, node: string, refusal: Refusal): void {
+    // The caller may have given up in the meantime.
+    if (!this.#sessions.has(session)) return;
+    const caller = this.#links.has(node) ? node : 'unknown';
+    if (this.#refusals.get(caller) !== refusal.message) {
+      this.#refusals.set(caller, refusal.message);
+      this.#context.logger.warn('node refused', { node, ...refusal });
+    }
+    session.refuse(refusal);
+  }
+
+  #onWelcome({ node, incarnation, data, release }: Hello, replaced: readonly string[]): void {
+    const { membership, ownData, peerData } = this.#context;
+    const known = peerData.knownOf(node);
+    const learned = learnData(data, known);
+    if (learned !== undefined && learned !== known) peerData.remember(node, learned);
+    if (ownData.origin.isRebuilding) ownData.addReplaced(replaced);
+    this.#accepted.set(node, incarnation);
+    this.capabilities.record(node, release);
+    membership.reportIncarnation(node, incarnation);
+    this.#joining.look();
+  }
+
+  #onMark(node: string, mark: bigint): void {
+    const { peerData } = this.#context;
+    const known = peerData.knownOf(node);
+    if (known !== undefined) peerData.remember(node, { ...known, mark });
+  }
+
+  #clustersHeard(): ReadonlyMap<string, string> {
+    const welcomes = [...this.#links.values()].flatMap(({ welcome }) => welcome ?? []);
+    return new Map(welcomes.map(({ node, clusterId }) => [node, clusterId]));
+  }
+
+  /** Now this node serves the peers that it has met. */
+  #onJoined(): void {
+    for (const session of this.#sessions) {
+      if (session.peer !== undefined) this.#welcome(session.peer, session);
+    }
+    for (const link of this.#links.values()) link.join();
+  }
+
+  #onAttempted(node: string): void {
+    this.#unknown.delete(node);
+    if (this.#unknown.size === 0) this.#onSettled?.();
+  }
+}

@@ -1,0 +1,135 @@
+import { frameBytesMax, linkBytesMax, linkRequestsMax } from '../../base/limits.ts';
+import { SequenceMap } from '../../base/sequence-map.ts';
+import { type ReplicaReply, type ReplicaRequest, refused } from '../protocol/replica-messages.ts';
+import { recordBytes } from '../../model/versioned-value.ts';
+import type { LinkRequest } from './codecs/frames.ts';
+
+type OnReply = (reply: ReplicaReply) => void;
+
+interface OpenRequest {
+  readonly request: ReplicaRequest;
+  readonly bytes: number;
+  deadlineMs: number;
+  readonly onReply: OnReply;
+  /** Further callbacks for the same answer. */
+  joined: OnReply[] | undefined;
+  isUnderWay: boolean;
+}
+
+const notSent = refused('not-sent');
+
+/**
+ * The unanswered requests of one link, queued or sent. Each ends exactly once: with its answer, at
+ * its deadline, or when the stream breaks. Then a request that is still queued was certainly not
+ * sent, and the outcome of one that has been sent is unknown.
+ */
+export class OpenRequests {
+  readonly #open = new SequenceMap<OpenRequest>();
+  /** The ids of queued requests, oldest first. */
+  #queue: number[] = [];
+  #bytes = 0;
+  /** A queued `query-clock`, which answers everyone who asks before it is sent. */
+  #clockQuery: OpenRequest | undefined;
+
+  get count(): number {
+    return this.#open.size;
+  }
+
+  hasRoom(bytes: number): boolean {
+    return this.#open.size < linkRequestsMax && this.#bytes + bytes <= linkBytesMax;
+  }
+
+  /** Queues a request, or ends it at once if there is no room. @returns whether it was queued. */
+  add(id: number, request: ReplicaRequest, deadlineMs: number, onReply: OnReply): boolean {
+    const isClockQuery = request.operation === 'query-clock';
+    const queued = this.#clockQuery;
+    if (isClockQuery && queued !== undefined && queued.request.epoch === request.epoch) {
+      queued.deadlineMs = Math.max(queued.deadlineMs, deadlineMs);
+      queued.joined ??= [];
+      queued.joined.push(onReply);
+      return true;
+    }
+    const bytes = requestBytes(request);
+    if (!this.hasRoom(bytes)) {
+      onReply(notSent);
+      return false;
+    }
+    const open = { request, bytes, deadlineMs, onReply, joined: undefined, isUnderWay: false };
+    this.#open.set(id, open);
+    if (isClockQuery) this.#clockQuery = open;
+    this.#bytes += bytes;
+    this.#queue.push(id);
+    return true;
+  }
+
+  /**
+   * Takes the next frame's worth off the queue, each request with the time it has left; those
+   * whose time is over end unsent.
+   *
+   * @returns no requests when the queue is empty.
+   */
+  takeFrame(nowMs: number): readonly LinkRequest[] {
+    this.#clockQuery = undefined;
+    const frame: LinkRequest[] = [];
+    const overdue: number[] = [];
+    let bytes = 0;
+    let taken = 0;
+    for (const id of this.#queue) {
+      const open = this.#open.get(id);
+      if (open !== undefined) {
+        const timeoutMs = Math.floor(open.deadlineMs - nowMs);
+        if (timeoutMs <= 0) overdue.push(id);
+        else {
+          if (frame.length > 0 && bytes + open.bytes > frameBytesMax) break;
+          bytes += open.bytes;
+          open.isUnderWay = true;
+          frame.push({ id, timeoutMs, request: open.request });
+        }
+      }
+      taken++;
+    }
+    this.#queue.splice(0, taken);
+    for (const id of overdue) this.end(id, notSent);
+    return frame;
+  }
+
+  /** Ends a request with its reply; an id that is not open is left alone. */
+  end(id: number, reply: ReplicaReply): void {
+    const open = this.#open.get(id);
+    if (open === undefined) return;
+    this.#open.delete(id);
+    if (this.#clockQuery === open) this.#clockQuery = undefined;
+    this.#bytes -= open.bytes;
+    open.onReply(reply);
+    if (open.joined !== undefined) for (const onReply of open.joined) onReply(reply);
+  }
+
+  /** Ends the requests whose deadline has passed. */
+  endOverdue(nowMs: number): void {
+    for (const [id, open] of this.#open.entries()) {
+      if (open.deadlineMs > nowMs) continue;
+      this.end(id, open.isUnderWay ? { outcome: 'unknown', reason: 'timed-out' } : notSent);
+    }
+  }
+
+  /** Ends all: the stream is gone. */
+  endAll(): void {
+    this.#queue = [];
+    for (const [id, { isUnderWay }] of this.#open.entries()) {
+      this.end(id, isUnderWay ? { outcome: 'unknown', reason: 'link-broken' } : notSent);
+    }
+  }
+}
+
+const noKey = new Uint8Array();
+
+function requestBytes(request: ReplicaRequest): number {
+  if ('compared' in request) {
+    return request.compared.reduce((bytes, { key }) => bytes + recordBytes(key, undefined), 0);
+  }
+  const record = 'record' in request ? request.record : undefined;
+  return recordBytes(
+    'key' in request ? request.key : noKey,
+    'proposal' in request ? request.proposal : record,
+  );
+}

@@ -1,0 +1,239 @@
+import type { ClockReading } from '../../model/clock-reading.ts';
+import { ForwardClockSteps } from './forward-clock-steps.ts';
+
+/**
+ * Compares this node's wall clock with its peers' clocks, using ping samples. Pure: callers pass
+ * the time in.
+ *
+ * A clock is trusted when a majority of the nodes, including this one, agrees with it. A sample
+ * locates the peer's clock only to within half the round trip, so a peer disagrees only if the
+ * whole interval exceeds the skew limit. A step of the local clock invalidates every sample.
+ */
+
+/** Maximum tolerated clock skew. */
+export const clockApartMsMax = 250;
+/** A slower sample can prove that clocks disagree, but not that they agree. */
+const sampleRoundTripMsMax = 600;
+/** A change of this size between wall and monotonic time is a step rather than a slew. */
+const clockStepMsMin = 50;
+/** Uncertainty that a sample gains per millisecond of age. */
+const sampleAgingRate = 0.01;
+/** Time after a start or step within which every reachable peer has answered a ping. */
+const samplingMs = 1_500;
+
+const clocksForMedianMin = 3;
+
+/** `apart` blocks all writes; `uncompared` blocks last-write-wins writes (ONE, TWO, THREE). */
+export type ClockVerdict = 'agrees' | 'uncompared' | 'apart';
+
+interface Sample {
+  readonly aheadMs: number;
+  readonly uncertaintyMs: number;
+  readonly takenAtMs: number;
+  readonly isLive: boolean;
+}
+
+interface Assessment {
+  readonly isApart: boolean;
+  readonly hasMajority: boolean;
+  /** Whether enough reachable nodes agree to form a quorum of one key's replicas. */
+  readonly hasReplicaQuorum: boolean;
+  /** Offset of the time on which a majority agrees, with or without this node. */
+  readonly majorityAheadMs: number | undefined;
+}
+
+export class ClockMonitor {
+  #nodeCount: number;
+  #replicaCount: number;
+  /** The best recent sample of each peer since the last local step. */
+  readonly #samples = new Map<string, Sample>();
+  readonly #forwardSteps: ForwardClockSteps;
+  #hasStepped = false;
+  #stepBaseMs: number;
+  #samplingSinceMs: number;
+  #assessment: Assessment | undefined;
+
+  /** @param otherNodes number of other nodes in the ring. */
+  constructor(
+    start: ClockReading,
+    otherNodes: number,
+    steps: ForwardClockSteps = new ForwardClockSteps(),
+  ) {
+    this.#forwardSteps = steps;
+    this.#stepBaseMs = baseMs(start);
+    this.#samplingSinceMs = start.monotonicMs;
+    this.#nodeCount = otherNodes + 1;
+    this.#replicaCount = this.#nodeCount;
+  }
+
+  /** Updates the ring's nodes, including this one. Removed nodes no longer count. */
+  followRing(nodes: readonly string[], replicaCount: number): void {
+    this.#nodeCount = nodes.length;
+    this.#replicaCount = replicaCount;
+    for (const node of this.#samples.keys()) if (!nodes.includes(node)) this.#samples.delete(node);
+    this.#assessment = undefined;
+  }
+
+  /**
+   * Records a peer's wall time, read between `sent` and `received`.
+   *
+   * @returns whether the sample is usable.
+   */
+  addSample(
+    node: string,
+    otherRealtimeMs: number,
+    sent: ClockReading,
+    received: ClockReading,
+  ): boolean {
+    const roundTripMs = received.monotonicMs - sent.monotonicMs;
+    const sample: Sample = {
+      aheadMs: otherRealtimeMs - (sent.realtimeMs + roundTripMs / 2),
+      uncertaintyMs: roundTripMs / 2,
+      takenAtMs: received.monotonicMs,
+      isLive: true,
+    };
+    if (roundTripMs > sampleRoundTripMsMax && isNear(sample, 0)) return false;
+    if (Math.abs(baseMs(received) - baseMs(sent)) >= clockStepMsMin) return false;
+    this.#noticeStep(received);
+    this.#stepBaseMs = baseMs(received);
+    const previous = this.#samples.get(node);
+    if (previous?.isLive && isMorePrecise(previous, sample)) return true;
+    this.#samples.set(node, sample);
+    this.#assessment = undefined;
+    this.#observeAgreedTime(received);
+    return true;
+  }
+
+  /** Marks a peer unreachable. Its last sample still counts for or against the local clock. */
+  forget(node: string): void {
+    const sample = this.#samples.get(node);
+    if (sample !== undefined) this.#samples.set(node, { ...sample, isLive: false });
+    this.#assessment = undefined;
+  }
+
+  /** How far a live peer's clock is ahead of the local one; `undefined` if unknown. */
+  aheadMs(node: string): number | undefined {
+    const sample = this.#samples.get(node);
+    return sample?.isLive ? sample.aheadMs : undefined;
+  }
+
+  verdict(now: ClockReading): ClockVerdict {
+    const { isApart, hasMajority } = this.#assess(now);
+    if (isApart) return 'apart';
+    // Neither node of a two-node cluster can be outvoted, so skew there only blocks expiry.
+    const isComparedPair = this.#nodeCount === 2 && this.#samples.size === 1;
+    return hasMajority || isComparedPair ? 'agrees' : 'uncompared';
+  }
+
+  /** Whether a majority of all nodes confirms the clock, as garbage collection requires. */
+  mayJudgeTimes(now: ClockReading): boolean {
+    const { isApart, hasMajority } = this.#assess(now);
+    return hasMajority && !isApart;
+  }
+
+  /**
+   * Whether requests may set and evaluate TTLs. A key can have a quorum while most nodes are down,
+   * so a majority of the reachable nodes suffices if it is as large as a replica quorum.
+   */
+  isTrusted(now: ClockReading): boolean {
+    const { isApart, hasMajority, hasReplicaQuorum } = this.#assess(now);
+    const hasSampledAll = now.monotonicMs - this.#samplingSinceMs >= samplingMs;
+    return !isApart && (hasMajority || (hasReplicaQuorum && hasSampledAll));
+  }
+
+  /** Whether the clock may be so far ahead that a ballot made from it would block later ones. */
+  mayBeFarAhead(now: ClockReading): boolean {
+    if (this.isTrusted(now)) return false;
+    const isResampling = this.#hasStepped && now.monotonicMs - this.#samplingSinceMs < samplingMs;
+    return isResampling || this.aheadOfOthersMs() > 2 * clockApartMsMax;
+  }
+
+  /** The forward steps of the cluster's time that this node has observed up to `now`. */
+  forwardSteps(now: ClockReading): ForwardClockSteps {
+    this.#observeAgreedTime(now);
+    return this.#forwardSteps;
+  }
+
+  /** How far the local clock is ahead of the peers' median; negative if behind. */
+  aheadOfOthersMs(): number {
+    return -median([...this.#samples.values()].map(({ aheadMs }) => aheadMs));
+  }
+
+  /** Whether the clock leads every live peer by more than the limit, which blocks quorum writes. */
+  isAheadOfAll(): boolean {
+    const live = [...this.#samples.values()].filter(({ isLive }) => isLive);
+    return live.length > 0 && live.every((sample) => provenAheadMs(sample) < -clockApartMsMax);
+  }
+
+  /** Whether the only live peer disagrees, so that either clock may be the wrong one. */
+  isAlarming(): boolean {
+    const live = [...this.#samples.values()].filter(({ isLive }) => isLive);
+    return live.length === 1 && countNear(live, 0) === 0;
+  }
+
+  /** Follows the majority's time even while the local clock is wrong. */
+  #observeAgreedTime(now: ClockReading): void {
+    const aheadMs = this.isTrusted(now) ? 0 : this.#assess(now).majorityAheadMs;
+    if (aheadMs !== undefined)
+      this.#forwardSteps.observe(now.realtimeMs + aheadMs, now.monotonicMs);
+  }
+
+  #noticeStep(now: ClockReading): void {
+    if (Math.abs(baseMs(now) - this.#stepBaseMs) < clockStepMsMin) return;
+    this.#stepBaseMs = baseMs(now);
+    this.#samplingSinceMs = now.monotonicMs;
+    this.#hasStepped = true;
+    this.#samples.clear();
+    this.#assessment = undefined;
+  }
+
+  #assess(now: ClockReading): Assessment {
+    this.#noticeStep(now);
+    if (this.#assessment !== undefined) return this.#assessment;
+    const all = [localSample, ...this.#samples.values()];
+    const live = all.filter(({ isLive }) => isLive);
+    // A wrong clock does not become right because its peers are unreachable.
+    const voters = live.length >= clocksForMedianMin ? live : all;
+    const medianMs = voters.length >= clocksForMedianMin ? median(voters.map(provenAheadMs)) : 0;
+    const isMajorityNear = (aheadMs: number) => countNear(all, aheadMs) > this.#nodeCount / 2;
+    this.#assessment = {
+      isApart: Math.abs(medianMs) > clockApartMsMax,
+      hasMajority: isMajorityNear(0) || isMajorityNear(medianMs),
+      hasReplicaQuorum: countNear(live, 0) > Math.max(this.#replicaCount, live.length) / 2,
+      majorityAheadMs: isMajorityNear(medianMs) ? medianMs : undefined,
+    };
+    return this.#assessment;
+  }
+}
+
+const localSample: Sample = { aheadMs: 0, uncertaintyMs: 0, takenAtMs: 0, isLive: true };
+
+function baseMs({ realtimeMs, monotonicMs }: ClockReading): number {
+  return realtimeMs - monotonicMs;
+}
+
+/** The offset closest to zero that is consistent with the sample. */
+function provenAheadMs({ aheadMs, uncertaintyMs }: Sample): number {
+  return Math.sign(aheadMs) * Math.max(0, Math.abs(aheadMs) - uncertaintyMs);
+}
+
+function isNear(sample: Sample, aheadMs: number): boolean {
+  return Math.abs(sample.aheadMs - aheadMs) - sample.uncertaintyMs <= clockApartMsMax;
+}
+
+function countNear(samples: readonly Sample[], aheadMs: number): number {
+  return samples.filter((sample) => isNear(sample, aheadMs)).length;
+}
+
+/** Whether the older interval lies inside the newer one: a slow ping must not hide known skew. */
+function isMorePrecise(older: Sample, newer: Sample): boolean {
+  const agedMs = older.uncertaintyMs + (newer.takenAtMs - older.takenAtMs) * sampleAgingRate;
+  return Math.abs(older.aheadMs - newer.aheadMs) + agedMs < newer.uncertaintyMs;
+}
+
+function median(values: readonly number[]): number {
+  const sorted = [...values].sort((left, right) => left - right);
+  const upper = sorted[Math.floor(sorted.length / 2)] ?? 0;
+  const lower = sorted[Math.floor((sorted.length - 1) / 2)] ?? 0;
+  return (upper + lower) / 2;
+}

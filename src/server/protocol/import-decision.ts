@@ -1,0 +1,64 @@
+/** Decides what an import does with an exported record, given the record that the cluster holds. */
+import { compareBytes, encodeText } from '../../base/bytes.ts';
+import { murmur3 } from '../../model/murmur3.ts';
+import { clockToMs, compareVersions, isFloorVersion, laterClock } from '../../model/version.ts';
+import { madeAt, type Value, type VersionedValue } from '../../model/versioned-value.ts';
+
+export type ImportDecision =
+  /** The record is newer than anything that the cluster holds for the key. */
+  | 'write'
+  /** The cluster holds this record. */
+  | 'present'
+  /** The cluster holds a newer record. */
+  | 'superseded'
+  /** The record is below the GC threshold, so a purged tombstone may have deleted it. */
+  | 'collected'
+  /** The cluster holds another value under the same version. */
+  | 'conflict';
+
+export function decideImport(
+  exported: VersionedValue,
+  current: VersionedValue | undefined,
+): ImportDecision {
+  if (current === undefined) return 'write';
+  if (isSameWrite(exported, current)) {
+    if (!isSameValue(exported.value, current.value)) return 'conflict';
+    return exported.origin === undefined ? 'present' : 'superseded';
+  }
+  const { version } = asPlainRecord(exported);
+  const order = compareVersions(version, current.version);
+  if (order === 0) return 'present';
+  // A conditional version has the clock of the start of its chain, so its write time decides.
+  if (order > 0 && (current.origin === undefined || version.clock > madeAt(current)))
+    return 'write';
+  return isFloorVersion(current.version) ? 'collected' : 'superseded';
+}
+
+/**
+ * The record to store. Paxos may assign a conditional version again, so such a record gets a plain
+ * version made of its write time, its position in the chain and a hash of its value. Records from
+ * several exports therefore keep their order, and importing one twice changes nothing.
+ */
+export function asPlainRecord(record: VersionedValue): VersionedValue {
+  const { version, value } = record;
+  if (version.number === undefined) return record;
+  const position = version.number.toString(16);
+  const content = value && `${value.kind} ${value.expireTimeMs} ${murmur3(value.bytes)}`;
+  const hash = (murmur3(encodeText(content ?? '')) >>> 0).toString(16);
+  const node = `imported.${position.length.toString(16)}${position}.${hash}`;
+  return { version: { clock: laterClock(madeAt(record), version.clock + 1n), node }, value };
+}
+
+/** Whether two values are equal. An expired value whose bytes were dropped matches any bytes. */
+export function isSameValue(left: Value | undefined, right: Value | undefined): boolean {
+  if (left === undefined || right === undefined) return left === right;
+  if (left.expireTimeMs !== right.expireTimeMs) return false;
+  if (left.isDropped || right.isDropped) return true;
+  return left.kind === right.kind && compareBytes(left.bytes, right.bytes) === 0;
+}
+
+/** Separate clusters issue the same conditional versions, so the write times must match too. */
+function isSameWrite(left: VersionedValue, right: VersionedValue): boolean {
+  const isSameTime = clockToMs(madeAt(left)) === clockToMs(madeAt(right));
+  return isSameTime && compareVersions(left.version, right.version) === 0;
+}

@@ -1,0 +1,16 @@
+import type { RingView } from '../../model/ring.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import type { Logger } from '../../runtime/logger.ts';
+import type { Random } from '../../runtime/random.ts';
+
+/** What all parts of a node share. A part that needs more extends it. */
+export interface NodeContext {
+  /** The name of the node. */
+  readonly node: string;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly ring: RingView;
+  /** The memory limit that scales buffer quotas; without it they have their full size. */
+  readonly memoryBytes?: number;
+}

@@ -1,0 +1,50 @@
+/**
+ * Keeps versions and fencing tokens increasing across a restore.
+ *
+ * A conditional write normally takes the version directly after its base, so a restored cluster
+ * would reissue every conditional version that was issued after the backup. To prevent that, the
+ * nodes agree on a baseline, the clock at the time of the restore, and store it in the ring. A
+ * chain of conditional writes that would start below the baseline starts at the baseline instead.
+ * Restores turn conditional records into plain ones, so every restored or absent key starts a chain.
+ *
+ * The successor of a version remains the same on every coordinator, as Paxos requires, and no new
+ * put falls between a version and its successor, because hybrid clocks observe the baseline.
+ */
+import type { Attempt } from '../../model/attempt.ts';
+import type { Change } from '../../model/request.ts';
+import { baselineNode, compareVersions, laterClock, type Version } from '../../model/version.ts';
+import type { VersionedValue } from '../../model/versioned-value.ts';
+
+/** Moves a proposed conditional record to the baseline if it starts a chain below it. */
+export function raiseRecord(record: VersionedValue, baseline: bigint): VersionedValue {
+  const { version, value, origin } = record;
+  if (origin === undefined || !startsBelow(version, baseline)) return record;
+  // A GC threshold below the baseline does not supersede the record, so it must not reject it.
+  const restsOn = origin.restsOn === undefined ? undefined : laterClock(origin.restsOn, baseline);
+  return { version: firstVersion(baseline), value, origin: { ...origin, restsOn } };
+}
+
+/** Corrects the attempt that a client derives from `if_version` after losing a response. */
+export function raiseAttempt(attempt: Attempt | undefined, baseline: bigint): Attempt | undefined {
+  if (attempt === undefined || !startsBelow(attempt.version, baseline)) return attempt;
+  const isFromCoordinator = attempt.madeAt > attempt.version.clock;
+  if (isFromCoordinator) return attempt;
+  return { ...attempt, version: firstVersion(baseline), madeAt: baseline };
+}
+
+/**
+ * Whether a CAS expects an older version than the current one. All versions below the baseline
+ * share one successor, so a retry that finds its version unused must still check this.
+ */
+export function expectsOlderVersion(change: Change, current: Version | undefined): boolean {
+  if (change.kind !== 'write' || change.condition.kind !== 'version') return false;
+  return compareVersions(change.condition.version, current) < 0;
+}
+
+function startsBelow({ clock, number }: Version, baseline: bigint): boolean {
+  return number === 1 && clock < baseline;
+}
+
+function firstVersion(baseline: bigint): Version {
+  return { clock: baseline, node: baselineNode, number: 1 };
+}

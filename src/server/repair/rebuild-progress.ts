@@ -1,0 +1,65 @@
+import { decodeText, encodeText, formatHex, parseHex } from '../../base/bytes.ts';
+import { metaKeys } from '../storage/directory/identity.ts';
+import { metaChanges, readMeta } from '../storage/tables/meta-rows.ts';
+import type { Tables } from '../storage/tables/tables.ts';
+
+/** How far a rebuild has come. */
+export interface RebuildState {
+  /** The ring that its sources and their tokens are taken from. */
+  readonly ringDigest: string;
+  readonly sources: ReadonlyMap<string, SourceProgress>;
+  readonly keysCopied: number;
+}
+
+/** How far the copy from one other replica has come. */
+export interface SourceProgress {
+  /** The key at which the next slice begins. */
+  readonly next: Uint8Array;
+  readonly isDone: boolean;
+}
+
+/** Remembers a rebuild in the tables that it fills: what it says is copied is there. */
+export class RebuildProgress {
+  readonly #directory: { readonly tables: Tables; finishRebuild(): Promise<void> };
+
+  constructor(directory: { readonly tables: Tables; finishRebuild(): Promise<void> }) {
+    this.#directory = directory;
+  }
+
+  /** What was saved last; `undefined` before the first time. */
+  read(): RebuildState | undefined {
+    return readProgress(this.#directory.tables);
+  }
+
+  /** Settles when it is durable. */
+  save({ ringDigest, sources, keysCopied }: RebuildState): Promise<void> {
+    const rows = [...sources].map(([name, { next, isDone }]) => [name, formatHex(next), isDone]);
+    const value = encodeText(JSON.stringify({ ringDigest, keysCopied, sources: rows }));
+    return this.#directory.tables.write(metaChanges(metaKeys.rebuildProgress, value));
+  }
+
+  /** Ends the rebuild and forgets its progress; settles when that is durable. */
+  finish(): Promise<void> {
+    return this.#directory.finishRebuild();
+  }
+}
+
+/** If the bytes cannot be read the copy starts over, which is always safe. */
+function readProgress(tables: Tables): RebuildState | undefined {
+  try {
+    const bytes = readMeta(tables, metaKeys.rebuildProgress);
+    if (bytes === undefined) return undefined;
+    const { ringDigest, keysCopied, sources } = JSON.parse(decodeText(bytes) ?? '');
+    const entries = (sources as readonly [string, string, boolean][]).map(
+      ([name, next, isDone]) =>
+        [name, { next: parseHex(next) ?? new Uint8Array(), isDone: isDone === true }] as const,
+    );
+    return {
+      ringDigest: String(ringDigest),
+      keysCopied: Number(keysCopied),
+      sources: new Map(entries),
+    };
+  } catch {
+    return undefined;
+  }
+}

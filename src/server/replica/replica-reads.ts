@@ -1,0 +1,128 @@
+import { QuorateError } from '../../base/quorate-error.ts';
+import type { Token } from '../../model/partitioner.ts';
+import {
+  type ReplicaReply,
+  type ReplicaRequest,
+  refused,
+  type VersionDifference,
+} from '../protocol/replica-messages.ts';
+import type { RingView } from '../../model/ring.ts';
+import { clockAtMs, compareVersions, floorVersion, newerVersion } from '../../model/version.ts';
+import { isAbsentBefore, madeAt, type VersionedValue } from '../../model/versioned-value.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import type { NodeContext } from '../protocol/node-context.ts';
+import type { Storage } from '../storage/records/storage.ts';
+import type { TokenFloors } from '../storage/state/token-floors.ts';
+import { visibleVersion } from '../storage/records/visible-version.ts';
+
+/** The read side of a replica. For absent keys it answers with the floor of their token. */
+export interface ReplicaReadsContext extends NodeContext {
+  readonly storage: Storage;
+  readonly floors: TokenFloors;
+}
+
+type CompareRequest = Extract<ReplicaRequest, { readonly operation: 'compare' }>;
+/** A read of one key. */
+export type ReadRequest = Extract<
+  ReplicaRequest,
+  { readonly operation: 'read-value' | 'read-version' | 'query-version' }
+>;
+
+type ReadReply = Extract<ReplicaReply, { readonly outcome: 'ok' }>;
+
+/**
+ * How far ahead of its own time a replica reports its newest clock. A coordinator that is 250 ms
+ * behind can still follow, since a version may be 500 ms ahead. A single key that is further ahead
+ * must not hold up all others.
+ */
+const namedAheadMsMax = 200;
+
+export class ReplicaReads {
+  readonly #clock: Clock;
+  readonly #ring: RingView;
+  readonly #storage: Storage;
+  readonly #floors: TokenFloors;
+  readonly #node: string;
+
+  constructor(context: ReplicaReadsContext) {
+    this.#clock = context.clock;
+    this.#ring = context.ring;
+    this.#storage = context.storage;
+    this.#floors = context.floors;
+    this.#node = context.node;
+  }
+
+  /** An upper bound on the clocks of all versions here; refused if unknown or too far ahead. */
+  newestClock(): ReplicaReply {
+    const clockMs = this.#clock.realtimeMs();
+    const clock = this.#storage.newestClock();
+    if (clock === undefined || clock > clockAtMs(clockMs + namedAheadMsMax)) {
+      return refused('not-now');
+    }
+    return { outcome: 'ok', version: floorVersion(clock), record: undefined, clockMs };
+  }
+
+  /**
+   * Reads a key.
+   *
+   * @throws QuorateError RECORD_DAMAGED.
+   */
+  read(token: Token, { operation, key }: ReadRequest): ReadReply {
+    const clockMs = this.#clock.realtimeMs();
+    const floor = floorVersion(this.#floors.floorOf(token));
+    if (operation === 'read-value') {
+      const record = this.#visible(token, this.#storage.get(key));
+      return { outcome: 'ok', version: record?.version ?? floor, record, clockMs };
+    }
+    if (operation === 'query-version') {
+      const newest = this.#storage.newestVersionOf(key);
+      // The version of a conditional write has the clock of the first of its chain, and a put has to be made
+      // after all that it replaces: restored snapshots go by that.
+      const record = newest?.number === undefined ? undefined : this.#storage.get(key);
+      const made = record && floorVersion(madeAt(record));
+      const version = newerVersion(newerVersion(newest, made), floor);
+      return { outcome: 'ok', version, record: undefined, clockMs };
+    }
+    const version = visibleVersion(this.#storage, key, this.#floors.floorOf(token));
+    return { outcome: 'ok', version, record: undefined, clockMs };
+  }
+
+  /**
+   * Compares this replica's versions with those that a read has returned, and reports the
+   * differences. Leaves out keys that this node does not hold, damaged records, and newer versions
+   * that are still being flushed.
+   */
+  compare({ compared }: CompareRequest): ReplicaReply {
+    const differences: VersionDifference[] = [];
+    for (const [index, { key, version }] of compared.entries()) {
+      const token = this.#ring.current.partitioner.tokenOf(key);
+      if (!this.#ring.current.holds(this.#node, token)) continue;
+      try {
+        // Usually they are equal, and the versions in memory show that without a read from disk.
+        const newest = this.#storage.newestVersionOf(key);
+        if (version !== undefined && compareVersions(newest, version) === 0) continue;
+        const held = this.read(token, { operation: 'read-version', key }).version;
+        const order = compareVersions(held, version);
+        if (order > 0 || (order < 0 && compareVersions(newest, version) < 0)) {
+          differences.push({ index, version: held });
+        }
+      } catch (error: unknown) {
+        if (!isDamage(error)) throw error;
+      }
+    }
+    return { outcome: 'compared', differences };
+  }
+
+  #visible(token: Token, record: VersionedValue | undefined): VersionedValue | undefined {
+    return record !== undefined && this.#isGone(token, record) ? undefined : record;
+  }
+
+  #isGone(token: Token, record: VersionedValue): boolean {
+    return isAbsentBefore(record, this.#floors.floorOf(token));
+  }
+}
+
+/** Whether a record could not be read because it is corrupt. */
+export function isDamage(error: unknown): boolean {
+  return error instanceof QuorateError && error.code === 'RECORD_DAMAGED';
+}

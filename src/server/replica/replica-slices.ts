@@ -1,0 +1,165 @@
+import { compareBytes, keyAfter } from '../../base/bytes.ts';
+import { isWithin } from '../../model/key-range.ts';
+import { RecordPacker } from '../../model/packed-records.ts';
+import { partsOf, type Token } from '../../model/partitioner.ts';
+import { isLasting, recordIn, versionIn } from '../../model/record-layout.ts';
+import {
+  type KeyedVersion,
+  type ReplicaReply,
+  type ReplicaRequest,
+  refused,
+} from '../protocol/replica-messages.ts';
+import type { RingView } from '../../model/ring.ts';
+import type { SliceRequest } from '../protocol/slice-messages.ts';
+import { TokenSet } from '../../model/token-set.ts';
+import { isAbsentBefore } from '../../model/versioned-value.ts';
+import { type Clock, sleep } from '../../runtime/clock.ts';
+import type { Logger } from '../../runtime/logger.ts';
+import type { Storage } from '../storage/records/storage.ts';
+import type { TokenFloors } from '../storage/state/token-floors.ts';
+import type { ReplicaReadsContext } from './replica-reads.ts';
+import { isFencedOff } from './ring-fence.ts';
+import { SliceDigest } from './slice-digest.ts';
+
+type ListRequest = Extract<ReplicaRequest, { readonly operation: 'list' }>;
+type Request = Extract<ReplicaRequest, SliceRequest>;
+type Slice = Pick<SliceRequest, 'range' | 'tokens' | 'isReverse' | 'limit' | 'bytesMax'>;
+
+/** How many records a slice has at most, and how large they may be together, but for the last one. */
+const sliceKeysMax = 4_000;
+const sliceBytesMax = 1024 * 1024;
+const listedMax = 512;
+/** How many keys it looks at, of which others may have the wrong tokens. */
+const passedMax = 2 * sliceKeysMax;
+
+/** Reads what a replica holds, slice by slice: one takes a few milliseconds, whatever is there. */
+export class ReplicaSlices {
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  readonly #ring: RingView;
+  readonly #storage: Storage;
+  readonly #floors: TokenFloors;
+  readonly #node: string;
+  #lastRead: Promise<unknown> = Promise.resolve();
+
+  constructor({ clock, logger, ring, storage, floors, node }: ReplicaReadsContext) {
+    this.#clock = clock;
+    this.#logger = logger;
+    this.#ring = ring;
+    this.#storage = storage;
+    this.#floors = floors;
+    this.#node = node;
+  }
+
+  /** Lists the next keys of some tokens with their versions. */
+  list({ key: start, end, tokens }: ListRequest): ReplicaReply {
+    const keys: KeyedVersion[] = [];
+    const range = { start, end };
+    const slice = { range, tokens, isReverse: false, limit: listedMax, bytesMax: sliceBytesMax };
+    const { damaged, last } = this.#walk(slice, (key, record) =>
+      keys.push({ key, version: versionIn(record) }),
+    );
+    if (damaged.length > listedMax) return refused('damaged');
+    return { outcome: 'listed', keys, damaged, next: last && keyAfter(last) };
+  }
+
+  /** Reads the next records of some tokens: one slice in each turn, so that others need not wait for many. */
+  read(request: Request): Promise<ReplicaReply> {
+    const turn = this.#lastRead.then(() => sleep(this.#clock, 0));
+    const read = turn
+      .then(() => this.#read(request))
+      .catch((error: unknown): ReplicaReply => {
+        this.#logger.error('reading failed', { reason: String(error) });
+        return { outcome: 'unknown', reason: 'failed' };
+      });
+    this.#lastRead = read;
+    return read;
+  }
+
+  #read(request: Request): ReplicaReply {
+    const ring = this.#ring.current;
+    // It may have changed since the request came.
+    if (isFencedOff(ring, request)) return refused('stale-ring');
+    const held = ring.tokensHeld(this.#node);
+    const isHeld = TokenSet.fromBytes(request.tokens).without(held).isEmpty;
+    if (!isHeld) return refused('not-a-replica');
+    if (this.#isDoubted(request.tokens)) return refused('not-now');
+    const packer = new RecordPacker();
+    const sent = TokenSet.fromBytes(request.sent);
+    const groups = request.groups.map((tokens) => {
+      return { tokens: TokenSet.fromBytes(tokens), digest: new SliceDigest() };
+    });
+    const { damaged, last } = this.#walk(request, (key, record, token) => {
+      for (const { tokens, digest } of groups) if (tokens.has(token)) digest.add(key, record);
+      if (!sent.has(token)) return;
+      if (request.isOutline) packer.addOutline(key, record);
+      else packer.add(key, record);
+    });
+    if (damaged.length > sliceKeysMax) return refused('damaged');
+    const digests = groups.map(({ digest }) => digest.end());
+    return { outcome: 'slice', records: packer.packed(), digests, damaged, last };
+  }
+
+  /** Whether readers may have seen more of some tokens than is here. */
+  #isDoubted(bytes: Uint8Array): boolean {
+    const tokens = TokenSet.fromBytes(bytes);
+    return this.#storage.doubtedKeys().some((key) => tokens.has(this.#tokenOf(key)));
+  }
+
+  /**
+   * Visits the records of a slice as they are stored; they are valid during the visit.
+   *
+   * @returns the keys whose records are damaged, and where the slice ended; `undefined` if nothing is left.
+   */
+  #walk(slice: Slice, visit: Visit) {
+    const { range, isReverse } = slice;
+    const tokens = TokenSet.fromBytes(slice.tokens);
+    const last = this.#visit(slice, tokens, visit);
+    // A key with a damaged record must not look absent.
+    const damaged = this.#storage.damagedKeys().filter((key) => {
+      const isBehind = last !== undefined && compareBytes(key, last) * (isReverse ? -1 : 1) > 0;
+      return !isBehind && isWithin(key, range) && tokens.has(this.#tokenOf(key));
+    });
+    return { damaged, last };
+  }
+
+  #visit(
+    { range, isReverse, ...slice }: Slice,
+    tokens: TokenSet,
+    visit: Visit,
+  ): Uint8Array | undefined {
+    const { partitioner } = this.#ring.current;
+    let keysLeft = Math.min(slice.limit, sliceKeysMax);
+    let bytesLeft = Math.min(slice.bytesMax, sliceBytesMax);
+    let token: Token = 0;
+    const isWanted = (key: Uint8Array) => {
+      token = partitioner.tokenOf(key);
+      return tokens.has(token);
+    };
+    const look = (key: Uint8Array, record: Uint8Array) => {
+      if (this.#isAbsent(token, record)) return true;
+      keysLeft--;
+      bytesLeft -= key.length + record.length;
+      visit(key, record, token);
+      return keysLeft > 0 && bytesLeft > 0;
+    };
+    const parts = partsOf(partitioner, tokens.tokens(), range);
+    for (const part of isReverse ? [...parts].reverse() : parts) {
+      const walk = { range: part, isReverse, keysMax: passedMax };
+      const last = this.#storage.visit(walk, isWanted, look);
+      if (last !== undefined) return last;
+    }
+    return undefined;
+  }
+
+  /** Whether a read would answer with the floor of the token instead. */
+  #isAbsent(token: Token, record: Uint8Array): boolean {
+    return !isLasting(record) && isAbsentBefore(recordIn(record), this.#floors.floorOf(token));
+  }
+
+  #tokenOf(key: Uint8Array): Token {
+    return this.#ring.current.partitioner.tokenOf(key);
+  }
+}
+
+type Visit = (key: Uint8Array, record: Uint8Array, token: Token) => void;

@@ -1,0 +1,42 @@
+import type { ClusterSight, Headline } from './cluster-sight.ts';
+import type { FailingRequests, RequestKind } from '../../model/node-health.ts';
+
+const labels: ReadonlyMap<string, string> = new Map<RequestKind, string>([
+  ['cas', 'CAS'],
+  ['ttl', 'TTL (sessions, locks)'],
+]);
+
+/** Describes the requests that fail through reachable nodes, one line per distinct failure. */
+export function failureLines(sight: ClusterSight): readonly string[] {
+  const nodesByFailure = new Map<string, readonly string[]>();
+  for (const { name, failing } of failingNodes(sight)) {
+    for (const code of new Set(failing.map((each) => each.code))) {
+      const failure = `${kindsOf(failing.filter((each) => each.code === code))} with ${code}`;
+      nodesByFailure.set(failure, [...(nodesByFailure.get(failure) ?? []), name]);
+    }
+  }
+  return [...nodesByFailure].map(([failure, nodes]) => `${failure} through ${nodes.join(', ')}`);
+}
+
+/** The health summary if any kind of request is failing. */
+export function failureHeadline(sight: ClusterSight): Headline | undefined {
+  const failing = failingNodes(sight).flatMap((node) => node.failing);
+  if (failing.length === 0) return undefined;
+  const advice = failing.some(({ code }) => code === 'CLOCK_SKEW')
+    ? 'Check NTP on every node: a majority of the clocks must agree within 250 ms.'
+    : 'Check the logs, load and network of the affected nodes.';
+  return { tone: 'bad', state: 'Requests are failing', effect: kindsOf(failing), advice };
+}
+
+function failingNodes({ node, nodes, clock }: ClusterSight) {
+  // An older release reports no health, but its clock verdict implies this failure.
+  const implied = clock === 'agrees' ? [] : [{ kind: 'ttl', code: 'CLOCK_SKEW' }];
+  return nodes.map(({ name, health }) => ({
+    name,
+    failing: health?.failing ?? (name === node ? implied : []),
+  }));
+}
+
+function kindsOf(failing: readonly FailingRequests[]): string {
+  return [...new Set(failing.map(({ kind }) => labels.get(kind) ?? kind))].join(', ');
+}

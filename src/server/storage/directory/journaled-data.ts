@@ -1,0 +1,64 @@
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { parseHex } from '../../../base/bytes.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import { DiskJournalFile } from '../tables/disk-journal-file.ts';
+import { Journal } from '../tables/journal.ts';
+import { JournaledTables, movedFrame } from '../tables/journaled-tables.ts';
+import type { LmdbTables } from '../tables/lmdb-tables.ts';
+import { metaRows, upgradeRow } from '../tables/meta-rows.ts';
+import type { Change } from '../tables/tables.ts';
+import { journalFileName } from './files.ts';
+import { damaged } from './refusal.ts';
+
+/** Makes the journal of new data, or makes it anew. */
+export function createJournal(directory: string, dataId: string): void {
+  DiskJournalFile.create(join(directory, journalFileName), Journal.blank(ownerOf(dataId)));
+}
+
+/**
+ * Puts the journal of a directory in front of its database.
+ *
+ * @throws QuorateError CONFIGURATION, with the database closed, if the journal lacks anything.
+ */
+export async function openJournal(
+  components: { readonly clock: Clock },
+  directory: string,
+  database: LmdbTables,
+  dataId: string,
+): Promise<JournaledTables> {
+  const path = join(directory, journalFileName);
+  const file = existsSync(path) ? new DiskJournalFile(path) : undefined;
+  const opened = file && Journal.open(file, ownerOf(dataId), movedFrame(database));
+  if (opened !== undefined) {
+    addMissingChecksums(database);
+    const changes = opened.changes.flatMap(withChecksum);
+    const reserve = database.keepReserve();
+    return new JournaledTables({ clock: components.clock, reserve }, database, {
+      journal: opened.journal,
+      changes,
+    });
+  }
+  await file?.close();
+  await database.close();
+  const fault = file === undefined ? 'missing' : 'damaged';
+  throw damaged(directory, `the file ${journalFileName} is ${fault}`);
+}
+
+function addMissingChecksums(database: LmdbTables): void {
+  const changes = metaRows(database).flatMap(upgradeRow);
+  // On a full disk the rows stay readable as they are, and a later start upgrades them.
+  if (changes.length > 0 && database.state === 'open') database.writeNow(changes);
+}
+
+/** The journal may hold metadata that an earlier release wrote. */
+function withChecksum(change: Change): readonly Change[] {
+  const { table, key, value } = change;
+  return table === 'meta' && value !== undefined
+    ? [change, ...upgradeRow({ key, value })]
+    : [change];
+}
+
+function ownerOf(dataId: string): Uint8Array {
+  return parseHex(dataId) ?? new Uint8Array();
+}

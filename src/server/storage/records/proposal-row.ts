@@ -1,0 +1,49 @@
+import { asBuffer } from '../../../base/bytes.ts';
+import { nodeNameAt, nodeNameBytes } from '../../../model/node-names.ts';
+import type { Proposal } from '../../protocol/replica-messages.ts';
+import { recordChecksum } from '../tables/checksum.ts';
+import { decodeRecord, encodeRecord } from './record-format.ts';
+
+/**
+ * A proposal as the value of a row of the table `proposals`, whose key is the key itself:
+ *
+ *     offset  bytes
+ *     0       4      CRC-32C of the key and of everything below up to the record
+ *     4       1      format, 1
+ *     5       8      clock of the ballot, big-endian
+ *     13      1      length n of the name of its node
+ *     14      n      the name, UTF-8
+ *     14+n           the record as in `record-format.ts`, with its own checksum
+ */
+export function encodeProposal(key: Uint8Array, { ballot, record }: Proposal): Uint8Array {
+  const name = nodeNameBytes(ballot.node);
+  const recordOffset = nameOffset + name.length;
+  const encoded = encodeRecord(key, record);
+  const bytes = Buffer.allocUnsafe(recordOffset + encoded.length);
+  bytes[formatOffset] = format;
+  bytes.writeBigUInt64BE(ballot.clock, clockOffset);
+  bytes[nameOffset - 1] = name.length;
+  bytes.set(name, nameOffset);
+  bytes.writeUInt32BE(recordChecksum(key, bytes.subarray(formatOffset, recordOffset)), 0);
+  bytes.set(encoded, recordOffset);
+  return bytes;
+}
+
+/** The proposal in a row, a view of its bytes; `undefined` if they are damaged. */
+export function decodeProposal(key: Uint8Array, value: Uint8Array): Proposal | undefined {
+  const bytes = asBuffer(value);
+  if (bytes.length < nameOffset || bytes[formatOffset] !== format) return undefined;
+  const recordOffset = nameOffset + (bytes[nameOffset - 1] ?? 0);
+  if (recordOffset > bytes.length) return undefined;
+  const sum = recordChecksum(key, bytes.subarray(formatOffset, recordOffset));
+  if (bytes.readUInt32BE(0) !== sum) return undefined;
+  const record = decodeRecord(key, bytes.subarray(recordOffset));
+  if (record === undefined) return undefined;
+  const clock = bytes.readBigUInt64BE(clockOffset);
+  return { ballot: { clock, node: nodeNameAt(bytes, nameOffset, recordOffset) }, record };
+}
+
+const format = 1;
+const formatOffset = 4;
+const clockOffset = 5;
+const nameOffset = 14;

@@ -1,0 +1,21 @@
+import { compareVersions, floorVersion, type Version } from '../../../model/version.ts';
+import { isAbsentBefore } from '../../../model/versioned-value.ts';
+import type { Storage } from './storage.ts';
+
+/**
+ * The version that a read of a key reports. The GC threshold stands in for absent keys only: a live
+ * record keeps its own version, which may be far below the threshold.
+ *
+ * @throws QuorateError RECORD_DAMAGED.
+ */
+export function visibleVersion(
+  storage: Pick<Storage, 'versionOf' | 'view'>,
+  key: Uint8Array,
+  gcThreshold: bigint,
+): Version | undefined {
+  const absent = floorVersion(gcThreshold);
+  const held = storage.versionOf(key);
+  if (compareVersions(held, absent) > 0) return held;
+  const record = held && storage.view(key);
+  return record === undefined || isAbsentBefore(record, gcThreshold) ? absent : held;
+}

@@ -1,0 +1,156 @@
+/**
+ * A state in a small file that has its full size from the start, so that it can be changed
+ * even when the disk is full. Two slots are written in turn, each with a number, the id of the data
+ * it belongs to, and a checksum: a write torn by a power cut leaves the other slot, with the state
+ * before it. Each slot starts on a page of its own, so that a torn write cannot reach the other.
+ *
+ * On a file system that never writes in place (btrfs, ZFS) a full disk may still refuse.
+ */
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { type FileHandle, open } from 'node:fs/promises';
+import { assert } from '../../../base/assert.ts';
+import { asBuffer, formatHex } from '../../../base/bytes.ts';
+import { checksum } from '../tables/checksum.ts';
+import type { StateFile } from './state-file.ts';
+
+const magic = 0x31_54_53_51;
+/** magic u32, crc32c of all after it u32, sequence u64, data id 16 bytes, payload length u32. */
+const headerBytes = 4 + 4 + 8 + 16 + 4;
+
+/** What is in a file. */
+export interface StateFormat<State> {
+  /** The room for one state: whole pages, with a header of some bytes. */
+  readonly slotBytes: number;
+  encode(state: State): Uint8Array;
+  /** `undefined` for anything that {@link encode} did not make. */
+  decode(bytes: Uint8Array): { readonly state: State } | undefined;
+}
+
+interface Slot<State> {
+  readonly sequence: bigint;
+  readonly dataId: string;
+  readonly state: State;
+}
+
+/** Why a state file cannot be used. */
+type StateFileFault = 'missing' | 'damaged' | 'of-other-data';
+
+export class DiskStateFile<State> implements StateFile<State> {
+  readonly #format: StateFormat<State>;
+  readonly #handle: FileHandle;
+  readonly #dataId: string;
+  #sequence: bigint;
+  #state: State;
+
+  private constructor(
+    format: StateFormat<State>,
+    handle: FileHandle,
+    { sequence, dataId, state }: Slot<State>,
+  ) {
+    this.#format = format;
+    this.#handle = handle;
+    this.#dataId = dataId;
+    this.#sequence = sequence;
+    this.#state = state;
+  }
+
+  /** Creates the file. It is durable when this returns, its name once the folder is flushed. */
+  static create<State>(
+    format: StateFormat<State>,
+    path: string,
+    dataId: string,
+    state: State,
+  ): void {
+    const bytes = Buffer.alloc(2 * format.slotBytes);
+    bytes.set(encodeSlot(format, { sequence: 2n, dataId, state }));
+    writeFileSync(path, bytes, { flag: 'wx', flush: true });
+  }
+
+  /** Opens the state file of some data, or says what is wrong with it. */
+  static async open<State>(
+    format: StateFormat<State>,
+    path: string,
+    dataId: string,
+  ): Promise<DiskStateFile<State> | StateFileFault> {
+    const newest = readNewest(format, path);
+    if (typeof newest === 'string') return newest;
+    if (newest.dataId !== dataId) return 'of-other-data';
+    return new DiskStateFile(format, await open(path, 'r+'), newest);
+  }
+
+  /** The state in a file, whatever data it belongs to, if it can be read. */
+  static salvage<State>(
+    format: StateFormat<State>,
+    path: string,
+  ): Pick<Slot<State>, 'dataId' | 'state'> | undefined {
+    const newest = readNewest(format, path);
+    return typeof newest === 'string' ? undefined : newest;
+  }
+
+  read(): State {
+    return this.#state;
+  }
+
+  async write(state: State): Promise<void> {
+    const sequence = this.#sequence + 1n;
+    const bytes = encodeSlot(this.#format, { sequence, dataId: this.#dataId, state });
+    const position = Number(sequence % 2n) * this.#format.slotBytes;
+    const { bytesWritten } = await this.#handle.write(bytes, 0, bytes.length, position);
+    if (bytesWritten !== bytes.length) throw new Error('the disk took only a part of the state');
+    await this.#handle.datasync();
+    this.#sequence = sequence;
+    this.#state = state;
+  }
+
+  async close(): Promise<void> {
+    await this.#handle.close();
+  }
+}
+
+function encodeSlot<State>(
+  { encode, slotBytes }: StateFormat<State>,
+  { sequence, dataId, state }: Slot<State>,
+): Buffer {
+  const payload = encode(state);
+  assert(headerBytes + payload.length <= slotBytes, 'a state fits into its slot');
+  const bytes = Buffer.alloc(headerBytes + payload.length);
+  bytes.writeUInt32LE(magic, 0);
+  bytes.writeBigUInt64LE(sequence, 8);
+  bytes.write(dataId, 16, 'hex');
+  bytes.writeUInt32LE(payload.length, 32);
+  bytes.set(payload, headerBytes);
+  bytes.writeUInt32LE(checksum(bytes.subarray(8)), 4);
+  return bytes;
+}
+
+function decodeSlot<State>(
+  { decode }: StateFormat<State>,
+  slot: Uint8Array,
+): Slot<State> | undefined {
+  const buffer = asBuffer(slot);
+  if (buffer.length < headerBytes || buffer.readUInt32LE(0) !== magic) return undefined;
+  const end = headerBytes + buffer.readUInt32LE(32);
+  if (end > buffer.length || checksum(buffer.subarray(8, end)) !== buffer.readUInt32LE(4)) {
+    return undefined;
+  }
+  const decoded = decode(buffer.subarray(headerBytes, end));
+  if (decoded === undefined) return undefined;
+  const dataId = formatHex(buffer.subarray(16, 32));
+  return { sequence: buffer.readBigUInt64LE(8), dataId, ...decoded };
+}
+
+/** The newer intact slot. */
+function readNewest<State>(
+  format: StateFormat<State>,
+  path: string,
+): Slot<State> | 'missing' | 'damaged' {
+  const { slotBytes } = format;
+  if (!existsSync(path)) return 'missing';
+  const bytes = readFileSync(path);
+  const slots = [bytes.subarray(0, slotBytes), bytes.subarray(slotBytes)].flatMap(
+    (slot) => decodeSlot(format, slot) ?? [],
+  );
+  const [newest] = slots.sort((left, right) => (left.sequence > right.sequence ? -1 : 1));
+  // A shorter file has lost its reserved space.
+  return newest === undefined || bytes.length !== 2 * slotBytes ? 'damaged' : newest;
+}

@@ -1,0 +1,133 @@
+import { assert } from '../../../base/assert.ts';
+import { asBuffer, decodeText, encodeText, formatHex } from '../../../base/bytes.ts';
+import { noTokens, TokenSet, tokenSetBytes } from '../../../model/token-set.ts';
+import type { StateFormat } from './disk-state-file.ts';
+
+/**
+ * The few facts that must survive any end of the process, and their encoding. They are small,
+ * change often, and must be writable while the disk is full, so they live in a file of their own
+ * ({@link StateFile}) and not with the data.
+ */
+export interface NodeState {
+  /** No version was made above this hybrid clock value. */
+  readonly ceiling: bigint;
+  /** Tokens whose writes this node may be coordinating. */
+  readonly writing: TokenSet;
+  /** By node: the tokens of which it may lack a write for which nobody keeps a hint. */
+  readonly dirty: ReadonlyMap<string, TokenSet>;
+  /** Whether the process ended after all its writes. */
+  readonly isClean: boolean;
+  readonly provenance: Provenance;
+}
+
+/**
+ * Where the data comes from, as its node tells its peers. It belongs to the data, not to the node.
+ */
+export interface Provenance {
+  /** The random identity of the cluster, 32 hexadecimal digits; empty until it has joined one. */
+  readonly clusterId: string;
+  /** The ids of the data that this one replaced, the latest last. */
+  readonly replaced: readonly string[];
+  /** The last marks given to this data, the latest last: 64 bits each. */
+  readonly marks: readonly bigint[];
+}
+
+/** The provenance of new data. */
+export const noProvenance: Provenance = { clusterId: '', replaced: [], marks: [] };
+
+/** How many ids and marks are kept. */
+export const replacedMax = 64;
+export const marksMax = 64;
+
+/** The state of a node that has never done anything. */
+export const initialNodeState: NodeState = {
+  ceiling: 0n,
+  writing: noTokens,
+  dirty: new Map(),
+  isClean: true,
+  provenance: noProvenance,
+};
+
+/** Before the targets: ceiling, whether it is clean, the tokens, the number of targets. */
+const fixedBytes = 8 + 1 + tokenSetBytes + 2;
+const idBytes = 16;
+const markBytes = 8;
+
+/** The bytes of a state, at most 27 KiB with 256 nodes. */
+export function encodeNodeState(state: NodeState): Uint8Array {
+  const fixed = Buffer.alloc(fixedBytes);
+  fixed.writeBigUInt64LE(state.ceiling, 0);
+  fixed.writeUInt8(state.isClean ? 1 : 0, 8);
+  fixed.set(state.writing.toBytes(), 9);
+  const targets = [...state.dirty].filter(([, tokens]) => !tokens.isEmpty);
+  fixed.writeUInt16LE(targets.length, 9 + tokenSetBytes);
+  const parts = targets.flatMap(([target, tokens]) => {
+    const name = encodeText(target);
+    return [Uint8Array.of(name.length), name, tokens.toBytes()];
+  });
+  return Buffer.concat([fixed, ...parts, encodeProvenance(state.provenance)]);
+}
+
+/** The cluster's id, the replaced ids after their number, and the marks after theirs. */
+function encodeProvenance({ clusterId, replaced, marks }: Provenance): Uint8Array {
+  const ids = [clusterId.padStart(2 * idBytes, '0'), ...replaced].map((id) => {
+    const bytes = Buffer.from(id, 'hex');
+    assert(bytes.length === idBytes, 'an id has 32 hexadecimal digits');
+    return bytes;
+  });
+  const [own = Buffer.alloc(idBytes), ...others] = ids;
+  const markList = Buffer.alloc(marks.length * markBytes);
+  for (const [index, mark] of marks.entries()) markList.writeBigUInt64LE(mark, index * markBytes);
+  const counts = [Uint8Array.of(others.length), Uint8Array.of(marks.length)] as const;
+  return Buffer.concat([own, counts[0], ...others, counts[1], markList]);
+}
+
+function decodeProvenance(buffer: Buffer): Provenance | undefined {
+  const idsEnd = idBytes + 1 + (buffer[idBytes] ?? 0) * idBytes;
+  const marksAt = idsEnd + 1;
+  if (buffer.length !== marksAt + (buffer[idsEnd] ?? 0) * markBytes) return undefined;
+  const replaced: string[] = [];
+  for (let at = idBytes + 1; at < idsEnd; at += idBytes) {
+    replaced.push(formatHex(buffer.subarray(at, at + idBytes)));
+  }
+  const marks: bigint[] = [];
+  for (let at = marksAt; at < buffer.length; at += markBytes)
+    marks.push(buffer.readBigUInt64LE(at));
+  const clusterId = formatHex(buffer.subarray(0, idBytes));
+  return { clusterId: /^0+$/.test(clusterId) ? '' : clusterId, replaced, marks };
+}
+
+/** The state from {@link encodeNodeState}, or `undefined` if the bytes are anything else. */
+export function decodeNodeState(bytes: Uint8Array): NodeState | undefined {
+  const buffer = asBuffer(bytes);
+  if (buffer.length < fixedBytes) return undefined;
+  const dirty = new Map<string, TokenSet>();
+  let offset = fixedBytes;
+  for (let left = buffer.readUInt16LE(9 + tokenSetBytes); left > 0; left--) {
+    const nameEnd = offset + 1 + (buffer[offset] ?? 0);
+    const end = nameEnd + tokenSetBytes;
+    const target = decodeText(buffer.subarray(offset + 1, nameEnd));
+    if (end > buffer.length || target === undefined) return undefined;
+    dirty.set(target, TokenSet.fromBytes(buffer.subarray(nameEnd, end)));
+    offset = end;
+  }
+  const provenance = decodeProvenance(buffer.subarray(offset));
+  if (provenance === undefined) return undefined;
+  return {
+    ceiling: buffer.readBigUInt64LE(0),
+    writing: TokenSet.fromBytes(buffer.subarray(9, 9 + tokenSetBytes)),
+    dirty,
+    isClean: buffer[8] === 1,
+    provenance,
+  };
+}
+
+/** How a node's state is kept on disk. */
+export const nodeStateFormat: StateFormat<NodeState> = {
+  slotBytes: 32 * 1024,
+  encode: encodeNodeState,
+  decode: (bytes) => {
+    const state = decodeNodeState(bytes);
+    return state && { state };
+  },
+};

@@ -1,0 +1,27 @@
+import { encodeText } from '../../../base/bytes.ts';
+import type { Change, Tables } from '../tables/tables.ts';
+
+const row = { table: 'meta', key: encodeText('restoring') } as const;
+
+/**
+ * Marks data that was restored from a snapshot until the cluster has recorded the restore in its
+ * ring, so that a restart resumes the restore. Only the presence of the row matters.
+ */
+export class RestoreMarker {
+  /** The change that sets the marker. */
+  static readonly change: Change = { ...row, value: Uint8Array.of(1) };
+  readonly #tables: Tables;
+
+  constructor(tables: Tables) {
+    this.#tables = tables;
+  }
+
+  get isSet(): boolean {
+    return this.#tables.get(row.table, row.key) !== undefined;
+  }
+
+  /** Clears the marker. If the disk is full it stays set, and the next start clears it. */
+  clear(): Promise<void> {
+    return this.#tables.write([{ ...row, value: undefined }]).catch(() => undefined);
+  }
+}

@@ -1,0 +1,96 @@
+import { appendFileSync, statfsSync, statSync } from 'node:fs';
+import type { Clock, Timer } from '../../../runtime/clock.ts';
+
+/** Page usage of a database file. */
+export interface PageUsage {
+  /** Offset of the end of the last page that the database has allocated. */
+  readonly allocatedBytes: number;
+  /** Size of the allocated pages that hold no data and can be reused. */
+  readonly reusableBytes: number;
+}
+
+/** Tells a node when to accept only deletes. */
+export interface SpaceAlarm {
+  /** Whether only the reserve is left. */
+  readonly isRaised: boolean;
+  onChange(listener: () => void): void;
+}
+
+const mebibyte = 1024 * 1024;
+const reserveBytesMax = 64 * mebibyte;
+/** With more free space than this, preallocation would only add I/O. */
+const preallocateBelowBytes = 4_096 * mebibyte;
+/** Generous estimate of the file growth that one checkpoint of a full journal causes. */
+const checkpointBytes = 32 * mebibyte;
+const checkIntervalMs = 1_000;
+
+/**
+ * Keeps enough space for deletes when a disk fills up.
+ *
+ * A copy-on-write database needs new pages even to delete. The reserve, an eighth of the file system and at most
+ * 64 MiB, is preallocated at the end of the data file, where no other process can take it. The alarm is raised when
+ * little more than the reserve is available. It clears when deletes have freed pages in the file, or when the file
+ * system has space again.
+ */
+export class DiskReserve implements SpaceAlarm {
+  readonly #clock: Clock;
+  readonly #path: string;
+  readonly #usage: () => PageUsage;
+  readonly #listeners: (() => void)[] = [];
+  #timer: Timer | undefined;
+  #isRaised = false;
+  #isNearlyFull = false;
+
+  constructor(clock: Clock, path: string, usage: () => PageUsage) {
+    this.#clock = clock;
+    this.#path = path;
+    this.#usage = usage;
+  }
+
+  get isRaised(): boolean {
+    return this.#isRaised;
+  }
+
+  /** Whether the next checkpoint might need the reserve. */
+  get isNearlyFull(): boolean {
+    return this.#isNearlyFull;
+  }
+
+  onChange(listener: () => void): void {
+    this.#listeners.push(listener);
+  }
+
+  /** Replenishes the reserve and updates the alarm, now and then every second until {@link stop}. */
+  check(): void {
+    this.stop();
+    this.#timer = this.#clock.schedule(checkIntervalMs, () => this.check());
+    const wasRaised = this.#isRaised;
+    try {
+      this.#measure();
+    } catch {
+      // Another process took the space first, or the disk is failing. The next commit reports either case.
+    }
+    if (this.#isRaised !== wasRaised) for (const listener of this.#listeners) listener();
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+  }
+
+  #measure(): void {
+    const { blocks, bavail, bsize } = statfsSync(this.#path);
+    const freeBytes = bavail * bsize;
+    const reserveBytes = Math.min(reserveBytesMax, Math.floor(blocks / 8) * bsize);
+    const { allocatedBytes, reusableBytes } = this.#usage();
+    const preallocatedBytes = Math.max(0, statSync(this.#path).size - allocatedBytes);
+    const growthBytes = freeBytes + preallocatedBytes;
+    // Reusable pages do not count here: they may be too fragmented for large values.
+    this.#isNearlyFull = blocks > 0 && growthBytes < reserveBytes + checkpointBytes;
+    this.#isRaised = growthBytes + reusableBytes < reserveBytes * (this.#isRaised ? 1.5 : 1.25);
+    const missingBytes = Math.min(reserveBytes - preallocatedBytes, freeBytes);
+    if (missingBytes > 0 && freeBytes < preallocateBelowBytes) {
+      // An append cannot overwrite the pages of a concurrent commit.
+      appendFileSync(this.#path, Buffer.alloc(missingBytes));
+    }
+  }
+}

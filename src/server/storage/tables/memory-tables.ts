@@ -1,0 +1,129 @@
+import { assert } from '../../../base/assert.ts';
+import { bytesToMapKey } from '../../../base/bytes.ts';
+import type { KeyRange } from '../../../model/key-range.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import { GroupCommit } from './group-commit.ts';
+import { emptySortedMap, entriesWithin, type SortedMap } from './sorted-map.ts';
+import {
+  type Change,
+  checkChanges,
+  collectKeys,
+  collectRange,
+  type Entry,
+  type RangeSlice,
+  type StateListener,
+  scanByVisits,
+  type TableName,
+  type Tables,
+  type TablesState,
+  tableNames,
+} from './tables.ts';
+
+/**
+ * Tables in memory, for nodes without a disk, tests and the simulator: durable here means settled.
+ * The flush is passed in, so that a test decides how long it takes and how it fails.
+ */
+export interface MemoryTablesOptions {
+  /** Waits as long as a disk would, and rejects as it would; without it a flush takes no time. */
+  readonly flush?: (changes: readonly Change[]) => Promise<void>;
+  /** Closed tables whose contents these take over, like a disk that is opened again. */
+  readonly from?: MemoryTables;
+}
+
+type Maps = ReadonlyMap<TableName, SortedMap<Uint8Array>>;
+
+export class MemoryTables implements Tables {
+  readonly #maps: Maps;
+  readonly #commits: GroupCommit;
+
+  constructor(components: { readonly clock: Clock }, options: MemoryTablesOptions = {}) {
+    this.#maps = options.from === undefined ? emptyMaps() : options.from.#maps;
+    const flush = options.flush ?? (() => Promise.resolve());
+    this.#commits = new GroupCommit(components, {
+      commit: async (changes) => {
+        // Changes made to them during the flush must not reach the disk.
+        const begun = changes.map((change) => ({ ...change }));
+        await flush(begun);
+        this.#apply(begun);
+      },
+      probe: () => flush([]),
+    });
+  }
+
+  get state(): TablesState {
+    return this.#commits.state;
+  }
+
+  onState(listener: StateListener): void {
+    this.#commits.onState(listener);
+  }
+
+  get(table: TableName, key: Uint8Array): Uint8Array | undefined {
+    const value = this.view(table, key);
+    return value === undefined ? undefined : new Uint8Array(value);
+  }
+
+  view(table: TableName, key: Uint8Array): Uint8Array | undefined {
+    return this.#map(table).get(bytesToMapKey(key));
+  }
+
+  range(table: TableName, slice: RangeSlice): readonly Entry[] {
+    return collectRange(this, table, slice);
+  }
+
+  scan(table: TableName, start: Uint8Array, visit: (entry: Entry) => boolean): void {
+    scanByVisits(this, table, start, visit);
+  }
+
+  visit(
+    table: TableName,
+    range: KeyRange,
+    isReverse: boolean,
+    visit: (key: Uint8Array, value: Uint8Array) => boolean,
+  ): void {
+    for (const [key, value] of entriesWithin(this.#map(table), range, isReverse)) {
+      if (!visit(key, value)) break;
+    }
+  }
+
+  keys(table: TableName, range: KeyRange, limit: number, isReverse = false): readonly Uint8Array[] {
+    return collectKeys(this, table, { range, limit, isReverse });
+  }
+
+  count(table: TableName): number {
+    return this.#map(table).size;
+  }
+
+  write(changes: readonly Change[], onBegin?: () => void, isPatient?: boolean): Promise<void> {
+    checkChanges(changes);
+    return this.#commits.write(changes, onBegin, isPatient);
+  }
+
+  writeNow(changes: readonly Change[]): void {
+    checkChanges(changes);
+    this.#commits.check();
+    this.#apply(changes);
+  }
+
+  close(): Promise<void> {
+    return this.#commits.close();
+  }
+
+  #apply(changes: readonly Change[]): void {
+    for (const { table, key, value } of changes) {
+      const map = this.#map(table);
+      if (value === undefined) map.delete(bytesToMapKey(key));
+      else map.set(bytesToMapKey(key), new Uint8Array(value));
+    }
+  }
+
+  #map(table: TableName) {
+    const map = this.#maps.get(table);
+    assert(map !== undefined, 'every table has its map');
+    return map;
+  }
+}
+
+function emptyMaps(): Maps {
+  return new Map(tableNames.map((name) => [name, emptySortedMap()]));
+}

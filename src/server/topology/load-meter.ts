@@ -1,0 +1,110 @@
+import { keyAfter } from '../../base/bytes.ts';
+import { Pause, restAfter } from '../process/pause.ts';
+import { tokenCount } from '../../model/partitioner.ts';
+import { type Load, packLoads } from '../ring/token-loads.ts';
+import type { NodeContext } from '../protocol/node-context.ts';
+import type { Storage } from '../storage/records/storage.ts';
+
+/**
+ * Knows how many keys and bytes this node has of each token, and how often clients have lately called it for
+ * each. `quorate ring balance` goes by that.
+ *
+ * Keys are counted in the background, when their number has changed by a quarter, and once an hour: a million takes
+ * half a second of processor time, spread over five. Calls fade: after ten minutes they count half.
+ */
+export interface LoadMeterContext extends NodeContext {
+  readonly coordinator: { readonly calls: ArrayLike<number> };
+  readonly storage: Pick<Storage, 'entryCount' | 'skim'>;
+}
+
+const lookEveryMs = 5_000;
+const halfLifeMs = 10 * 60 * 1_000;
+const fading = 0.5 ** (lookEveryMs / halfLifeMs);
+const countEveryMs = 60 * 60 * 1_000;
+const changeMax = 0.25;
+const keysAtOnce = 2_048;
+const patience = 9;
+
+export class LoadMeter {
+  readonly #context: LoadMeterContext;
+  readonly #pause: Pause;
+  #running: Promise<void> | undefined;
+  #sizes: readonly Omit<Load, 'calls'>[] = sizesOfNothing();
+  #entries = 0;
+  #countedAtMs = Number.NEGATIVE_INFINITY;
+  #calls: readonly number[] = Array<number>(tokenCount).fill(0);
+  #callsBefore: readonly number[] = this.#calls;
+  #packed = packLoads([]);
+
+  constructor(context: LoadMeterContext) {
+    this.#context = context;
+    this.#pause = new Pause(context.clock);
+  }
+
+  /** For `unpackLoads`. */
+  get packed(): Uint8Array {
+    return this.#packed;
+  }
+
+  start(): void {
+    this.#running = this.#run();
+  }
+
+  /** Settles when nothing is under way. */
+  async stop(): Promise<void> {
+    this.#pause.end();
+    await this.#running;
+  }
+
+  async #run(): Promise<void> {
+    while (!this.#pause.isEnded) {
+      if (this.#isOutdated()) await this.#count();
+      const calls = Array.from(this.#context.coordinator.calls);
+      this.#calls = this.#calls.map((faded, token) => {
+        return faded * fading + (calls[token] ?? 0) - (this.#callsBefore[token] ?? 0);
+      });
+      this.#callsBefore = calls;
+      this.#packed = packLoads(
+        this.#sizes.map((size, token) => ({ ...size, calls: this.#calls[token] ?? 0 })),
+      );
+      await this.#pause.rest(lookEveryMs);
+    }
+  }
+
+  #isOutdated(): boolean {
+    const { clock, storage } = this.#context;
+    const change = Math.abs(storage.entryCount() - this.#entries);
+    const isOld = clock.monotonicMs() >= this.#countedAtMs + countEveryMs;
+    return isOld || change > this.#entries * changeMax;
+  }
+
+  async #count(): Promise<void> {
+    const { clock, ring, storage } = this.#context;
+    const { partitioner } = ring.current;
+    const sizes = sizesOfNothing();
+    this.#entries = storage.entryCount();
+    for (let start: Uint8Array | undefined = new Uint8Array(); start && !this.#pause.isEnded; ) {
+      const beganMs = clock.monotonicMs();
+      let passed = 0;
+      let next: Uint8Array | undefined;
+      storage.skim({ start, end: undefined }, (key, record) => {
+        const size = sizes[partitioner.tokenOf(key)];
+        if (size !== undefined) {
+          size.keys++;
+          size.bytes += key.length + record.length;
+        }
+        if (++passed < keysAtOnce) return true;
+        next = keyAfter(key);
+        return false;
+      });
+      start = next;
+      await restAfter(clock, beganMs, patience);
+    }
+    this.#sizes = sizes;
+    this.#countedAtMs = clock.monotonicMs();
+  }
+}
+
+function sizesOfNothing() {
+  return Array.from({ length: tokenCount }, () => ({ keys: 0, bytes: 0 }));
+}

@@ -1,0 +1,128 @@
+import { decodeText } from '../base/bytes.ts';
+import type { NodeAddress } from '../model/node-address.ts';
+import type { Ring } from '../model/ring.ts';
+import { ringOfOrigin } from '../model/ring-origin.ts';
+import { silentLogger } from '../runtime/logger.ts';
+import type { ServerAddress } from './connection.ts';
+import { memberPath, membersPath } from './paths.ts';
+import type { KeeperComponents } from './session-keeper.ts';
+import {
+  type ClusterStatus,
+  decodeMember,
+  decodeStatus,
+  ringPath,
+  statusPath,
+} from './znode-data.ts';
+import { ZookeeperError } from './zookeeper-error.ts';
+import { ZookeeperSession } from './zookeeper-session.ts';
+
+/**
+ * A cluster as ZooKeeper lists it, for clients that look for its nodes. It only reads, because a
+ * client must not create the root of a cluster that does not exist. Each reading opens a session
+ * and closes it again, so that nothing runs in between.
+ */
+export interface ClusterListing {
+  /** Whether the root exists. */
+  readonly hasRoot: boolean;
+  /** `undefined` if it is missing or not written by Quorate. */
+  readonly status: ClusterStatus['state'] | undefined;
+  /**
+   * The registered nodes, by name, without those whose registration cannot be read. A dead node is
+   * listed until its session times out.
+   */
+  readonly nodes: readonly NodeAddress[];
+}
+
+export interface ClusterDirectoryOptions {
+  readonly servers: readonly ServerAddress[];
+  readonly root: string;
+}
+
+type Query<Result> = (session: ZookeeperSession) => Promise<Result>;
+
+/** Short, since all servers are tried within half of it. */
+const sessionTimeoutMs = 3_000;
+
+export class ClusterDirectory {
+  readonly #components: Omit<KeeperComponents, 'logger'>;
+  readonly #options: ClusterDirectoryOptions;
+
+  constructor(components: Omit<KeeperComponents, 'logger'>, options: ClusterDirectoryOptions) {
+    this.#components = components;
+    this.#options = options;
+  }
+
+  /**
+   * Reads the current list; closing the session may take 1 s more.
+   *
+   * @returns `undefined` if no server answers within `timeoutMs`.
+   * @throws ZookeeperError if the server refuses to answer.
+   */
+  read(timeoutMs: number): Promise<ClusterListing | undefined> {
+    return this.#query(timeoutMs, list);
+  }
+
+  /** The cluster's first ring; `undefined` if the root has none or no server responds in time. */
+  readFirstRing(timeoutMs: number): Promise<Ring | undefined> {
+    return this.#query(timeoutMs, async (session) => {
+      const znode = await session.get(ringPath);
+      return znode && ringOfOrigin(decodeText(znode.data) ?? '');
+    });
+  }
+
+  async #query<Result>(timeoutMs: number, query: Query<Result>): Promise<Result | undefined> {
+    const session = new ZookeeperSession(
+      { ...this.#components, logger: silentLogger },
+      { ...this.#options, sessionTimeoutMs },
+    );
+    try {
+      return await this.#readWith(session, timeoutMs, query);
+    } finally {
+      await session.stop();
+    }
+  }
+
+  #readWith<Result>(
+    session: ZookeeperSession,
+    timeoutMs: number,
+    query: Query<Result>,
+  ): Promise<Result | undefined> {
+    return new Promise((resolve, reject) => {
+      const timer = this.#components.clock.schedule(timeoutMs, () => resolve(undefined));
+      const onFailure = (error: unknown) => {
+        // Without an answer the session reconnects, and everything is read again.
+        if (error instanceof ZookeeperError && !error.isAnswer) return;
+        timer.cancel();
+        reject(error);
+      };
+      session.onState(({ state }) => {
+        if (state !== 'connected') return;
+        query(session).then((result) => {
+          timer.cancel();
+          resolve(result);
+        }, onFailure);
+      });
+      session.start();
+    });
+  }
+}
+
+async function list(session: ZookeeperSession): Promise<ClusterListing> {
+  const [root, status, names = []] = await Promise.all([
+    session.exists('/'),
+    session.get(statusPath),
+    session.children(membersPath),
+  ]);
+  const nodes = await Promise.all([...names].sort().map((name) => readNode(session, name)));
+  return {
+    hasRoot: root !== undefined,
+    status: status && decodeStatus(status.data)?.state,
+    nodes: nodes.filter((node) => node !== undefined),
+  };
+}
+
+async function readNode(session: ZookeeperSession, name: string): Promise<NodeAddress | undefined> {
+  const znode = await session.get(memberPath(name));
+  const record = znode && decodeMember(znode.data);
+  return record && { name, host: record.host, port: record.port };
+}

@@ -1,0 +1,280 @@
+import { connect as connectSocket } from 'node:net';
+import {
+  type ACL,
+  type Client,
+  type ClientCallback,
+  type ClientOperationResult,
+  type ClientSocket,
+  type ClientStat,
+  createClient,
+} from 'node-zookeeper-client';
+import { asBuffer } from '../base/bytes.ts';
+import { systemResolver } from '../runtime/host-resolver.ts';
+import {
+  accessOf,
+  anyVersion,
+  describeFailed,
+  fromClientStat,
+  fromLong,
+  toLong,
+  toModeNumber,
+  toTransaction,
+} from './client-values.ts';
+import type {
+  ConnectionListener,
+  ConnectionRequest,
+  ServerAddress,
+  Stat,
+  ZnodeMode,
+  ZnodeOperation,
+  ZookeeperConnection,
+} from './connection.ts';
+import { ZookeeperError } from './zookeeper-error.ts';
+
+/**
+ * Uses one client object of node-zookeeper-client for exactly one TCP connection, and works around
+ * the client's bugs. Used as documented, the client has these:
+ *
+ * - half a frame in its buffer survives a reconnect, so that it misreads the first reply and never
+ *   connects again: here each connection has a new client object;
+ * - its data handler throws on error codes and events that it does not know (a session that has
+ *   moved is enough), which ends the process: here that is caught, and ends the connection;
+ * - it handles many frames in one chunk by recursion: here by a loop;
+ * - calls that are queued when the session ends never call back: here all open calls fail at once;
+ * - `close()` throws before there is a socket, and waits for ever for a server that hangs: here
+ *   `destroy()` needs no server;
+ * - a transaction takes version 0 for "any version": here versions are set afterwards;
+ * - it splits addresses at colons: here it never sees them;
+ * - 64-bit numbers are Buffers, which `===` never finds equal: here they are bigints.
+ *
+ * There are no timeouts here. The caller destroys a connection that takes too long.
+ */
+const expiredState = 'EXPIRED';
+const connectedState = 'SYNC_CONNECTED';
+const connectingNumber = 1;
+const sessionExpiredNumber = -112;
+
+/** Opens a TCP connection to a server. */
+export type OpenSocket = (server: ServerAddress) => ClientSocket;
+
+const openTcpSocket: OpenSocket = ({ host, port }) =>
+  connectSocket({ host, port, noDelay: true, lookup: systemResolver.socketLookup(lookupMsMax) });
+
+/** A slower lookup fails this connection attempt and serves a later one. */
+const lookupMsMax = 1_000;
+
+/**
+ * Makes connections that use the real client.
+ *
+ * @param openSocket TCP by default; tests pass their own.
+ * @param auth `user:password`, without which nobody can change the znodes created here. By default
+ * anyone can. Anyone can read them in any case.
+ */
+export function clientConnections(openSocket: OpenSocket = openTcpSocket, auth?: string) {
+  return (request: ConnectionRequest, listener: ConnectionListener): ZookeeperConnection =>
+    new ClientConnection(openSocket, auth, request, listener);
+}
+
+class ClientConnection implements ZookeeperConnection {
+  readonly #openSocket: OpenSocket;
+  readonly #request: ConnectionRequest;
+  readonly #listener: ConnectionListener;
+  readonly #client: Client;
+  readonly #access: ACL[];
+  /** Makes the open calls fail. */
+  readonly #open = new Set<(error: ZookeeperError) => void>();
+  readonly #onNodeEvent = ({ path }: { path: string }) => this.#tellChange('node', path);
+  readonly #onChildrenEvent = ({ path }: { path: string }) => this.#tellChange('children', path);
+  #hasEnded = false;
+
+  constructor(
+    openSocket: OpenSocket,
+    auth: string | undefined,
+    request: ConnectionRequest,
+    listener: ConnectionListener,
+  ) {
+    this.#openSocket = openSocket;
+    this.#request = request;
+    this.#listener = listener;
+    const { resume, sessionTimeoutMs } = request;
+    this.#client = createClient('none', {
+      sessionTimeout: sessionTimeoutMs,
+      retries: 0,
+      ...(resume && { sessionId: toLong(resume.sessionId), sessionPassword: resume.password }),
+    });
+    this.#access = accessOf(auth !== undefined);
+    if (auth !== undefined) this.#client.addAuthInfo('digest', Buffer.from(auth));
+    this.#takeOverSocket();
+    if (resume) this.#client.connectionManager.zxid = toLong(resume.lastZxid);
+    this.#client.on('state', (state: { readonly name: string }) => this.#onClientState(state.name));
+    this.#client.connect();
+  }
+
+  get lastZxid(): bigint {
+    return fromLong(this.#client.connectionManager.zxid);
+  }
+
+  async create(path: string, data: Uint8Array, mode: ZnodeMode): Promise<string> {
+    const [created] = await this.#call<[string]>(
+      (done) => this.#client.create(path, asBuffer(data), this.#access, toModeNumber(mode), done),
+      () => path,
+    );
+    return created;
+  }
+
+  async exists(path: string, watch = false): Promise<Stat | undefined> {
+    const watcher = watch ? this.#onNodeEvent : undefined;
+    const [stat] = await this.#call<[ClientStat | null]>(
+      (done) => this.#client.exists(path, watcher, done),
+      () => path,
+    );
+    return stat === null ? undefined : fromClientStat(stat);
+  }
+
+  async get(path: string, watch: boolean): Promise<{ data: Uint8Array; stat: Stat }> {
+    const watcher = watch ? this.#onNodeEvent : undefined;
+    const [data, stat] = await this.#call<[Buffer | undefined, ClientStat]>(
+      (done) => this.#client.getData(path, watcher, done),
+      () => path,
+    );
+    return { data: data ?? new Uint8Array(), stat: fromClientStat(stat) };
+  }
+
+  async children(path: string, watch: boolean): Promise<readonly string[]> {
+    const watcher = watch ? this.#onChildrenEvent : undefined;
+    const [names] = await this.#call<[string[], ClientStat]>(
+      (done) => this.#client.getChildren(path, watcher, done),
+      () => path,
+    );
+    return names;
+  }
+
+  async set(path: string, data: Uint8Array, version = anyVersion): Promise<Stat> {
+    const [stat] = await this.#call<[ClientStat]>(
+      (done) => this.#client.setData(path, asBuffer(data), version, done),
+      () => path,
+    );
+    return fromClientStat(stat);
+  }
+
+  async delete(path: string, version = anyVersion): Promise<void> {
+    await this.#call<[]>(
+      (done) => this.#client.remove(path, version, done),
+      () => path,
+    );
+  }
+
+  async multi(operations: readonly ZnodeOperation[]): Promise<void> {
+    const transaction = toTransaction(this.#client.transaction(), this.#access, operations);
+    await this.#call<[ClientOperationResult[] | undefined]>(
+      (done) => transaction.commit(done),
+      (results) => describeFailed(operations, results),
+    );
+  }
+
+  closeSession(): void {
+    this.#contain(() => this.#client.close());
+  }
+
+  destroy(): void {
+    this.#hasEnded = true;
+    this.#client.connectionManager.socket?.destroy();
+    for (const fail of [...this.#open]) fail(new ZookeeperError('CONNECTION_LOST'));
+  }
+
+  #end(reason: 'ended' | 'expired', detail?: string): void {
+    if (this.#hasEnded) return;
+    // First, so that whoever reacts to the failing calls sees the new state.
+    queueMicrotask(() => this.#listener.onEnd(reason, detail));
+    this.destroy();
+  }
+
+  /** Opens the socket for the client, once, and catches what its handlers throw. */
+  #takeOverSocket(): void {
+    const manager = this.#client.connectionManager;
+    manager.connect = () => {
+      if (manager.socket !== undefined) return;
+      manager.setState(connectingNumber);
+      const socket = this.#openSocket(this.#request.server);
+      manager.socket = socket;
+      let lastError: string | undefined;
+      socket.on('connect', () => this.#contain(() => manager.onSocketConnected()));
+      socket.on('drain', () => this.#contain(() => manager.onSocketDrain()));
+      socket.on('error', (error) => {
+        lastError = error.message;
+      });
+      socket.on('close', () => {
+        this.#contain(() => manager.onSocketClosed());
+        this.#end('ended', lastError);
+      });
+      socket.on('data', (chunk) => this.#contain(() => manager.onSocketData(chunk)));
+    };
+    // The client calls its own handler for each further frame; this makes it a loop.
+    const handle = manager.onSocketData;
+    let isInside = false;
+    let hasMore = false;
+    manager.onSocketData = (chunk) => {
+      hasMore = true;
+      if (isInside) return;
+      isInside = true;
+      for (let next = chunk; hasMore && !this.#hasEnded; next = Buffer.alloc(0)) {
+        hasMore = false;
+        handle.call(manager, next);
+      }
+      isInside = false;
+    };
+  }
+
+  /** Catches what the client throws. After that the client cannot be trusted any more. */
+  #contain(act: () => void): void {
+    if (this.#hasEnded) return;
+    try {
+      act();
+    } catch (error: unknown) {
+      this.#end('ended', `the client threw: ${error instanceof Error ? error.message : error}`);
+    }
+  }
+
+  #onClientState(name: string): void {
+    if (this.#hasEnded) return;
+    if (name === expiredState) this.#end('expired');
+    if (name !== connectedState) return;
+    const opened = {
+      sessionId: fromLong(this.#client.getSessionId()),
+      password: this.#client.getSessionPassword(),
+      sessionTimeoutMs: this.#client.getSessionTimeout(),
+    };
+    this.#tell(() => this.#listener.onOpen(opened));
+  }
+
+  #tellChange(kind: 'node' | 'children', path: string): void {
+    this.#tell(() => this.#listener.onChange(kind, path));
+  }
+
+  /** Calls listeners outside the data handler, so that their errors are not the client's. */
+  #tell(act: () => void): void {
+    queueMicrotask(() => {
+      if (!this.#hasEnded) act();
+    });
+  }
+
+  #call<Results extends readonly unknown[]>(
+    send: (done: ClientCallback<Results>) => void,
+    describe: (...results: Results) => string,
+  ): Promise<Results> {
+    return new Promise((resolve, reject) => {
+      const fail = (error: ZookeeperError) => {
+        this.#open.delete(fail);
+        reject(error);
+      };
+      if (this.#hasEnded) return reject(new ZookeeperError('NOT_CONNECTED'));
+      this.#open.add(fail);
+      send((error, ...results) => {
+        this.#open.delete(fail);
+        if (!error) return resolve(results);
+        reject(ZookeeperError.fromNumber(error.code, describe(...results)));
+        if (error.code === sessionExpiredNumber) this.#end('expired');
+      });
+    });
+  }
+}

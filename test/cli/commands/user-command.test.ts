@@ -1,0 +1,74 @@
+import assert from 'node:assert/strict';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, it } from 'node:test';
+import { hashOf } from '../../../src/tls/secret.ts';
+import { runWords } from '../../../src/cli/framework/command-line.ts';
+import { commandLineSession } from '../../../src/cli/framework/session.ts';
+import { userCommand } from '../../../src/cli/commands/user-command.ts';
+import { temporaryFolder } from '../../support/processes.ts';
+
+describe('quorate user', () => {
+  let folder: ReturnType<typeof temporaryFolder>;
+  let path: string;
+  let printed: string[];
+  beforeEach(() => {
+    folder = temporaryFolder();
+    path = join(folder.path, 'users.txt');
+    printed = [];
+  });
+  afterEach(() => folder.remove());
+
+  const run = (line: string) =>
+    runWords(
+      ['user', ...line.split(' '), '--users', path].map((text) => ({ text, isQuoted: false })),
+      {
+        commands: [userCommand],
+        hints: [],
+        session: {
+          ...commandLineSession,
+          print: (text) => void printed.push(text),
+          say: () => undefined,
+        },
+        settings: {},
+        isConsole: false,
+      },
+    );
+
+  it('prints a new secret once, and keeps only its hash', async () => {
+    await run('add ops admin');
+    const [secret = ''] = printed;
+    assert.match(secret, /^[\w-]{32}$/);
+    const text = readFileSync(path, 'utf8');
+    assert.equal(text, `user ops admin sha256:${hashOf(secret)}\n`);
+  });
+
+  it('leaves everything else in the file as it is', async () => {
+    const before = '# who may what\nrole shop read cart:\n\nuser ada shop # certificate\n';
+    writeFileSync(path, before);
+    await run('add eve shop --certificate-only');
+    await run('list -o json');
+    assert.deepEqual(JSON.parse(printed[0] ?? ''), [
+      { name: 'ada', roles: ['shop'], hasSecret: false, read: ['cart:'], write: [] },
+      { name: 'eve', roles: ['shop'], hasSecret: false, read: ['cart:'], write: [] },
+    ]);
+    await run('remove eve');
+    assert.equal(readFileSync(path, 'utf8'), before);
+  });
+
+  it('writes nothing that nodes would refuse', async () => {
+    await run('add ada status');
+    const before = readFileSync(path, 'utf8');
+    for (const [line, reason] of [
+      ['add ada admin', /users\.txt:2: ada has a line already/],
+      ['add eve boss', /users\.txt:2: there is no role "boss": use one of admin, status/],
+      ['add e/ve', /users\.txt:2: "e\/ve" cannot be a name/],
+      ['remove eve', /has no user "eve"/],
+      ['add', /a name is missing/],
+    ] as const) {
+      await assert.rejects(run(line), { code: 'CONFIGURATION', message: reason });
+    }
+    assert.equal(readFileSync(path, 'utf8'), before);
+    assert.equal(existsSync(`${path}.new`), false);
+  });
+});

@@ -1,0 +1,167 @@
+import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, it } from 'node:test';
+import { benchCommand } from '../../../src/cli/bench/bench-command.ts';
+import { clientCommands } from '../../../src/cli/commands/client-commands.ts';
+import { clusterCommand } from '../../../src/cli/commands/cluster-command.ts';
+import { defineCommand } from '../../../src/cli/framework/command.ts';
+import { runWords } from '../../../src/cli/framework/command-line.ts';
+import { describeCommand } from '../../../src/cli/framework/command-parser.ts';
+import { consoleCommand } from '../../../src/cli/console/console-command.ts';
+import { exitCodesHelp } from '../../../src/cli/framework/exit-code.ts';
+import { optional, preset, required, toggle } from '../../../src/cli/framework/flags.ts';
+import { replicaCommand } from '../../../src/cli/commands/replica-command.ts';
+import { commandLineSession } from '../../../src/cli/framework/session.ts';
+
+const zookeeper = { ...optional('a ZooKeeper', String), canBeOff: true } as const;
+
+/** Runs a line of a command that takes one flag of each kind. @returns what it received. */
+async function received(line: string, settings: Readonly<Record<string, string>> = {}) {
+  let values: unknown;
+  const command = defineCommand({
+    names: ['take', 'have'],
+    describe: 'Take things',
+    positionals: { what: required('a thing', String), more: optional('another one', String) },
+    flags: {
+      server: { ...optional('a node', String), letter: 's' },
+      zookeeper,
+      inFlight: preset('1', 'how many', Number),
+      loud: toggle('make noise'),
+    },
+    run: (given) => {
+      const { config: _config, ...others } = given as typeof given & { config?: unknown };
+      values = others;
+      return 0;
+    },
+  });
+  const words = line.split(' ').map((text) => ({ text, isQuoted: false }));
+  const session = commandLineSession;
+  await runWords(words, { commands: [command], hints: [], session, settings, isConsole: false });
+  return values;
+}
+
+const plain = {
+  what: 'it',
+  more: undefined,
+  server: undefined,
+  zookeeper: undefined,
+  inFlight: 1,
+  loud: false,
+};
+
+describe('a command line', () => {
+  it('takes flags in each spelling, before and after the command', async () => {
+    assert.deepEqual(await received('take it'), plain);
+    for (const flag of ['--in-flight 5', '--in-flight=5', '--inFlight 5']) {
+      assert.deepEqual(await received(`have it ${flag}`), { ...plain, inFlight: 5 }, flag);
+    }
+    for (const flag of ['-s a:1', '-sa:1', '-s=a:1', '--server a:1']) {
+      assert.deepEqual(await received(`take ${flag} it`), { ...plain, server: 'a:1' }, flag);
+      assert.deepEqual(await received(`${flag} take it`), { ...plain, server: 'a:1' }, flag);
+    }
+    assert.deepEqual(await received('take --loud it'), { ...plain, loud: true });
+    assert.deepEqual(await received('take --loud true'), { ...plain, loud: true, what: 'true' });
+  });
+
+  it('takes everything after -- as it is', async () => {
+    assert.deepEqual(await received('take -- --loud -h'), { ...plain, what: '--loud', more: '-h' });
+  });
+
+  it('takes what was typed before the environment, and that before a file', async () => {
+    const folder = mkdtempSync(join(tmpdir(), 'quorate-settings-'));
+    const config = join(folder, 'settings.json');
+    writeFileSync(config, JSON.stringify({ 'in-flight': 7, loud: true, zookeeper: 'file:1' }));
+    try {
+      const found = { ...plain, inFlight: 7, loud: true };
+      assert.deepEqual(await received(`take it --config ${config}`), {
+        ...found,
+        zookeeper: 'file:1',
+      });
+      // Who names a node does not want the ZooKeeper of a weaker source.
+      const settings = { config, server: 'env:1', loud: 'false' };
+      const mixed = { ...plain, inFlight: 7, server: 'env:1' };
+      assert.deepEqual(await received('take it', settings), mixed);
+      assert.deepEqual(await received('take it --in-flight 2', settings), {
+        ...mixed,
+        inFlight: 2,
+      });
+      const typed = await received('take it --zookeeper typed:1 --no-loud', settings);
+      assert.deepEqual(typed, { ...plain, inFlight: 7, zookeeper: 'typed:1' });
+    } finally {
+      rmSync(folder, { recursive: true });
+    }
+  });
+
+  it('takes words as they are: with quotes, numbers, dots and nothing at all', async () => {
+    assert.deepEqual(await received(`take "it" 007 -s "a"`), {
+      ...plain,
+      what: '"it"',
+      more: '007',
+      server: '"a"',
+    });
+    assert.deepEqual(await received('take - false --server='), {
+      ...plain,
+      what: '-',
+      more: 'false',
+      server: '',
+    });
+    assert.deepEqual(await received('take a.b 1e3 --loud -s a -s 0x10'), {
+      ...plain,
+      what: 'a.b',
+      more: '1e3',
+      server: '0x10',
+      loud: true,
+    });
+  });
+
+  it('takes no flag of yargs, nor a name that yargs uses itself', async () => {
+    for (const word of ['--version', '--_', '--$0', '--__proto__', '-_', '--no-more']) {
+      await assert.rejects(received(`take it ${word}`), { message: /^-.* is not a flag/ }, word);
+    }
+  });
+
+  it('turns off what the environment turns on', async () => {
+    const settings = { zookeeper: 'env:1', loud: 'true' };
+    assert.deepEqual(await received('take it --no-zookeeper --no-loud', settings), plain);
+  });
+});
+
+const allCommands = [
+  ...[clusterCommand, replicaCommand, consoleCommand, benchCommand],
+  ...clientCommands,
+];
+
+describe('the help', () => {
+  it('lists the commands within 80 columns', async () => {
+    const lines: string[] = [];
+    const session = { ...commandLineSession, print: (text: string) => void lines.push(text) };
+    const init = { commands: allCommands, hints: exitCodesHelp, session, settings: {} };
+    await runWords([{ text: 'help', isQuoted: false }], { ...init, isConsole: false });
+    assert.ok(lines.length > allCommands.length);
+    assert.deepEqual(
+      lines.filter(({ length }) => length > 80),
+      [],
+    );
+  });
+
+  it('of a command has examples that can be copied from a terminal of 80 columns', async () => {
+    const { columns } = process.stdout;
+    process.stdout.columns = 80;
+    try {
+      for (const command of allCommands) {
+        const help = await describeCommand(command, 'quorate ');
+        for (const [line] of command.examples) {
+          assert.ok(help.includes(line.replaceAll('$0', 'quorate')), help);
+        }
+        assert.ok(
+          help.split('\n').every(({ length }) => length <= 80),
+          help,
+        );
+      }
+    } finally {
+      process.stdout.columns = columns;
+    }
+  });
+});

@@ -1,0 +1,204 @@
+import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, describe, it } from 'node:test';
+import { clientCommands } from '../../../src/cli/commands/client-commands.ts';
+import { clusterCommand } from '../../../src/cli/commands/cluster-command.ts';
+import type { Command } from '../../../src/cli/framework/command.ts';
+import { completionScript } from '../../../src/cli/framework/command-parser.ts';
+import { lockCommand } from '../../../src/cli/commands/lock-command.ts';
+import { replicaCommand } from '../../../src/cli/commands/replica-command.ts';
+import { targetOf } from '../../../src/cli/framework/target.ts';
+import type { Settings } from '../../../src/server/config/settings.ts';
+import { temporaryFolder } from '../../support/processes.ts';
+import { runLine } from '../../support/run-line.ts';
+
+const folder = temporaryFolder();
+after(() => folder.remove());
+
+let received: Readonly<Record<string, unknown>> = {};
+/** The real declarations, recording their values instead of running. */
+const commands = [clusterCommand, replicaCommand, lockCommand, ...clientCommands].map(
+  (command): Command => ({
+    ...command,
+    run: (values) => {
+      received = values;
+      return 0;
+    },
+  }),
+);
+
+/** Asserts some of the values that a line produces. @returns the warnings. */
+async function parses(
+  line: string,
+  expected: object,
+  settings?: Settings,
+  isConsole?: boolean,
+): Promise<string> {
+  const { stderr } = await runLine(commands, line, settings, isConsole);
+  assert.deepEqual(received, { ...received, ...expected }, line);
+  return stderr;
+}
+
+function rejects(line: string, message: RegExp, settings?: Settings): Promise<void> {
+  return assert.rejects(
+    runLine(commands, line, settings),
+    { code: 'CONFIGURATION', message },
+    line,
+  );
+}
+
+function config(content: object | string): Settings {
+  const path = join(folder.path, 'c.json');
+  writeFileSync(
+    path,
+    typeof content === 'string' ? content : JSON.stringify(content, undefined, 2),
+  );
+  return { config: path };
+}
+
+describe('settings', () => {
+  it('reads every boolean spelling from every source', async () => {
+    for (const [index, word] of ['True', '1', 'yes', 'ON', 'FALSE', '0', 'No', 'off'].entries()) {
+      const expected = { dryRun: index < 4 };
+      await parses(`import f --dry-run=${word}`, expected);
+      await parses(`import f --dryRun=${word}`, expected);
+      await parses('import f', expected, { 'dry-run': word });
+      await parses('import f', expected, config({ dryRun: word }));
+    }
+  });
+
+  it('names the source of an invalid value', async () => {
+    await rejects('cluster --secure=maybe', /^--secure: "maybe" is not a boolean/);
+    await rejects('cluster --secure=', /not a boolean/);
+    await rejects('cluster --no-secure=false', /takes no value/);
+    await rejects('cluster', /^QUORATE_SECURE: "2" is not a boolean/, { secure: '2' });
+    await rejects('get k', /c\.json:2: timeout: .* has no unit/, config({ timeout: 5 }));
+    await rejects('cluster', /c\.json:2: .* not a list/, config({ dataDir: ['a', 'b'] }));
+  });
+
+  it('rejects a config key that resembles a known one', async () => {
+    const meanings = {
+      servers: 'server',
+      'users-file': 'users',
+      userFile: 'users',
+      Users: 'users',
+      'tls-cert': 'certificate',
+      'data.dir': 'data-dir',
+      timeoutMs: 'timeout',
+    };
+    for (const [key, meant] of Object.entries(meanings)) {
+      await rejects(
+        'replica a',
+        new RegExp(`json:2: .* Did you mean "${meant}"`),
+        config({ [key]: 'x' }),
+      );
+    }
+  });
+
+  it('warns about settings that have no effect', async () => {
+    assert.match(await parses('get k', {}, config({ team: 'x' })), /json:2: .*"team" is ignored/);
+    assert.match(await parses('replica a', {}, { 'users-file': 'x' }), /mean QUORATE_USERS\?/);
+    assert.match(await parses('replica a', {}, { secure: '1' }), /ignores the setting "secure"/);
+    const twice = config('{"limit": 1,\n"limit": 2}');
+    assert.match(await parses('list', { limit: 2 }, twice), /json:1: .* overridden by line 2/);
+    assert.equal(await parses('get k', {}, { ...config({ dataDir: 'x' }), url: 'x' }), '');
+  });
+
+  it('reads arrays, a BOM, and false for a flag that can be off', async () => {
+    await parses('get k', { server: 'a:1,b:2' }, config('\ufeff{"server": ["a:1", "b:2"]}\r\n'));
+    await parses('cluster', { zookeeper: false }, config({ zookeeper: false }));
+  });
+
+  it('names the line of invalid JSON without quoting values', async () => {
+    for (const text of [
+      '{',
+      '[]',
+      'null',
+      '{"a": {}}',
+      '{"a": null}',
+      '{"secret": hunter2}',
+      '{} {}',
+      '{"a": 1 "b": 2}',
+    ]) {
+      await rejects('get k', /c\.json:2: expected (?!.*hunter2)/, config(`\n${text}`));
+    }
+  });
+
+  it('accepts doors as an alias of workers', async () => {
+    await parses('replica a --workers 2', { workers: 2 }, { doors: '3' });
+    await parses('replica a --doors=2', { workers: 2 }, { workers: '3' });
+    await parses('replica a', { workers: 3 }, { doors: '3' });
+    await parses('replica a', { workers: 0 }, config({ doors: 0 }));
+  });
+
+  it('deletes by prefix only when the command line says so', async () => {
+    await parses('delete k', { prefix: false }, { prefix: 'true' });
+    await parses('delete k', { prefix: false }, config({ prefix: true }));
+  });
+});
+
+describe('command syntax', () => {
+  it('accepts ordinary spellings', async () => {
+    await parses('status --wait=5m', { wait: true, duration: 300_000 });
+    await parses('increment c -1 -c all', { by: -1n, consistency: 'ALL' });
+    await parses('get k --json -s localhost', { output: 'json', server: 'localhost:9090' });
+    await parses('get k -s http://a:1/', { server: 'a:1' });
+    for (const words of ['--prefix a', 'a --prefix', '--prefix=a']) {
+      await parses(`list ${words}`, { prefix: 'a' });
+      await parses(`delete ${words}`, { prefix: true, key: ['a'] });
+    }
+  });
+
+  it('requires a certificate for an https address', async () => {
+    const target = { server: 'https://a:1', zookeeper: undefined };
+    await parses('get k -s https://a:1/', target);
+    assert.equal(targetOf({ ...target, certificate: 'ca.crt' }), 'a:1');
+    assert.throws(() => targetOf(target), /needs --certificate/);
+  });
+
+  it('passes the command of a lock through unchanged', async () => {
+    await parses('lock a -- ls -s -- --json', { command: ['ls', '-s', '--', '--json'] });
+    await rejects('lock a ls -s dir', /must follow --/);
+  });
+
+  it('never suggests a destructive command or flag', async () => {
+    for (const line of ['dl k', 'delet k', 'expir k', 'inport f', 'replica a --rebuld']) {
+      await rejects(line, /^(?!.*Did you mean)/);
+    }
+    await rejects('set k v', /Did you mean put\?/);
+  });
+
+  it('completes commands, flags and levels', async () => {
+    assert.match(await completionScript('zsh'), /^#compdef quorate/);
+    assert.match(await completionScript('bash'), /SHELL=bash quorate --get-yargs-completions/);
+    const complete = async (line: string) =>
+      (await runLine(commands, `--get-yargs-completions quorate ${line}`)).stdout;
+    assert.match(await complete('ex'), /^expire$/m);
+    assert.match(await complete('del k --d'), /^--dry-run$/m);
+    assert.equal(await complete('get k -c Q'), 'QUORUM');
+    assert.equal(await complete('import '), '');
+  });
+});
+
+describe('deprecated syntax', () => {
+  it('gives a left-over boolean to the switch before it', async () => {
+    await parses('put k --json true 5', { json: true, value: '5' });
+    assert.equal(await parses('put k --json false', { json: true, value: 'false' }), '');
+    await parses('delete k --explain false', { explain: false, key: ['k'] });
+    await rejects('delete k --explain no', /ambiguous/);
+    assert.match(await parses('get 7 --explain false', { key: ['7', 'false'] }), /--explain=false/);
+  });
+
+  it('takes dashed words as missing arguments in a console', async () => {
+    await parses('get -k ONE', { key: ['-k'], consistency: 'ONE' }, {}, true);
+    await parses('put -k -5', { key: '-k', value: '-5' }, {}, true);
+    await assert.rejects(runLine(commands, 'put k --jsno', {}, true), /Did you mean --json/);
+  });
+
+  it('strips text: from keys only on request', async () => {
+    assert.match(await parses('get text:7', { key: ['text:7'] }), /--legacy-keys/);
+    assert.equal(await parses('get text:7 --no-legacy-keys', { key: ['text:7'] }), '');
+    await parses('get text:7 text:hex:', { key: ['7', 'hex:6865783a'] }, { 'legacy-keys': '1' });
+  });
+});

@@ -1,0 +1,121 @@
+/** What a program without types may get wrong, and what it is told. */
+import assert from 'node:assert/strict';
+import { after, before, describe, it } from 'node:test';
+import { QuorateClient } from '../../../src/client/quorate-client.ts';
+import { TestCluster } from '../../../src/testing/index.ts';
+
+/** The client as JavaScript sees it. */
+type Loose = Record<
+  'get' | 'getEntry' | 'put' | 'delete' | 'view' | 'lock' | 'list' | 'watch',
+  (...args: unknown[]) => unknown
+>;
+
+const key = (found: string) => `key is ${found}: it must be text, a whole number, or a Uint8Array`;
+const timeout = 'a number of milliseconds, over 0 and up to 30,000';
+const noVersion = 'ifVersion is undefined: it must be a version that was read, or left out';
+const levels = 'one of ONE, TWO, THREE, QUORUM, ALL';
+
+describe('wrong arguments', () => {
+  let cluster: TestCluster;
+  let client: Loose;
+
+  before(async () => {
+    cluster = await TestCluster.start({ nodes: 1 });
+    client = (await cluster.connect()) as unknown as Loose;
+  });
+
+  after(() => cluster.stop());
+
+  const cases: readonly (readonly [keyof Loose, readonly unknown[], string])[] = [
+    ['get', [], key('undefined')],
+    ['getEntry', [null], key('null')],
+    ['delete', [{ id: 1 }], key('{ id: 1 }')],
+    ['put', [['a'], 'x'], key("[ 'a' ]")],
+    ['get', [7n], key('7n')],
+    ['get', [Symbol('a')], key('Symbol(a)')],
+    ['get', ['a\udc00'], 'key is text with half a surrogate pair: use its bytes'],
+    ['get', [''], 'key has 0 bytes, it must have 1 to 1024'],
+    ['get', [new Error('x')], key('Error: x')],
+    [
+      'put',
+      ['a', new Uint8Array(2 ** 20 + 1)],
+      'value has 1048577 bytes, it may have 1048576 at most',
+    ],
+    ['put', ['a'], 'the value is undefined: store null, or delete the key'],
+    ['get', ['a', null], "options is null: it must be an object such as { consistency: 'ONE' }"],
+    ['get', ['a', 'ONE'], "options is 'ONE': it must be an object such as { consistency: 'ONE' }"],
+    [
+      'put',
+      ['a', 'x', { ttl: 60 }],
+      'there is no option "ttl": use consistency, timeoutMs, signal, explain, ttlMs, ifAbsent, ifVersion',
+    ],
+    [
+      'put',
+      ['a', 'x', { ttlMs: '60' }],
+      "ttlMs is '60': it must be a number of milliseconds, over 0 and up to 315,360,000,000",
+    ],
+    ['get', ['a', { timeoutMs: '1s' }], `timeoutMs is '1s': it must be ${timeout}`],
+    ['get', ['a', { timeoutMs: Number.NaN }], `timeoutMs is NaN: it must be ${timeout}`],
+    ['get', ['a', { consistency: 'most' }], `consistency is 'most': it must be ${levels}`],
+    [
+      'delete',
+      ['a', { signal: 1 }],
+      'signal is 1: it must be an AbortSignal, which an AbortController has as its signal',
+    ],
+    ['put', ['a', 'x', { ifAbsent: false }], 'ifAbsent is false: it must be true, or left out'],
+    [
+      'put',
+      ['a', 'x', { ifVersion: '' }],
+      "ifVersion is '': it must be a version that was read; for a key that was never written use ifAbsent",
+    ],
+    ['put', ['a', 'x', { ifVersion: undefined }], noVersion],
+    ['delete', ['a', { ifVersion: undefined }], noVersion],
+    [
+      'delete',
+      ['a', { ifAbsent: true }],
+      'there is no option "ifAbsent": use consistency, timeoutMs, signal, explain, ifPresent, ifVersion',
+    ],
+    [
+      'lock',
+      ['a', { ttlMs: 500 }, () => 1],
+      'ttlMs is 500: it must be a number of milliseconds, from 2,000 to 2,147,483,647',
+    ],
+    [
+      'lock',
+      ['a', { ttlMs: 30 * 86_400_000 }, () => 1],
+      'ttlMs is 2592000000: it must be a number of milliseconds, from 2,000 to 2,147,483,647',
+    ],
+    ['list', ['user:'], "options is 'user:': it must be an object such as { prefix: 'user:' }"],
+    [
+      'list',
+      [{ limit: 0 }],
+      'limit is 0: it must be a whole number over 0; leave it out for all keys',
+    ],
+    ['watch', [{ prefix: 7 }], 'prefix is 7: it must be text or a Uint8Array'],
+    ['watch', [{}, { timeoutMs: 5 }], 'there is no option "timeoutMs": use signal'],
+    ['watch', [{ key: 'a', prefix: 'b' }], 'watch either a key or a prefix, not both'],
+    ['lock', ['a', {}], 'work is {}: it must be a function'],
+    ['lock', [() => 1], 'name is [Function (anonymous)]: it must be text'],
+    [
+      'view',
+      [{ prefix: 'a:' }],
+      "codec is { prefix: 'a:' }: it must be text, bytes, json(), or an object with encode and decode",
+    ],
+  ];
+  for (const [method, args, message] of cases) {
+    it(`of ${method} are named: ${message}`, async () => {
+      const call = async () => client[method](...args);
+      await assert.rejects(call, { name: 'QuorateError', mayHaveApplied: false, message });
+    });
+  }
+
+  it('of connect are named', async () => {
+    const connect = (...args: unknown[]) => QuorateClient.connect(...(args as [string]));
+    await assert.rejects(connect(), { message: /^"undefined" names no cluster: write quorate:/ });
+    await assert.rejects(connect('quorate://a:1', { timeout: 5 }), {
+      message: /^there is no option "timeout": use consistency, timeoutMs,/,
+    });
+    const url = new URL(cluster.connectionString);
+    await (await connect(url)).close();
+  });
+});

@@ -1,0 +1,122 @@
+/** What a value comes back as, and what is refused because it would not. */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { runInNewContext } from 'node:vm';
+import fc from 'fast-check';
+import { anyKind, bytes, type Codec, json, text } from '../../../src/client/keys/codec.ts';
+import { encodeRequest, outgoingRequest } from '../../../src/wire/outgoing-request.ts';
+import { decodeRequest } from '../../../src/wire/request-codec.ts';
+import { outgoingValue, plainFromWire, valueToWire } from '../../../src/wire/value-form.ts';
+
+/** The value as it comes back from a node. */
+function throughWire<T>(codec: Codec<T>, value: T): T {
+  const outgoing = outgoingValue(codec.encode(value));
+  const request = outgoingRequest('put', 'key', outgoing, 'QUORUM', {});
+  const came = decodeRequest('put', encodeRequest(request));
+  assert.ok('value' in came && came.value !== undefined);
+  const stored = plainFromWire(valueToWire(came.value));
+  assert.ok(stored !== undefined);
+  return codec.decode(stored);
+}
+
+class User {
+  readonly name = 'Ada';
+}
+
+describe('a value without a codec', () => {
+  it('comes back as the kind it was', () => {
+    const values = [
+      ...['', 'köln 🌍', Buffer.of(0, 128, 255), 0, 1e300, 2 ** 53, true, false, null],
+      ...[[], {}, { a: 1, b: [null, { c: 'x' }] }, '{"a":1}'],
+    ];
+    for (const value of values) assert.deepEqual(throughWire(anyKind, value), value);
+    assert.deepEqual(throughWire(anyKind, Uint8Array.of(1)), Buffer.of(1));
+  });
+
+  it('comes back equal, whatever JSON it is', () => {
+    fc.assert(
+      fc.property(fc.jsonValue({ maxDepth: 4, stringUnit: 'binary' }), (value) => {
+        const json = JSON.stringify(value);
+        fc.pre(!json.includes('"__proto__"'));
+        // JSON has no -0.
+        assert.deepEqual(throughWire(anyKind, value), JSON.parse(json));
+      }),
+    );
+  });
+
+  it('leaves out members that are undefined, and takes plain objects of another realm', () => {
+    assert.deepEqual(throughWire(anyKind, { a: 1, b: undefined }), { a: 1 });
+    assert.deepEqual(throughWire(anyKind, runInNewContext('({ a: [1] })')), { a: [1] });
+    assert.deepEqual(throughWire(anyKind, Object.assign(Object.create(null), { a: 1 })), { a: 1 });
+    assert.deepEqual(throughWire(anyKind, runInNewContext('Uint8Array.of(7)')), Buffer.of(7));
+  });
+
+  const cyclic: { self?: unknown } = {};
+  cyclic.self = { in: [cyclic] };
+  const refused: readonly (readonly [unknown, string])[] = [
+    [undefined, 'the value is undefined: store null, or delete the key'],
+    [Number.NaN, 'the value is NaN: store it as text'],
+    [10n, 'the value is a bigint: store it as text'],
+    [Symbol('a'), 'the value is a symbol: only data can be stored'],
+    [() => 1, 'the value is a function: only data can be stored'],
+    ['a\ud800', 'the value is text with half a surrogate pair: store its bytes'],
+    [{ 'a\ud800': 1 }, 'the value is text with half a surrogate pair: store its bytes'],
+    [new Date(0), 'the value is an instance of Date: store its toISOString() or getTime()'],
+    [Promise.resolve(1), 'the value is an instance of Promise: await it first'],
+    [
+      { user: new User() },
+      'value.user is an instance of User: store a plain object, or use a view with a codec',
+    ],
+    [
+      { a: [{ b: new Map() }] },
+      'value.a[0].b is an instance of Map: store a plain object, or use a view with a codec',
+    ],
+    [
+      { a: Float32Array.of(1) },
+      'value.a is an instance of Float32Array: store a plain object, or use a view with a codec',
+    ],
+    [{ rates: [1, Infinity] }, 'value.rates[1] is Infinity: store it as text'],
+    [[undefined], 'value[0] is undefined: store null, or delete the key'],
+    [cyclic, 'the value refers back to itself at self.in[0]: store a tree'],
+  ];
+  for (const [value, message] of refused) {
+    it(`is refused if it would change: ${message}`, () => {
+      assert.throws(() => throughWire(anyKind, value), {
+        name: 'QuorateError',
+        code: 'INVALID_VALUE',
+        mayHaveApplied: false,
+        message,
+      });
+    });
+  }
+
+  it('is refused if it is nested too deep, however deep', () => {
+    for (const depth of [31, 100_000]) {
+      let value: unknown = 1;
+      for (let level = 0; level < depth; level++) value = [value];
+      assert.throws(() => throughWire(anyKind, value), { message: /deeper than 30 levels/ });
+    }
+  });
+});
+
+describe('a codec', () => {
+  it('takes only what is its own, also from a program without types', () => {
+    const encode =
+      <T>(codec: Codec<T>, value: unknown) =>
+      () =>
+        codec.encode(value as T);
+    assert.throws(encode(text, { a: 1 }), {
+      message: 'the value is an instance of Object, not text',
+    });
+    assert.throws(encode(text, null), { message: 'the value is null, not text' });
+    assert.throws(encode(bytes, 'a'), { message: 'the value is text, not a Uint8Array' });
+  });
+
+  it('of JSON with a parser keeps what the parser brings back', () => {
+    const born = json((value) => ({ at: new Date((value as { at: string }).at) }));
+    assert.deepEqual(throughWire(born, { at: new Date(7) }), { at: new Date(7) });
+    const users = json(() => new User());
+    assert.deepEqual(throughWire(users, new User()), new User());
+    assert.throws(() => json(String).encode(new Map() as never), { code: 'INVALID_VALUE' });
+  });
+});

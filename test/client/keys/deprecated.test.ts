@@ -1,0 +1,101 @@
+/** Programs in the style of the first release. Compiling this file is part of the test. */
+import assert from 'node:assert/strict';
+import { after, before, describe, it } from 'node:test';
+import {
+  type BasicKeyView,
+  type ConsistencyLevel,
+  json,
+  type KeyView,
+  QuorateClient,
+  QuorateError,
+  text,
+} from '../../../src/client/index.ts';
+import { TestCluster } from '../../../src/testing/index.ts';
+
+let cluster: TestCluster;
+let client: QuorateClient;
+
+before(async () => {
+  cluster = await TestCluster.start({ nodes: 1 });
+  client = await cluster.connect({ timeoutMs: 10_000 });
+});
+after(() => cluster.stop());
+
+describe('a program written for the first release', () => {
+  it('uses the client as a view of text', async () => {
+    const view: KeyView<string> = client;
+    await view.put('name', 'ada');
+    await assert.rejects(view.clear(), { code: 'INVALID_ARGUMENT' });
+    assert.equal((await client.get('name'))?.toUpperCase(), 'ADA');
+    assert.equal((await client.getEntry('name')).value?.length, 3);
+  });
+
+  it('substitutes a four-method fake for a view', async () => {
+    const real: BasicKeyView<string> = client.view(text);
+    const fake: BasicKeyView<string> = {
+      get: (key) => real.get(key),
+      getEntry: (key) => real.getEntry(key),
+      put: (key, value) => real.put(key, value),
+      delete: (key) => real.delete(key),
+    };
+    await fake.put('fake', 'x');
+    assert.equal(await fake.get('fake'), 'x');
+  });
+
+  it('stores through json() what JSON.stringify produces', async () => {
+    class Order {
+      readonly at = new Date(7);
+      readonly lines = [1, undefined, () => 1, Object(2)];
+      readonly total = () => 1;
+    }
+    const orders = client.view(json<Order>());
+    await orders.put('order', new Order());
+    assert.deepEqual(await orders.get('order'), JSON.parse(JSON.stringify(new Order())));
+    await assert.rejects(client.put('order', new Order()), { code: 'INVALID_VALUE' });
+    await assert.rejects(client.view(text).get('order'), { code: 'INVALID_VALUE' });
+  });
+
+  it('passes one options object to every method', async () => {
+    const options = { timeoutMs: 9_000, ttlMs: 60_000, prefix: 'p:', hedging: false };
+    const view = (await cluster.connect(options)).view(text, options);
+    await view.put('a', 'x', options);
+    assert.ok((await client.getEntry('p:a', options)).expireTimeMs);
+    await view.delete('a', options);
+    assert.equal(await view.get('a', options), undefined);
+    const misspelt = { ...options, ttlms: 1 };
+    await assert.rejects(view.put('a', 'x', misspelt), /no option "ttlms"/);
+  });
+
+  it('keeps one-byte number keys with numberKeys', async () => {
+    const old = await cluster.connect({ numberKeys: 'byte' });
+    await old.view(text, { prefix: 'user:' }).put(42, 'Ada');
+    await old.increment(97);
+    assert.deepEqual(await client.getMany(['user:*', 'a', 97]), ['Ada', '1', undefined]);
+    const changes = old.watch({ key: 97, includeCurrent: true })[Symbol.asyncIterator]();
+    assert.equal((await changes.next()).value.value, '1');
+    await changes.return?.();
+    await assert.rejects(old.get(256), { code: 'INVALID_KEY' });
+  });
+
+  it('names the error code UNORDERED_RING', () => {
+    assert.equal(new QuorateError('UNORDERED_RING').retryable, false);
+  });
+});
+
+describe('settings taken from the environment', () => {
+  it('may be a bare address and a lower-case level', async () => {
+    const options = { consistency: 'quorum' as ConsistencyLevel };
+    const bare = await QuorateClient.connect(cluster.address('replica0'), options);
+    try {
+      await bare.increment('level:a');
+      await bare.increment('level:a', 1, options);
+      const view = bare.view(text, { prefix: 'level:', ...options });
+      assert.equal(await view.get('a'), '2');
+      assert.equal(await view.clear(options), 1);
+      const two = { consistency: 'Two' as ConsistencyLevel };
+      await assert.rejects(bare.get('a', two), { code: 'LEVEL_UNREACHABLE' });
+    } finally {
+      await bare.close();
+    }
+  });
+});

@@ -1,0 +1,54 @@
+import assert from 'node:assert/strict';
+import { constants, createServer } from 'node:http2';
+import type { AddressInfo } from 'node:net';
+import { describe, it } from 'node:test';
+import { QuorateError } from '../../../src/base/quorate-error.ts';
+import { Channel } from '../../../src/client/transport/channel.ts';
+import { TestCluster } from '../../../src/testing/index.ts';
+import { methods } from '../../../src/wire/methods.ts';
+
+describe('a stream that a node refuses because it stops', () => {
+  it('was never looked at: its calls may go to another node', async () => {
+    const server = createServer();
+    server.on('stream', (stream) => {
+      stream.on('error', () => undefined).close(constants.NGHTTP2_REFUSED_STREAM);
+    });
+    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+    const channel = new Channel(`127.0.0.1:${(server.address() as AddressInfo).port}`);
+    try {
+      const end = await new Promise<QuorateError | undefined>((resolve) => {
+        const ignore = () => undefined;
+        channel.openPipeline({ onMessage: ignore, onDrain: ignore, onEnd: resolve });
+      });
+      assert.equal(end, undefined);
+      const write = channel.call(methods.dropHints, { node: 'a' }, 5_000);
+      await assert.rejects(write, (error) => !QuorateError.from(error).mayHaveApplied);
+    } finally {
+      channel.close();
+      server.close();
+    }
+  });
+});
+
+describe('a channel whose node restarts', () => {
+  it('reconnects unless it is single-use', async (test) => {
+    const cluster = await TestCluster.start({ nodes: 1 });
+    test.after(() => cluster.stop());
+    const reusable = new Channel(cluster.address('replica0'));
+    const singleUse = new Channel(cluster.address('replica0'), { isSingleUse: true });
+    for (const channel of [reusable, singleUse]) {
+      test.after(() => channel.close());
+      await channel.connect(5_000);
+    }
+    for (let round = 0; round < 3; round++) {
+      await cluster.kill('replica0');
+      await cluster.restart('replica0');
+      // By the time a new client has connected, the channels have seen the reset.
+      await (await cluster.connect()).close();
+      if (round !== 1) await reusable.connect(5_000);
+      assert.equal((await reusable.call(methods.describeCluster, {}, 5_000)).node, 'replica0');
+      const write = singleUse.call(methods.dropHints, { node: 'a' }, 5_000);
+      await assert.rejects(write, { code: 'CONNECTION_FAILED', mayHaveApplied: false });
+    }
+  });
+});

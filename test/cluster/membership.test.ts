@@ -1,7 +1,0 @@
-import { StaticMembership } from '../../src/cluster/membership.ts';
-import { membershipConformance } from '../conformance/membership.ts';
-import { keeperOf, ringOf } from '../support/node-context.ts';
-
-membershipConformance('StaticMembership', async (nodes) => ({
-  membership: new StaticMembership(keeperOf(ringOf(...nodes))),
-}));

@@ -1,0 +1,82 @@
+import type { Edit, Plant, ScenarioPlant } from './mutants.ts';
+
+const voter = 'src/server/replica/voter.js';
+const clockMonitor = 'src/server/protocol/clock-monitor.js';
+
+const thresholdHidesLiveKeys: Edit = {
+  file: voter,
+  find: 'visibleVersion(storage, key, threshold)',
+  replace: "{ clock: threshold, node: '!' }",
+};
+
+/** Outages that the liveness and aged modes must find with their default, random profiles. */
+export const livenessMutants: readonly Plant[] = [
+  {
+    name: 'rejects conditional writes on live keys below the GC threshold',
+    mode: 'liveness',
+    edits: [thresholdHidesLiveKeys],
+    profile: {},
+  },
+  {
+    name: 'loses its long-lived counters and leases after the first GC round',
+    mode: 'aged',
+    edits: [thresholdHidesLiveKeys],
+    profile: {},
+  },
+  {
+    name: 'trusts a clock only if a majority of the other nodes agrees',
+    mode: 'liveness',
+    edits: [
+      {
+        file: clockMonitor,
+        find: 'countNear(all, aheadMs) > this.#nodeCount / 2',
+        replace: 'countNear(all, aheadMs) - 1 > (this.#nodeCount - 1) / 2',
+      },
+      { file: clockMonitor, find: 'hasReplicaQuorum && hasSampledAll', replace: 'false' },
+    ],
+    profile: {},
+  },
+  {
+    name: 'ignores the request id under a cached ballot',
+    mode: 'aged',
+    edits: [
+      {
+        file: 'src/server/coordinator/cas/conditional-operation.js',
+        find: 'this.#isOwn(newest.record)',
+        replace: 'false',
+      },
+    ],
+    profile: {},
+  },
+];
+
+const longLivedKeys = 'test/scenarios/long-lived-keys.test.js';
+
+export const livenessScenarioMutants: readonly ScenarioPlant[] = [
+  {
+    name: 'requires a bootstrapping acceptor to hold the base record',
+    edits: [{ file: voter, find: '!arrivals.isWhole(token)', replace: 'false' }],
+    test: [longLivedKeys, 'during a ring change'],
+  },
+  {
+    name: 'leaves a pending proposal below the GC threshold',
+    edits: [{ file: voter, find: 'proposal: pending', replace: 'proposal' }],
+    test: [longLivedKeys, 'completes a proposal'],
+  },
+  {
+    name: 'aborts a GC round that may have committed',
+    edits: [{ file: 'src/server/gc/gc-consensus.js', find: 'latest.isCommit', replace: 'false' }],
+    test: ['test/scenarios/gc-recovery.test.js', 'while replica1 stays down'],
+  },
+  {
+    name: 'resumes a watch across expiries that GC has removed',
+    edits: [
+      {
+        file: 'src/server/watch/feed.js',
+        find: 'follower.retainsExpiriesSince(timeMs)',
+        replace: 'true',
+      },
+    ],
+    test: ['test/scenarios/resumed-watches.test.js', 'restarts once GC'],
+  },
+];

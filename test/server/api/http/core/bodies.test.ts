@@ -1,0 +1,67 @@
+/** What becomes of bodies that are slow, or too many. */
+import assert from 'node:assert/strict';
+import type { IncomingMessage } from 'node:http';
+import { PassThrough } from 'node:stream';
+import { describe, it } from 'node:test';
+import { Bodies } from '../../../../../src/server/api/http/core/bodies.ts';
+import { Inbox } from '../../../../../src/server/api/request/inbox.ts';
+import { SimulatedHost, SimulatedTime } from '../../../../support/simulated-time.ts';
+
+const mebibyte = 1024 * 1024;
+
+/** A request whose body comes when the test says so. */
+function requestOf(headers = {}) {
+  const body = new PassThrough({ highWaterMark: 2 * mebibyte });
+  return { body, request: Object.assign(body, { headers }) as unknown as IncomingMessage };
+}
+
+function setUp() {
+  const time = new SimulatedTime();
+  const bodies = new Bodies(new SimulatedHost(time), new Inbox());
+  const read = (request: IncomingMessage) => bodies.read(request, mebibyte, () => undefined);
+  return { time, read };
+}
+
+describe('a body', () => {
+  it('that does not come is given up after 30 s, and its connection soon after', async () => {
+    const { time, read } = setUp();
+    const { body, request } = requestOf();
+    const reading = read(request);
+    body.write('the beginning');
+    await time.advance(29_999);
+    const answer = await time.settle(reading, 1);
+    assert.ok(answer !== undefined && 'status' in answer);
+    assert.equal(answer.status, 408);
+    assert.ok(!body.destroyed);
+    await time.advance(5_000);
+    assert.ok(body.destroyed);
+  });
+
+  it('that has been on its way for the longest is given up if all are more than 64 MiB', async () => {
+    const { read } = setUp();
+    const whole = Buffer.alloc(mebibyte);
+    const slow = Array.from({ length: 64 }, () => requestOf());
+    const readings = slow.map(({ request }) => read(request));
+    for (const { body } of slow) {
+      const arrived = new Promise((resolve) => body.once('data', resolve));
+      body.write(whole);
+      await arrived;
+    }
+    const late = requestOf();
+    late.body.end('x');
+    assert.deepEqual(await read(late.request), Buffer.from('x'));
+    const refused = await readings[0];
+    assert.ok(refused !== undefined && 'status' in refused);
+    assert.equal(refused.status, 429);
+    for (const { body } of slow) body.end();
+    for (const reading of readings.slice(1)) assert.ok(Buffer.isBuffer(await reading));
+  });
+
+  it('whose sender goes away has no answer', async () => {
+    const { read } = setUp();
+    const { body, request } = requestOf();
+    const reading = read(request);
+    body.destroy();
+    assert.equal(await reading, undefined);
+  });
+});

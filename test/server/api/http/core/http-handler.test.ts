@@ -1,0 +1,241 @@
+/** What holds for every path: who may ask, how much, and what comes of mistakes. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { after, afterEach, before, describe, it } from 'node:test';
+import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
+import { Delivery } from '../../../../../src/server/api/request/outbox.ts';
+import { outboxBytesMax } from '../../../../../src/base/limits.ts';
+import { QuorateError } from '../../../../../src/base/quorate-error.ts';
+import { HttpDoor } from '../../../../support/http-door.ts';
+
+const door = new HttpDoor();
+before(() =>
+  door.start([
+    {
+      method: 'GET',
+      path: '/broken',
+      summary: 'always fails',
+      answers: {},
+      handle: () => {
+        throw new Error('a bug');
+      },
+    },
+  ]),
+);
+after(() => door.stop());
+afterEach(() => {
+  door.engine.instead = undefined;
+});
+
+/** A request by hand: fetch has rules of its own for Host. */
+const request = (line: string, headers: Record<string, string>, body = '') => {
+  const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`);
+  return door.send(`${line} HTTP/1.1\r\n${lines.join('')}Connection: close\r\n\r\n${body}`);
+};
+
+describe('foreign web pages', () => {
+  it('change nothing by requests that browsers send unasked', async () => {
+    const paths = [
+      '/put',
+      '/quorate.v1.KeyValueService/Put',
+      '/quorate.v1.ClusterService/DropHints',
+    ];
+    const body = JSON.stringify({ key: 'a', value: 'x' });
+    for (const path of paths) {
+      for (const type of [
+        'text/plain',
+        'application/x-www-form-urlencoded',
+        'multipart/form-data',
+      ]) {
+        const headers = { 'content-type': `${type}; a=application/json` };
+        const answer = await door.fetch(path, { method: 'POST', body, headers });
+        assert.equal(answer.status, 415, `${path} ${type}`);
+      }
+      // A browser sends a Blob without a type.
+      const untyped = await door.fetch(path, { method: 'POST', body: new Blob([body]) });
+      assert.equal(untyped.status, 415);
+      assert.equal((await door.fetch(`${path}?key=a&value=x`)).status, 405);
+    }
+    assert.equal((await door.fetch('/delete?key=a')).status, 405);
+    assert.deepEqual(door.engine.asked, []);
+  });
+
+  it('get no permission', async () => {
+    const answer = await door.fetch('/v1/keys/a', {
+      method: 'OPTIONS',
+      headers: { origin: 'http://evil.example', 'access-control-request-method': 'PUT' },
+    });
+    assert.equal(answer.headers.get('allow'), 'GET, HEAD, PUT, DELETE');
+    for (const [name] of answer.headers) assert.doesNotMatch(name, /^access-control/);
+  });
+
+  it('cannot come under a name of their own', async () => {
+    const asked = (host: string, path = '/v1/keys/a') => request(`GET ${path}`, { host });
+    for (const host of [
+      '127.0.0.1:9090',
+      '[::1]:9090',
+      '10.0.0.7',
+      'LocalHost:9090',
+      'localhost.:80',
+      'node0.example:9090',
+      'shop.example',
+    ]) {
+      assert.match(await asked(host), /^HTTP\/1.1 404 /, host);
+    }
+    for (const host of [
+      'evil.example:9090',
+      '127.0.0.1.evil.example',
+      'localhost.evil.example',
+      '',
+    ]) {
+      const answer = await asked(host);
+      assert.match(answer, /^HTTP\/1.1 403 .*PERMISSION_DENIED/s, host);
+      assert.match(answer, /--allowed-hosts/);
+    }
+    // Load balancers ask by any name, and learn nothing but that.
+    assert.match(await asked('evil.example', '/readyz'), /^HTTP\/1.1 200 .*ok\n$/s);
+  });
+});
+
+describe('a body', () => {
+  it('is refused before it is sent if it is announced as too long', async () => {
+    const headers = { host: '1.1.1.1', expect: '100-continue' };
+    const long = await request('PUT /v1/keys/a', { ...headers, 'content-length': '1048577' });
+    assert.match(long, /^HTTP\/1.1 413 /);
+    const short = await request('PUT /v1/keys/a', { ...headers, 'content-length': '2' }, 'hi');
+    assert.match(short, /^HTTP\/1.1 100 Continue\r\n\r\nHTTP\/1.1 204 /);
+  });
+
+  it('is not read to its end if it has none', async () => {
+    const socket = door.open(
+      'PUT /v1/keys/a HTTP/1.1\r\nHost: 1.1.1.1\r\nTransfer-Encoding: chunked\r\n\r\n',
+    );
+    const chunk = `10000\r\n${'x'.repeat(0x10000)}\r\n`;
+    let answer = '';
+    socket.on('data', (part) => {
+      answer += part;
+    });
+    for (let sent = 0; answer === ''; sent++) {
+      assert.ok(sent < 1_000, 'still no answer');
+      await new Promise((resolve) => socket.write(chunk, resolve));
+    }
+    socket.destroy();
+    assert.match(answer, /^HTTP\/1.1 413 /);
+  });
+
+  it('must not be compressed', async () => {
+    const answer = await door.fetch('/v1/keys/a', {
+      method: 'PUT',
+      body: 'x',
+      headers: { 'content-encoding': 'gzip' },
+    });
+    assert.equal(answer.status, 415);
+    assert.match(await answer.text(), /send it as it is/);
+  });
+});
+
+describe('an answer', () => {
+  const large = Buffer.alloc(1024 * 1024);
+  const path = '/v1/keys/large';
+
+  it('counts as waiting until its client has taken it or is gone', async () => {
+    await door.fetch(path, { method: 'PUT', body: large });
+    const socket = door.open(`GET ${path} HTTP/1.1\r\nHost: localhost\r\n\r\n`.repeat(40));
+    socket.on('error', () => undefined);
+    await once(socket, 'readable');
+    // The system takes some of them for a client that does not read.
+    while (door.outbox.bytes < large.length) await setImmediate();
+    socket.destroy();
+    while (door.outbox.bytes > 0) await setImmediate();
+    assert.equal((await (await door.fetch(path)).arrayBuffer()).byteLength, large.length);
+    while (door.outbox.bytes > 0) await setImmediate();
+  });
+
+  it('is refused if it is large and others have left no room for it', async () => {
+    await door.fetch(path, { method: 'PUT', body: large });
+    const others = new Delivery({ getPeer: () => '' });
+    door.outbox.add(others, outboxBytesMax - large.length);
+    const refused = await door.fetch(path);
+    assert.equal(refused.status, 429);
+    assert.ok(refused.headers.get('retry-after'));
+    assert.match(await refused.text(), /clients have not read yet/);
+    door.outbox.add(others, large.length);
+    assert.equal((await door.fetch('/healthz')).status, 200);
+    door.outbox.close(others);
+  });
+});
+
+describe('an error', () => {
+  it('has a status, a reason, and whether a write may have been applied', async () => {
+    const errors = [
+      [new QuorateError('NOT_ENOUGH_REPLICAS', { required: 2, alive: 1 }), 503, 'unavailable'],
+      [new QuorateError('WRITE_TIMEOUT', { mayHaveApplied: true }), 504, 'deadline_exceeded'],
+      [QuorateError.overloaded({}), 429, 'resource_exhausted'],
+      [new QuorateError('CLOCK_SKEW'), 503, 'failed_precondition'],
+      [new QuorateError('LEVEL_UNREACHABLE'), 400, 'failed_precondition'],
+    ] as const;
+    for (const [error, status, code] of errors) {
+      door.engine.instead = () => Promise.reject(error);
+      const answer = await door.fetch('/v1/keys/a', { method: 'DELETE' });
+      const { message, mayHaveApplied } = error;
+      assert.equal(answer.status, status, message);
+      assert.equal(answer.headers.get('retry-after'), [429, 503].includes(status) ? '1' : null);
+      assert.deepEqual(await answer.json(), { code, reason: error.code, message, mayHaveApplied });
+    }
+  });
+
+  it('of ours is an answer too', async () => {
+    const answer = await door.fetch('/broken');
+    assert.equal(answer.status, 500);
+    assert.match(await answer.text(), /"reason": "INTERNAL"/);
+  });
+
+  it('lists what there is for a path that is not there', async () => {
+    const answer = await door.fetch('/nothing');
+    assert.equal(answer.status, 404);
+    const { message, paths } = (await answer.json()) as { message: string; paths: string[] };
+    assert.match(message, /^there is nothing at \/nothing/);
+    assert.ok(paths.includes('GET PUT DELETE /v1/keys/{key}: a value as it is'), paths.join('\n'));
+  });
+});
+
+it('a connection is read no further while many of its requests wait', async () => {
+  let goOn = (): void => undefined;
+  const held = new Promise<void>((resolve) => {
+    goOn = resolve;
+  });
+  door.engine.instead = () => held as Promise<never>;
+  const before = door.requests;
+  const head = 'GET /v1/keys/a HTTP/1.1\r\nHost: localhost\r\n';
+  const answers = door.send(`${head}\r\n`.repeat(2_499), `${head}Connection: close\r\n\r\n`);
+  while (door.requests === before) await setImmediate();
+  await sleep(100);
+  // A single read brings more than wait at most.
+  assert.ok(door.requests - before < 2_000, `${door.requests - before} were read`);
+  goOn();
+  assert.equal((await answers).match(/HTTP.1.1 \d/g)?.length, 2_500);
+});
+
+it('requests that a connection brings together are answered one after the other', async () => {
+  door.engine.instead = async ({ kind }) => {
+    // A write takes longer than a read.
+    if (kind === 'put') await sleep(20);
+    return undefined as never;
+  };
+  const put = (value: string) =>
+    `PUT /v1/keys/turn HTTP/1.1\r\nHost: 1.1.1.1\r\nContent-Length: 1\r\n\r\n${value}`;
+  const get = 'GET /v1/keys/turn HTTP/1.1\r\nHost: 1.1.1.1\r\nConnection: close\r\n\r\n';
+  assert.match(await door.send(put('1') + put('2') + get), /\r\n\r\n2$/);
+});
+
+it('a client that goes away stops its read', async () => {
+  const cancelled = new Promise<void>((resolve) => {
+    door.engine.instead = ({ onCancel }) => {
+      onCancel?.(resolve);
+      socket.destroy();
+      return new Promise(() => undefined);
+    };
+  });
+  const socket = door.open('GET /v1/keys/a HTTP/1.1\r\nHost: 1.1.1.1\r\n\r\n');
+  await cancelled;
+});

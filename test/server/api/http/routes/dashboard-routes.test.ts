@@ -1,0 +1,89 @@
+import assert from 'node:assert/strict';
+import { after, before, describe, it } from 'node:test';
+import { dashboardRoutes } from '../../../../../src/server/api/http/routes/dashboard-routes.ts';
+import type { DashboardState } from '../../../../../src/server/api/http/routes/dashboard-state.ts';
+import type { EngineService } from '../../../../../src/server/api/request/engine.ts';
+import { handlersOf } from '../../../../support/cluster-handlers.ts';
+import { HttpDoor } from '../../../../support/http-door.ts';
+import { SimulatedCluster } from '../../../../support/simulated-cluster.ts';
+
+const samples = [1_000, 2_000, 3_000].map((timeMs) => ({
+  timeMs,
+  reads: 7,
+  writes: 2,
+  failed: 0,
+  readMsP50: 1,
+  readMsP99: 1.23456,
+  writeMsP50: undefined,
+  writeMsP99: undefined,
+}));
+
+describe('the dashboard of a node', () => {
+  const door = new HttpDoor();
+  let cluster: SimulatedCluster;
+  before(async () => {
+    cluster = await SimulatedCluster.start();
+    const engine = {
+      get handlers() {
+        return handlersOf(cluster, 'replica0');
+      },
+    } as unknown as EngineService;
+    const samplesAfter = (timeMs: number) => samples.filter((sample) => sample.timeMs > timeMs);
+    await door.start(dashboardRoutes({ engine, activity: { samplesAfter } }));
+  });
+  after(() => door.stop());
+
+  const asBrowser = { headers: { accept: 'text/html,*/*;q=0.8' } };
+
+  it('is a page that may load nothing from elsewhere', async () => {
+    const page = await door.fetch('/', asBrowser);
+    assert.equal(page.headers.get('content-type'), 'text/html; charset=utf-8');
+    assert.match(page.headers.get('content-security-policy') ?? '', /^default-src 'self';/);
+    assert.equal(page.headers.get('cache-control'), 'no-cache');
+    assert.doesNotMatch(await page.text(), /https?:/);
+  });
+
+  it('has files that browsers keep, compressed for those who take that', async () => {
+    const html = await (await door.fetch('/', asBrowser)).text();
+    const files = [...html.matchAll(/"\.(\/dashboard\/[^"]+)"/g)].map(([, path = '']) => path);
+    assert.equal(files.length, 2);
+    for (const path of files) {
+      const [zipped, plain] = await Promise.all([
+        door.fetch(path, { headers: { 'accept-encoding': 'gzip' } }),
+        door.fetch(path, { headers: { 'accept-encoding': 'identity' } }),
+      ]);
+      assert.match(zipped.headers.get('cache-control') ?? '', /immutable/);
+      assert.equal(zipped.headers.get('content-encoding'), 'gzip');
+      assert.ok(Number(zipped.headers.get('content-length')) < 40_000);
+      assert.equal(plain.headers.get('content-encoding'), null);
+      assert.equal(await zipped.text(), await plain.text());
+    }
+  });
+
+  it('gives no other files', async () => {
+    for (const path of ['..%2F..%2Fpackage.json', '%2e%2e/index.html', 'index.html', 'page.js']) {
+      assert.equal((await door.fetch(`/dashboard/${path}`)).status, 404, path);
+    }
+  });
+
+  it('says in a terminal how the cluster is', async () => {
+    const line = async () => (await door.fetch('/')).text();
+    assert.equal(await line(), 'All is well: any one node may fail\n');
+    cluster.kill('replica2');
+    await cluster.time.advance(3_000);
+    assert.equal(await line(), 'replica2 is down: reads and writes at QUORUM go on\n');
+    await cluster.time.settle(cluster.boot('replica2'));
+    await cluster.time.advance(3_000);
+  });
+
+  it('sends the seconds that the page has not seen, and what each part of the ring can do', async () => {
+    const ask = async (afterMs: number) =>
+      (await (await door.fetch(`/dashboard/state?after=${afterMs}`)).json()) as DashboardState;
+    const { activity, reach, tokenRanges } = await ask(2_000);
+    assert.deepEqual(activity, [
+      { timeMs: 3_000, reads: 7, writes: 2, failed: 0, readMsP99: 1.235 },
+    ]);
+    assert.deepEqual([tokenRanges.length, reach], [4, ['all', 'all', 'all', 'all']]);
+    assert.equal((await ask(0)).activity.length, 3);
+  });
+});

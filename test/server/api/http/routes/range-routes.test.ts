@@ -1,0 +1,76 @@
+/** `/v1/keys` and `/v1/watch`: pages of keys, and events for browsers. */
+import assert from 'node:assert/strict';
+import { after, before, describe, it } from 'node:test';
+import { HttpDoor } from '../../../../support/http-door.ts';
+
+const door = new HttpDoor();
+before(async () => {
+  await door.start();
+  for (const key of ['user:1', 'user:2', 'user:%FF', 'user:3', 'other']) {
+    await door.fetch(`/v1/keys/${key}`, { method: 'PUT', body: 'x' });
+  }
+});
+after(() => door.stop());
+
+interface Page {
+  readonly keys: readonly string[];
+  readonly next?: string;
+}
+const page = async (path: string) => (await (await door.fetch(path)).json()) as Page;
+
+describe('the keys under a prefix', () => {
+  it('come in pages, each of which names the next', async () => {
+    const pages: (readonly string[])[] = [];
+    for (let path: string | undefined = '/v1/keys?prefix=user:&limit=2'; path !== undefined; ) {
+      const { keys, next } = await page(path);
+      pages.push(keys);
+      path = next;
+    }
+    assert.deepEqual(pages, [
+      ['user:1', 'user:2'],
+      ['user:3', 'hex:757365723aff'],
+    ]);
+  });
+
+  it('come in reverse, and all without a prefix', async () => {
+    const first = await page('/v1/keys?reverse=true&limit=3');
+    assert.deepEqual(first.keys, ['hex:757365723aff', 'user:3', 'user:2']);
+    assert.deepEqual(await page(first.next ?? ''), { keys: ['user:1', 'other'] });
+  });
+
+  it('are refused for what nobody can mean', async () => {
+    const wrong = ['limit=0', 'limit=1001', 'reverse=yes', 'prefix=hex:0', 'consistency=MOST'];
+    for (const query of [...wrong, 'prefx=user:']) {
+      const answer = await door.fetch(`/v1/keys?${query}`);
+      assert.equal(answer.status, 400, query);
+    }
+  });
+
+  it('are refused for what no key can begin with, which other nodes would take for no message', async () => {
+    const long = 'x'.repeat(1_025);
+    const paths = [`keys?prefix=${long}`, `keys?after=${long}`, `watch?prefix=${long}`];
+    for (const path of [...paths, `watch?key=${long}`]) {
+      const { status } = await door.fetch(`/v1/${path}`);
+      assert.equal(status, 400, path);
+    }
+    assert.deepEqual(await page(`/v1/keys?prefix=${long.slice(1)}`), { keys: [] });
+  });
+});
+
+describe('a watch', () => {
+  it('comes as events, and goes on behind the one that a browser saw last', async () => {
+    const seen: unknown[] = [];
+    let last: string | undefined;
+    for (let round = 0; round < 2; round++) {
+      const headers = last === undefined ? {} : { 'last-event-id': last };
+      const answer = await door.fetch('/v1/watch?prefix=user:', { headers });
+      assert.equal(answer.headers.get('content-type'), 'text/event-stream');
+      const [, id, data = ''] = /^id: (.*)\ndata: (.*)\n\n$/.exec(await answer.text()) ?? [];
+      last = id;
+      const { changes, isCurrent } = JSON.parse(data) as Record<string, unknown>;
+      seen.push(changes, isCurrent);
+    }
+    const change = (count: number) => [{ textKey: `change ${count}`, found: false }];
+    assert.deepEqual(seen, [change(1), true, change(2), true]);
+  });
+});

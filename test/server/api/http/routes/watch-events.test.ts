@@ -1,0 +1,95 @@
+import assert from 'node:assert/strict';
+import { describe, it, type TestContext } from 'node:test';
+import { contractRoutes } from '../../../../../src/server/api/http/routes/contract-routes.ts';
+import { envelope } from '../../../../../src/server/api/request/envelopes.ts';
+import { rangeRoutes } from '../../../../../src/server/api/http/routes/range-routes.ts';
+import { QuorateError } from '../../../../../src/base/quorate-error.ts';
+import { encodePosition } from '../../../../../src/server/watch/watch-position.ts';
+import type { Watches } from '../../../../../src/server/watch/watches.ts';
+import { rangeOfPrefix } from '../../../../../src/model/key-range.ts';
+import type { WatchNews } from '../../../../../src/model/range-request.ts';
+import { rangeHandlers } from '../../../../../src/server/handlers/range-handlers.ts';
+import { silentLogger } from '../../../../../src/runtime/logger.ts';
+import { HttpDoor } from '../../../../support/http-door.ts';
+
+const positionAt = (timeMs: number) =>
+  Buffer.from(encodePosition(rangeOfPrefix(Buffer.of()), { places: new Map(), timeMs }));
+const [before = '', after] = [1, 2].map((timeMs) => positionAt(timeMs).toString('base64url'));
+const record = {
+  version: { clock: 1n, node: 'a' },
+  value: { kind: 'text', bytes: Buffer.alloc(900_000, 'x') },
+} as const;
+/** Needs three events. */
+const large: WatchNews = {
+  changes: ['a', 'b', 'c'].map((key) => ({
+    key: Buffer.from(key),
+    record,
+    expireTimeMs: undefined,
+  })),
+  position: positionAt(2),
+  isCurrent: true,
+  isRestart: false,
+};
+
+async function serve(context: TestContext, watch: Watches['watch']) {
+  const server = new HttpDoor();
+  const ranges = rangeHandlers({ coordinator: { list: () => assert.fail() }, watches: { watch } });
+  const components = { handlers: { ...server.engine.handlers, ...ranges }, logger: silentLogger };
+  await server.start([...rangeRoutes(components), ...contractRoutes(components)]);
+  context.after(() => server.stop());
+  const resume = async (id: string) => {
+    const response = await server.fetch('/v1/watch', { headers: { 'last-event-id': id } });
+    const text = await response.text();
+    return { response, text, ids: [...text.matchAll(/^id: (.*)$/gm)].map(([, each]) => each) };
+  };
+  return { server, resume };
+}
+
+describe('a watch over HTTP', () => {
+  it('keeps the old position until all missed changes are sent', async (context) => {
+    const { resume } = await serve(context, async function* () {
+      yield large;
+    });
+    const { ids, response } = await resume(before);
+    assert.deepEqual(ids, [before, before, after]);
+    assert.equal(response.headers.get('x-accel-buffering'), 'no');
+    assert.equal((await resume('nonsense')).response.status, 400);
+  });
+
+  it('restarts an interrupted snapshot', async (context) => {
+    const { resume } = await serve(context, async function* ({ position, includesCurrent }) {
+      if (position !== undefined || includesCurrent)
+        yield { ...large, isRestart: position !== undefined };
+    });
+    for (const id of [before, 'restart']) {
+      const { ids, text } = await resume(id);
+      assert.deepEqual(ids, ['restart', 'restart', after]);
+      assert.equal(text.match(/"restart":true/g)?.length, 1);
+    }
+  });
+
+  it('reports a failure as an error event', async (context) => {
+    const { resume } = await serve(context, async function* () {
+      yield { ...large, changes: [] };
+      throw new QuorateError('NODE_NOT_READY', {}, 'two\nlines');
+    });
+    assert.match(
+      (await resume('')).text,
+      /\n\nevent: error\ndata: {"reason":"NODE_NOT_READY".*"retryable":true}\n\n$/,
+    );
+  });
+
+  it('ends at connect-timeout-ms', async (context) => {
+    const { server } = await serve(context, async function* (_, onCancel) {
+      await new Promise<void>((resolve) => onCancel?.(resolve));
+      yield* [];
+    });
+    const headers = { 'content-type': 'application/connect+json', 'connect-timeout-ms': '50' };
+    const response = await server.fetch('/quorate.v1.KeyValueService/Watch', {
+      method: 'POST',
+      headers,
+      body: envelope(Buffer.from('{}')),
+    });
+    assert.match(await response.text(), /"code":"deadline_exceeded"/);
+  });
+});

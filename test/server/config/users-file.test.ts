@@ -1,0 +1,98 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import fc from 'fast-check';
+import { formatPrefix } from '../../../src/server/config/role-line.ts';
+import { parseUsers, withUser } from '../../../src/server/config/users-file.ts';
+
+const hash = 'a'.repeat(64);
+
+describe('a users file', () => {
+  it('gives each user the prefixes of their roles', () => {
+    const text = `
+      role shop  read,write cart:   # two verbs
+      role shop  read       price:
+      role bytes write      hex:00ff
+      role all   read
+      user ada   shop,bytes sha256:${hash}
+      user eve   all
+      user ops   admin`;
+    const seen = parseUsers(text, 'users.txt').map(({ name, isAdmin, prefixes, secretHash }) => {
+      const shown = [...prefixes.read, ...prefixes.write].map((prefix) =>
+        Buffer.from(prefix).toString('latin1'),
+      );
+      return [name, isAdmin, shown.join('|'), secretHash];
+    });
+    assert.deepEqual(seen, [
+      ['ada', false, 'cart:|price:|cart:|\0\xff', hash],
+      ['eve', false, '', undefined],
+      ['ops', true, '', undefined],
+    ]);
+  });
+
+  const granted = (prefix: string): readonly [Buffer, string] => {
+    const warnings: string[] = [];
+    const text = `#comment\nrole r read ${prefix}\nuser ada+ops@example.com r`;
+    const [user] = parseUsers(text, 'users.txt', (warning) => warnings.push(warning));
+    return [Buffer.from(user?.prefixes.read[0] ?? assert.fail()), warnings.join()];
+  };
+
+  it('can express any prefix', () => {
+    assert.deepEqual(granted('"#a b" # comment'), [Buffer.from('#a b'), '']);
+    assert.deepEqual(granted('# all keys'), [Buffer.alloc(0), '']);
+    const prefixes = fc.oneof(
+      fc.string({ minLength: 1 }),
+      fc.uint8Array({ minLength: 1 }),
+      fc.constantFrom('write', 'hex:00'),
+    );
+    fc.assert(
+      fc.property(prefixes, (prefix) => {
+        const bytes = Buffer.from(prefix);
+        assert.deepEqual(granted(formatPrefix(bytes)), [bytes, '']);
+      }),
+      { seed: 1, numRuns: 500 },
+    );
+  });
+
+  it('warns about a prefix that probably matches too little, and keeps it literal', () => {
+    for (const prefix of ['cart:*', 'cart:,price:', "'cart:'", '“cart:”', 'cart:\u200b']) {
+      const [bytes, warning] = granted(prefix);
+      assert.equal(String(bytes), prefix);
+      assert.match(warning, /^users\.txt:2: .* is matched literally/);
+    }
+  });
+
+  it('rejects a new user whose name or roles contain whitespace', () => {
+    for (const user of [
+      { name: 'a admin #', roles: 'status' },
+      { name: 'a', roles: 'status\nuser b admin' },
+    ]) {
+      assert.throws(() => withUser('', 'users.txt', { ...user, secretHash: hash }), /users\.txt:1/);
+    }
+  });
+
+  it('names the line of a mistake, and never shows what may be a secret', () => {
+    for (const [line, reason] of [
+      ['group a b', /"group" is neither role nor user/],
+      ['role shop', /write "role NAME/],
+      ['role admin read', /"admin" cannot be the name of a role/],
+      ['role shop read,burn cart:', /"burn" cannot be allowed/],
+      ['role shop read cart: more', /write "role NAME/],
+      ['role shop read hex:0', /users.txt:2: "hex:0" is not hexadecimal/],
+      ['role chat read,write #general:', /users.txt:2: "#general:" could be a prefix/],
+      ['role chat read #', /could be a prefix/],
+      ['role shop read write', /users.txt:2: ambiguous list of verbs/],
+      ['role shop read, write cart:', /ambiguous list of verbs/],
+      ['role shop read ""', /prefix is empty/],
+      [`user a status sha256:${hash}\nuser b admin sha256:${hash}`, /txt:3: .* share an API token/],
+      ['user ada', /write "user NAME/],
+      ['user ada shop', /there is no role "shop"/],
+      ['user ada status hunter2', /never a secret/],
+    ] as const) {
+      assert.throws(
+        () => parseUsers(`user ops admin\n${line}`, 'users.txt'),
+        (error: Error) => reason.test(error.message) && !error.message.includes('hunter2'),
+        line,
+      );
+    }
+  });
+});

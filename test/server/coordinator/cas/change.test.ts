@@ -1,0 +1,97 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { encodeText } from '../../../../src/base/bytes.ts';
+import { applyChange, type Outcome } from '../../../../src/server/coordinator/cas/change.ts';
+import type { Base } from '../../../../src/server/coordinator/cas/prepare-core.ts';
+import type { Condition } from '../../../../src/model/condition.ts';
+import { clockAtMs, clockMax } from '../../../../src/model/version.ts';
+import { droppedValue, type Value, type VersionedValue } from '../../../../src/model/versioned-value.ts';
+import { textRecord, versionAt } from '../../../model/samples.ts';
+
+const version = versionAt(1);
+const value: Value = { kind: 'text', bytes: encodeText('new') };
+const nothing: Base = { version: undefined, record: undefined, isWhole: true };
+const nowMs = 5_000_000_000_000;
+
+function baseOf(record: VersionedValue): Base {
+  return { version: record.version, record, isWhole: true };
+}
+
+function holding(text: string, kind: Value['kind'] = 'text', expireTimeMs?: number): Base {
+  const expiry = expireTimeMs === undefined ? {} : { expireTimeMs };
+  return baseOf({ version, value: { kind, bytes: encodeText(text), ...expiry } });
+}
+
+const write = (condition: Condition, base: Base, judgedAtMs: number | undefined = nowMs) =>
+  applyChange({ kind: 'write', condition, value }, base, judgedAtMs, undefined);
+const add = (by: bigint, base: Base, expireTimeMs?: number) =>
+  applyChange({ kind: 'add', by }, base, nowMs, expireTimeMs);
+
+function textIn(outcome: Outcome): string | undefined {
+  return outcome.kind === 'write' ? Buffer.from(outcome.value?.bytes ?? []).toString() : undefined;
+}
+
+describe('a write with a condition', () => {
+  it('creates a key that is absent, and remembers since when it was', () => {
+    const absent = { kind: 'absent' } as const;
+    const restsOn = (base: Base) => {
+      const outcome = write(absent, base);
+      return outcome.kind === 'write' ? outcome.restsOn : undefined;
+    };
+    assert.equal(restsOn(nothing), 0n);
+    const floor = { clock: 77n, node: '!' };
+    assert.equal(restsOn({ ...nothing, version: floor }), 77n);
+    assert.equal(restsOn(baseOf({ version, value: undefined })), version.clock);
+    assert.equal(restsOn(holding('old', 'text', nowMs - 1)), clockAtMs(nowMs - 1));
+    // An import may bring one that is gone and expires after the last hybrid clock, which no message could hold.
+    const endless = { version, value: droppedValue(8_640_000_000_000_000) };
+    assert.ok((restsOn(baseOf(endless)) ?? 0n) <= clockMax);
+    assert.equal(write(absent, holding('old')).kind, 'unmet');
+    assert.equal(write(absent, holding('old', 'text', nowMs + 1)).kind, 'unmet');
+  });
+
+  it('replaces a version, expired or not, and no other', () => {
+    assert.equal(textIn(write({ kind: 'version', version }, holding('old'))), 'new');
+    assert.equal(textIn(write({ kind: 'version', version }, holding('old', 'text', 1))), 'new');
+    assert.equal(write({ kind: 'version', version: versionAt(2) }, holding('old')).kind, 'unmet');
+  });
+
+  it('is judged by nobody whose clock cannot tell whether a value has expired', () => {
+    const judge = (condition: Condition, base: Base) =>
+      applyChange({ kind: 'write', condition, value }, base, undefined, undefined).kind;
+    assert.equal(judge({ kind: 'absent' }, holding('old', 'text', 1)), 'unjudged');
+    assert.equal(judge({ kind: 'absent' }, holding('old')), 'unmet');
+    assert.equal(judge({ kind: 'present' }, holding('old')), 'write');
+  });
+
+  it('restores only over what is older', () => {
+    const restored = (than: bigint, base: Base) => write({ kind: 'older', than }, base).kind;
+    assert.equal(restored(1n, nothing), 'write');
+    assert.equal(restored(version.clock, holding('old')), 'unmet');
+    assert.equal(restored(version.clock + 1n, holding('old')), 'write');
+    const origin = { madeAt: version.clock + 9n, requestId: 'r', restsOn: undefined };
+    const later = baseOf({ ...textRecord({ ...version, number: 1 }), origin });
+    assert.equal(restored(version.clock + 1n, later), 'unmet');
+  });
+});
+
+describe('an addition', () => {
+  it('begins at nothing, and then keeps the kind and the time of expiry', () => {
+    assert.equal(textIn(add(5n, nothing)), '5');
+    assert.equal(textIn(add(5n, holding('7', 'text', 1))), '5');
+    const sum = add(-9n, holding('7', 'json', nowMs + 5), nowMs + 99);
+    assert.ok(sum.kind === 'write');
+    assert.deepEqual([textIn(sum), sum.value?.kind], ['-2', 'json']);
+    assert.equal(sum.value?.expireTimeMs, nowMs + 5);
+    const first = add(1n, nothing, nowMs + 99);
+    assert.equal(first.kind === 'write' && first.value?.expireTimeMs, nowMs + 99);
+  });
+
+  it('is possible only to a whole number, within 64 bits', () => {
+    for (const text of ['', 'x', '1.5', '1e3', ' 1', '9223372036854775808', `${'0'.repeat(30)}1`]) {
+      assert.equal(add(1n, holding(text)).kind, 'unmet', text);
+    }
+    assert.equal(add(1n, holding('9223372036854775807')).kind, 'unmet');
+    assert.equal(textIn(add(-1n, holding('9223372036854775807'))), '9223372036854775806');
+  });
+});

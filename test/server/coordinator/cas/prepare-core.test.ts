@@ -1,0 +1,169 @@
+import assert from 'node:assert/strict';
+import { beforeEach, describe, it } from 'node:test';
+import { PrepareCore } from '../../../../src/server/coordinator/cas/prepare-core.ts';
+import type { Proposal, ReplicaReply, TryKnowledge } from '../../../../src/server/protocol/replica-messages.ts';
+import { floorVersion, type Version, versionAfter } from '../../../../src/model/version.ts';
+import type { VersionedValue } from '../../../../src/model/versioned-value.ts';
+import { textRecord, versionAt } from '../../../model/samples.ts';
+import { planOf } from '../plan/plans.ts';
+
+const [v1, v2] = [versionAt(1), versionAt(2)];
+const next = versionAfter(v1);
+const ballot = versionAt(9);
+
+type Prepared = Extract<ReplicaReply, { readonly outcome: 'prepared' }>;
+
+function holding(version: Version, more: Partial<Prepared> = {}): Prepared {
+  const record = textRecord(version);
+  return {
+    outcome: 'prepared',
+    isPromised: true,
+    version,
+    record,
+    isWhole: true,
+    proposal: undefined,
+    known: undefined,
+    ...more,
+  };
+}
+
+/** What was accepted for a version, under a ballot of that time. */
+function accepted(version: Version, ballotMs: number, requestId = 'r'): Proposal {
+  const record: VersionedValue = {
+    ...textRecord(version, requestId),
+    origin: { madeAt: 1n, requestId, restsOn: undefined },
+  };
+  return { ballot: versionAt(ballotMs), record };
+}
+
+describe('PrepareCore', () => {
+  let core: PrepareCore;
+
+  beforeEach(() => {
+    core = new PrepareCore(planOf('QUORUM'), ['a', 'b', 'c'], ballot);
+  });
+
+  it('judges the newest record of a majority', () => {
+    core.add('a', holding(v1));
+    assert.deepEqual(core.step(undefined), { kind: 'wait' });
+    core.add('b', holding(v2));
+    const step = core.step(undefined);
+    assert.ok(step.kind === 'judge');
+    assert.equal(step.base.version, v2);
+  });
+
+  it('gives up a ballot that a majority has refused', () => {
+    core.add('a', holding(v1));
+    core.addFailure('b', versionAt(20));
+    assert.deepEqual(core.step(undefined), { kind: 'wait' });
+    core.addFailure('c');
+    assert.deepEqual(core.step(undefined), { kind: 'again' });
+    assert.deepEqual(core.proposer.greaterBallot, versionAt(20));
+  });
+
+  it('finishes first what may be chosen: the proposal with the greatest ballot', () => {
+    core.add('a', holding(v1, { proposal: accepted(next, 4, 'first') }));
+    core.add('b', holding(v1, { proposal: accepted(next, 5, 'second') }));
+    const step = core.step(undefined);
+    assert.ok(step.kind === 'finish');
+    assert.equal(step.record.origin?.requestId, 'second');
+  });
+
+  it('leaves alone what a newer record has overtaken', () => {
+    core.add('a', holding(v1, { proposal: accepted(next, 4) }));
+    core.add('b', holding(v2));
+    assert.equal(core.step(undefined).kind, 'judge');
+  });
+
+  it('does not count a replica where the condition does not hold as one that has promised', () => {
+    core.add('a', holding(v1));
+    core.add('b', holding(v2, { isPromised: false }));
+    const step = core.step(undefined);
+    assert.ok(step.kind === 'unpromised');
+    assert.equal(step.base.version, v2);
+  });
+
+  describe('after an earlier try', () => {
+    const outcomeOf = (...known: readonly TryKnowledge[]) => {
+      for (const [index, one] of known.entries()) {
+        core.add('abc'[index] ?? '', holding(v2, { known: one }));
+      }
+      return core.step(next).kind;
+    };
+
+    it('proposes the same again while its version is free', () => {
+      core.add('a', holding(v1, { known: 'accepted' }));
+      core.add('b', holding(v1, { known: 'never' }));
+      assert.equal(core.step(next).kind, 'repeat');
+    });
+
+    it('is done if one replica knows that it was chosen', () => {
+      assert.equal(outcomeOf('never', 'chosen'), 'applied');
+    });
+
+    it('judges anew if another request was chosen for the version', () => {
+      assert.equal(outcomeOf('accepted', 'other'), 'judge');
+    });
+
+    it('judges anew if a majority has never accepted it and never will', () => {
+      assert.equal(outcomeOf('never', 'never'), 'judge');
+    });
+
+    it('asks the others where a majority cannot tell', () => {
+      assert.equal(outcomeOf('accepted', 'never'), 'wait');
+      core.add('c', holding(v2, { known: 'never' }));
+      assert.equal(core.step(next).kind, 'judge');
+    });
+
+    const absent = (clock: bigint, known: TryKnowledge) =>
+      holding(floorVersion(clock) ?? v1, { record: undefined, known });
+
+    it('tries again while a floor that passes it has not been raised everywhere', () => {
+      const [before, after] = [next.clock - 1n, next.clock + 1n];
+      core.add('a', absent(after, 'never'));
+      core.add('b', absent(before, 'accepted'));
+      core.add('c', absent(before, 'accepted'));
+      assert.equal(core.step(next).kind, 'again');
+      core.add('b', absent(after, 'never'));
+      assert.equal(core.step(next).kind, 'judge');
+    });
+
+    it('tries again while what has passed it has not reached all others', () => {
+      core.add('a', holding(v2, { known: 'never' }));
+      core.add('b', holding(v1, { known: 'accepted' }));
+      assert.equal(core.step(next).kind, 'again');
+    });
+
+    it('judges anew if only ballots that are lost were accepted', () => {
+      core.add('a', holding(v2, { known: 'accepted-from-asker' }));
+      core.add('b', holding(v2, { known: 'accepted-from-asker' }));
+      assert.equal(core.step(next, 'lost').kind, 'judge');
+      assert.equal(core.step(next, 'open').kind, 'again');
+      assert.equal(core.step(next, 'unknown').kind, 'wait');
+      assert.equal(core.step(next, 'chosen').kind, 'applied');
+    });
+
+    it('judges anew what a floor has passed before it was stored, though a majority had accepted it', () => {
+      const after = next.clock + 1n;
+      core.add('a', absent(after, 'never'));
+      core.add('b', absent(after, 'never'));
+      assert.equal(core.step(next, 'chosen').kind, 'judge');
+    });
+
+    it('does not trust its own ballots where others have finished what it began', () => {
+      core.add('a', holding(v2, { known: 'accepted' }));
+      core.add('b', holding(v2, { known: 'accepted-from-asker' }));
+      core.add('c', holding(v2, { known: 'accepted' }));
+      assert.equal(core.step(next, 'lost').kind, 'forgotten');
+    });
+
+    it('says so if nobody can tell any more', () => {
+      assert.equal(outcomeOf('accepted', 'never', 'forgotten'), 'forgotten');
+    });
+
+    it('tries again where somebody who might know does not answer', () => {
+      core.addFailure('c');
+      assert.equal(outcomeOf('accepted', 'never'), 'again');
+    });
+  });
+});

@@ -1,0 +1,88 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import type { Coordinator } from '../../../src/server/coordinator/coordinator.ts';
+import { clockAtMs } from '../../../src/model/version.ts';
+import type { Value } from '../../../src/model/versioned-value.ts';
+import { importEntries } from '../../../src/server/handlers/import-handler.ts';
+import { entryToWire } from '../../../src/wire/entry-form.ts';
+import { SimulatedCluster } from '../../support/simulated-cluster.ts';
+
+describe('an import as new', () => {
+  const key = Uint8Array.of(7);
+
+  /** Imports a value for the key, while clients do something before it is written. */
+  async function importWhile(cluster: SimulatedCluster, meanwhile: () => Promise<unknown>) {
+    const { baseline, coordinator, hybridClock, ring } = cluster.engine('replica0');
+    await cluster.put('replica0', 7, 'old');
+    const { record } = await cluster.read('replica0', 7);
+    assert.ok(record !== undefined);
+    const expireTimeMs = cluster.host('replica0').realtimeMs() + 3_600_000;
+    const value = { ...record.value, expireTimeMs } as Value;
+    const entries = [entryToWire({ key, record: { ...record, value } }, ring.current)];
+    await cluster.delete('replica0', 7);
+    const watched = {
+      get: coordinator.get.bind(coordinator),
+      writeIf: async (request: Parameters<Coordinator['writeIf']>[0]) => {
+        await meanwhile();
+        return coordinator.writeIf(request);
+      },
+    } as unknown as Coordinator;
+    const components = {
+      baseline,
+      clock: cluster.host('replica0'),
+      coordinator: watched,
+      hybridClock,
+      ring,
+    };
+    const request = { entries, asNew: true, overwrite: false, dryRun: false };
+    const context = { timeoutMs: 2_000, onCancel: () => undefined };
+    await cluster.time.settle(importEntries(components, request, context));
+    const { value: found } = (await cluster.read('replica1', 7)).record ?? {};
+    return {
+      text: found && Buffer.from(found.bytes).toString(),
+      expiresAsBefore: found?.expireTimeMs === expireTimeMs,
+    };
+  }
+
+  it('brings back what was deleted, to expire when it would have', async () => {
+    const cluster = await SimulatedCluster.start();
+    const found = await importWhile(cluster, async () => undefined);
+    assert.deepEqual(found, { text: 'old', expiresAsBefore: true });
+  });
+
+  it('never replaces what a client writes at the same moment', async () => {
+    const cluster = await SimulatedCluster.start();
+    const newer = { kind: 'text', bytes: Buffer.from('newer') } as const;
+    const { text } = await importWhile(cluster, () =>
+      cluster.startWrite('replica1', 7, newer, 'QUORUM', 2_000),
+    );
+    assert.equal(text, 'newer');
+  });
+});
+
+describe('a plain import', () => {
+  it('keeps what a conditional write has made later, whose version may be lower', async () => {
+    const cluster = await SimulatedCluster.start();
+    const { baseline, coordinator, hybridClock, ring } = cluster.engine('replica0');
+    const clock = cluster.host('replica0');
+    const textOf = (text: string) => ({ kind: 'text', bytes: Buffer.from(text) }) as const;
+    const importOf = async (atMs: number) => {
+      const version = { clock: clockAtMs(atMs), node: 'replica9' };
+      const keyed = { key: Uint8Array.of(7), record: { version, value: textOf('imported') } };
+      const entries = [entryToWire(keyed, ring.current)];
+      const request = { entries, asNew: false, overwrite: false, dryRun: false };
+      const context = { timeoutMs: 2_000, onCancel: () => undefined };
+      await cluster.time.settle(
+        importEntries({ baseline, clock, coordinator, hybridClock, ring }, request, context),
+      );
+      return cluster.get('replica1', 7);
+    };
+    const beforeMs = clock.realtimeMs();
+    await cluster.time.advance(1_000);
+    const condition = { kind: 'absent' } as const;
+    await cluster.writeIf('replica0', 7, { kind: 'write', condition, value: textOf('created') });
+    assert.equal(await importOf(beforeMs), 'created');
+    await cluster.time.advance(1_000);
+    assert.equal(await importOf(clock.realtimeMs()), 'imported');
+  });
+});

@@ -1,0 +1,525 @@
+import assert from 'node:assert/strict';
+import { beforeEach, describe, it } from 'node:test';
+import { formatHex } from '../../../src/base/bytes.ts';
+import type { ReplicaClient } from '../../../src/server/protocol/ports.ts';
+import { Healer } from '../../../src/server/hinted-handoff/healer.ts';
+import { tokenCount } from '../../../src/model/partitioner.ts';
+import type { ReplicaReply, ReplicaRequest } from '../../../src/server/protocol/replica-messages.ts';
+import { areTokensSettled, beginChange, moveOn } from '../../../src/server/ring/ring-change.ts';
+import { planLeave } from '../../../src/server/ring/ring-plan.ts';
+import { TokenSet } from '../../../src/model/token-set.ts';
+import { DebtLedger, defaultHintLimits } from '../../../src/server/hinted-handoff/debt-ledger.ts';
+import { DurableState } from '../../../src/server/storage/state/durable-state.ts';
+import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
+import { initialNodeState } from '../../../src/server/storage/state/node-state.ts';
+import { encodeRecord } from '../../../src/server/storage/records/record-format.ts';
+import { MemoryStateFile } from '../../../src/server/storage/state/state-file.ts';
+import { textRecord, versionAt } from '../../model/samples.ts';
+import { contextOf, ringOf } from '../../support/node-context.ts';
+import { SimulatedHost, SimulatedTime, settlePromises } from '../../support/simulated-time.ts';
+
+const [v1, v2] = [versionAt(1), versionAt(2)];
+const stored: ReplicaReply = { outcome: 'ok', version: v1, record: undefined, clockMs: 0 };
+const copying: ReplicaReply = { outcome: 'copying', isDone: false };
+const copied: ReplicaReply = { outcome: 'copying', isDone: true };
+
+function keyOf(index: number): Uint8Array {
+  return Uint8Array.of(index >> 8, index & 255);
+}
+
+/** A target that notes what it is sent and answers when the test says so. */
+class Target implements ReplicaClient {
+  isLive = true;
+  readonly requests: ReplicaRequest[] = [];
+  readonly waiting: ((reply: ReplicaReply) => void)[] = [];
+  readonly deadlinesMs: number[] = [];
+
+  send(request: ReplicaRequest, deadlineMs: number, onReply: (reply: ReplicaReply) => void): void {
+    this.requests.push(request);
+    this.deadlinesMs.push(deadlineMs);
+    this.waiting.push(onReply);
+  }
+
+  hasRoom(): boolean {
+    return true;
+  }
+
+  /** Answers all that waits, and says how many that were. */
+  async answer(reply: ReplicaReply = stored): Promise<number> {
+    const waiting = this.waiting.splice(0);
+    for (const onReply of waiting) onReply(reply);
+    await settlePromises();
+    return waiting.length;
+  }
+
+  /** The tokens and the round of the last wish for a copy. */
+  lastCopy() {
+    const request = this.requests.at(-1);
+    assert.ok(request?.operation === 'copy');
+    return { tokens: TokenSet.fromBytes(request.tokens).tokens(), round: request.round };
+  }
+}
+
+describe('Healer', () => {
+  let time: SimulatedTime;
+  let clock: SimulatedHost;
+  let ledger: DebtLedger;
+  let target: Target;
+  let chance: number;
+  let unreadable: Set<string>;
+  let healer: Healer;
+
+  /** Tokens 0 to 63 are on a, b, c; 64 to 127 on b, c, d; 128 to 191 on c, d, a; then d, a, b. */
+  const healerOf = (node: string, ring = ringOf('a', 'b', 'c', 'd')) => {
+    let round = 0n;
+    const random = { fraction: () => chance, uint64: () => ++round };
+    const context = { ...contextOf(clock, ring), random };
+    const replicas = {
+      servesReads: (other: string) => !unreadable.has(other),
+      takesWrites: () => target.isLive,
+      clientOf: () => target,
+      distanceMs: () => 1,
+    };
+    const state = new DurableState(new MemoryStateFile(initialNodeState), (error) =>
+      assert.fail(error),
+    );
+    const tables = new MemoryTables(context);
+    ledger = new DebtLedger({ ...context, state, tables, limits: defaultHintLimits });
+    return new Healer({ ...context, ledger, replicas }, node);
+  };
+
+  beforeEach(async () => {
+    time = new SimulatedTime();
+    clock = new SimulatedHost(time);
+    target = new Target();
+    chance = 0;
+    unreadable = new Set();
+    healer = healerOf('b');
+    healer.start();
+    // The first look, at nothing.
+    await time.advance(2);
+  });
+
+  const keep = (count: number) => {
+    for (let index = 0; index < count; index++) ledger.keep('b', keyOf(index), textRecord(v1));
+  };
+  const left = () => ledger.hintCount('b');
+
+  it('gives the hints of a node that has left to those that entered its tokens', async () => {
+    const first = ringOf('a', 'b', 'c', 'd');
+    const { id, command, owners, leaver } = planLeave(first, 'b');
+    const change = { id, command, owners, leaver, isPaused: false, without: [] };
+    let ring = beginChange(first, change);
+    while (!areTokensSettled(ring)) ring = moveOn(ring, tokenCount, () => true) ?? ring;
+    target.isLive = false;
+    healerOf('b', ring).start();
+    // Replica d takes the place of b; a and c have had the token before.
+    keep(3);
+    await time.advance(20_000);
+    assert.deepEqual(
+      ['a', 'b', 'c', 'd'].map((node) => ledger.hintCount(node)),
+      [0, 0, 0, 3],
+    );
+  });
+
+  it('sends the original record, and deletes it only when it is acknowledged', async () => {
+    keep(1);
+    healer.wake();
+    await time.advance(1_000);
+    const [request] = target.requests;
+    assert.ok(request?.operation === 'spread' && target.requests.length === 1);
+    assert.equal(formatHex(request.key), formatHex(keyOf(0)));
+    assert.deepEqual(
+      encodeRecord(request.key, request.record),
+      encodeRecord(keyOf(0), textRecord(v1)),
+    );
+    assert.equal(left(), 1);
+    await target.answer();
+    assert.equal(left(), 0);
+  });
+
+  it('begins at a random moment within a second', async () => {
+    for (const [fraction, atMs] of [
+      [0, 1],
+      [0.5, 501],
+      [0.999, 1_000],
+    ] as const) {
+      chance = fraction;
+      keep(1);
+      healer.wake();
+      await time.advance(atMs - 1);
+      assert.equal(target.waiting.length, 0, `before ${atMs} ms`);
+      await time.advance(1);
+      assert.equal(await target.answer(), 1, `at ${atMs} ms`);
+      await time.advance(1_000);
+    }
+  });
+
+  it('replays once at a time to a target', async () => {
+    keep(1);
+    healer.wake();
+    healer.wake();
+    await time.advance(1_000);
+    healer.wake();
+    await time.advance(1_000);
+    assert.equal(target.requests.length, 1);
+  });
+
+  it('does nothing for a target that is down or has no hints', async () => {
+    healer.wake();
+    keep(1);
+    target.isLive = false;
+    healer.wake();
+    await time.advance(2_000);
+    assert.equal(target.requests.length, 0);
+    target.isLive = true;
+    healer.wake();
+    target.isLive = false;
+    await time.advance(2_000);
+    assert.equal(target.requests.length, 0);
+  });
+
+  for (const reply of [
+    { outcome: 'unknown', reason: 'link-broken' },
+    { outcome: 'unknown', reason: 'failed' },
+    { outcome: 'refused', reason: 'not-sent' },
+  ] as const) {
+    it(`keeps a hint that came back as ${reply.outcome}, ${reply.reason}, and tries again`, async () => {
+      keep(1);
+      healer.wake();
+      await time.advance(1_000);
+      await target.answer(reply);
+      assert.equal(left(), 1);
+      await time.advance(1_000);
+      assert.equal(target.waiting.length, 0);
+      healer.wake();
+      await time.advance(1_000);
+      await target.answer();
+      assert.equal(left(), 0);
+      assert.deepEqual(ledger.dirtyTokens('b').tokens(), []);
+    });
+  }
+
+  it('gives up a hint that its target refuses as not its own, and marks it DIRTY', async () => {
+    keep(1);
+    healer.wake();
+    await time.advance(1_000);
+    await target.answer({ outcome: 'refused', reason: 'not-a-replica' });
+    assert.equal(left(), 0);
+    assert.deepEqual(ledger.dirtyTokens('b').tokens(), [0]);
+  });
+
+  it('forgets those of a batch that were acknowledged and keeps those that were not', async () => {
+    keep(3);
+    healer.wake();
+    await time.advance(1_000);
+    const [first, second, third] = target.waiting;
+    second?.({ outcome: 'unknown', reason: 'timed-out' });
+    first?.(stored);
+    third?.(stored);
+    await settlePromises();
+    assert.deepEqual(
+      [...ledger.hintsFor('b')].map(({ key }) => key[1]),
+      [1],
+    );
+  });
+
+  it('keeps a newer version that came while the older one was on its way', async () => {
+    keep(1);
+    healer.wake();
+    await time.advance(1_000);
+    ledger.keep('b', keyOf(0), textRecord(v2));
+    await target.answer();
+    assert.equal(left(), 1);
+    await time.advance(50);
+    assert.equal(target.requests.length, 2);
+    await target.answer();
+    assert.equal(left(), 0);
+  });
+
+  it('sends the next batch when the last is acknowledged, and larger ones while that is fast', async () => {
+    keep(600);
+    healer.wake();
+    await time.advance(1);
+    const batches: number[] = [];
+    for (let batch = await target.answer(); batch > 0; batch = await target.answer()) {
+      batches.push(batch);
+      await time.advance(50);
+    }
+    assert.deepEqual(batches, [16, 32, 64, 128, 128, 128, 104]);
+    assert.equal(left(), 0);
+  });
+
+  it('waits for all of a batch before the next', async () => {
+    keep(20);
+    healer.wake();
+    await time.advance(1_000);
+    for (const onReply of target.waiting.splice(1)) onReply(stored);
+    healer.wake();
+    await time.advance(1_000);
+    assert.equal(target.waiting.length, 1);
+    target.waiting.shift()?.(stored);
+    await time.advance(5);
+    assert.equal(target.waiting.length, 4);
+  });
+
+  it('sends a batch every 50 ms, and leaves 5 ms for clients after one that took longer', async () => {
+    keep(200);
+    healer.wake();
+    await time.advance(1);
+    for (const [tookMs, restMs, batch] of [
+      [0, 50, 16],
+      [10, 40, 32],
+      [60, 5, 64],
+    ] as const) {
+      await time.advance(tookMs);
+      assert.equal(await target.answer(), batch);
+      await time.advance(restMs - 1);
+      assert.equal(target.waiting.length, 0, `rests after ${tookMs} ms`);
+      await time.advance(1);
+    }
+    assert.equal(target.waiting.length, 88);
+  });
+
+  it('is not held up by a hint that its target cannot take', async () => {
+    keep(40);
+    healer.wake();
+    await time.advance(1);
+    const [first, ...others] = target.waiting.splice(0);
+    first?.({ outcome: 'unknown', reason: 'failed' });
+    for (const onReply of others) onReply(stored);
+    await time.advance(50);
+    while ((await target.answer()) > 0) await time.advance(50);
+    assert.deepEqual(
+      [...ledger.hintsFor('b')].map(({ key }) => key[1]),
+      [0],
+    );
+    await time.advance(1_000);
+    assert.equal(target.requests.length, 40, 'the first waits for the sweep');
+  });
+
+  it('sends smaller batches while acknowledgements are slow, but not under 16', async () => {
+    keep(500);
+    healer.wake();
+    await time.advance(1);
+    for (const expected of [16, 32, 64]) {
+      assert.equal(await target.answer(), expected);
+      await time.advance(50);
+    }
+    for (const expected of [128, 64, 32, 16, 16]) {
+      await time.advance(101);
+      assert.equal(await target.answer(), expected);
+      await time.advance(5);
+    }
+  });
+
+  it('sends no more than a few large ones at once, since clients wait for them', async () => {
+    const value = { kind: 'bytes', bytes: new Uint8Array(400_000) } as const;
+    for (let index = 0; index < 20; index++) {
+      ledger.keep('b', keyOf(index), { version: v1, value });
+    }
+    healer.wake();
+    await time.advance(1);
+    for (let batch = await target.answer(); left() > 0; batch = await target.answer()) {
+      assert.ok(batch <= 3, `${batch} at once`);
+      await time.advance(50);
+    }
+  });
+
+  it('stops between batches when the target is gone', async () => {
+    keep(20);
+    healer.wake();
+    await time.advance(1_000);
+    target.isLive = false;
+    await target.answer();
+    assert.equal(target.requests.length, 16);
+    assert.equal(left(), 4);
+  });
+
+  it('sweeps every 10 s, which catches lost news and drops what is too old', async () => {
+    keep(1);
+    await time.advance(9_998);
+    assert.equal(target.requests.length, 0);
+    await time.advance(1);
+    assert.equal(await target.answer(), 1);
+    target.isLive = false;
+    keep(1);
+    await time.advance(defaultHintLimits.hintAgeMsMax + 10_000);
+    assert.equal(left(), 0);
+    assert.deepEqual(ledger.dirtyTokens('b').tokens(), [0]);
+  });
+
+  it('gives a batch a limit of time', async () => {
+    keep(1);
+    healer.wake();
+    await time.advance(1);
+    assert.deepEqual(target.deadlinesMs, [clock.monotonicMs() + 10_000]);
+  });
+
+  it('sends nothing after it was stopped', async () => {
+    keep(20);
+    healer.wake();
+    await time.advance(1_000);
+    void healer.stop();
+    await target.answer();
+    assert.equal(left(), 4);
+    healer.wake();
+    await time.advance(30_000);
+    assert.equal(target.requests.length, 16);
+  });
+
+  it('does not begin a replay that was due when it was stopped', async () => {
+    keep(1);
+    healer.wake();
+    void healer.stop();
+    await time.advance(2_000);
+    assert.equal(target.requests.length, 0);
+  });
+
+  const mark = (...tokens: number[]) => ledger.mark('b', TokenSet.of(tokens));
+  const dirty = (node = 'b') => ledger.dirtyTokens(node).tokens();
+
+  it('asks for a copy within a second of the mark, and clears it when that is done', async () => {
+    await mark(3, 70);
+    await time.advance(1_001);
+    assert.deepEqual([target.requests.length, target.lastCopy().tokens], [1, [3, 70]]);
+    await target.answer(copied);
+    assert.deepEqual(dirty(), []);
+    await time.advance(30_000);
+    assert.equal(target.requests.length, 1);
+  });
+
+  it('asks every 2 s in the same round until it is done', async () => {
+    await mark(3);
+    await time.advance(1);
+    const rounds = new Set<bigint>();
+    for (let count = 1; count < 5; count++) {
+      assert.equal(target.requests.length, count);
+      rounds.add(target.lastCopy().round);
+      await target.answer(count === 2 ? { outcome: 'unknown', reason: 'timed-out' } : copying);
+      await time.advance(1_999);
+      assert.equal(target.requests.length, count);
+      await time.advance(1);
+    }
+    assert.equal(rounds.size, 1);
+    assert.deepEqual(dirty(), [3]);
+  });
+
+  it('does not clear what was marked again since the round began', async () => {
+    await mark(3, 4, 5);
+    await time.advance(1);
+    const first = target.lastCopy();
+    await target.answer(copying);
+    await mark(4);
+    await time.advance(1);
+    assert.deepEqual(target.lastCopy(), first);
+    await target.answer(copied);
+    assert.deepEqual(dirty(), [4]);
+    await time.advance(1);
+    const second = target.lastCopy();
+    assert.deepEqual(second.tokens, [4]);
+    assert.notEqual(second.round, first.round);
+    await target.answer(copied);
+    assert.deepEqual(dirty(), []);
+  });
+
+  it('asks for what can be copied later without waiting for the rest', async () => {
+    await mark(3);
+    await time.advance(1);
+    await target.answer(copying);
+    await mark(6);
+    await time.advance(1);
+    await target.answer(copying);
+    assert.deepEqual(target.lastCopy().tokens, [6]);
+    await target.answer(copied);
+    assert.deepEqual(dirty(), [3]);
+  });
+
+  it('does not clear what was marked again while the last reply was on its way', async () => {
+    await mark(3);
+    await time.advance(1);
+    await mark(3);
+    await target.answer(copied);
+    assert.deepEqual(dirty(), [3]);
+  });
+
+  it('sends hints before it asks for a copy, and new ones while that goes on', async () => {
+    keep(1);
+    await mark(3);
+    await time.advance(1);
+    await target.answer();
+    await time.advance(50);
+    await target.answer(copying);
+    keep(1);
+    await time.advance(2_000);
+    await target.answer();
+    assert.deepEqual(
+      target.requests.map(({ operation }) => operation),
+      ['spread', 'copy', 'spread'],
+    );
+  });
+
+  it('waits for a target that is away, and asks within a second of its return', async () => {
+    target.isLive = false;
+    await mark(3);
+    await time.advance(25_000);
+    assert.equal(target.requests.length, 0);
+    target.isLive = true;
+    healer.wake();
+    await time.advance(1_001);
+    assert.equal(target.requests.length, 1);
+  });
+
+  it('begins with the tokens of which all replicas can be asked', async () => {
+    unreadable.add('d');
+    await mark(3, 70);
+    await time.advance(1);
+    assert.deepEqual(target.lastCopy().tokens, [3]);
+    await target.answer(copied);
+    assert.deepEqual(dirty(), [70]);
+    unreadable.clear();
+    await time.advance(11_000);
+    assert.deepEqual(target.lastCopy().tokens, [70]);
+  });
+
+  it('begins a new round when a source was lost in the middle of one', async () => {
+    await mark(3, 70);
+    await time.advance(1);
+    const { round } = target.lastCopy();
+    await target.answer(copying);
+    unreadable.add('d');
+    await time.advance(2_000);
+    assert.deepEqual(target.lastCopy().tokens, [3]);
+    assert.notEqual(target.lastCopy().round, round);
+    await target.answer(copied);
+    assert.deepEqual(dirty(), [70]);
+  });
+
+  it('asks a target that is rebuilding, and copies from no source that is', async () => {
+    unreadable.add('b');
+    await mark(3);
+    await time.advance(1);
+    assert.deepEqual(target.lastCopy().tokens, [3]);
+    healer = healerOf('c');
+    healer.start();
+    await ledger.mark('c', TokenSet.of([3]));
+    await time.advance(30_000);
+    assert.equal(target.requests.length, 1);
+    assert.deepEqual(dirty('c'), [3]);
+  });
+
+  it('clears tokens that the target no longer holds', async () => {
+    await mark(3, 130);
+    await time.advance(1);
+    assert.deepEqual(target.lastCopy().tokens, [3]);
+    assert.deepEqual(dirty(), [3]);
+  });
+
+  it('asks nothing after it was stopped', async () => {
+    await mark(3);
+    void healer.stop();
+    await mark(4);
+    await time.advance(30_000);
+    assert.equal(target.requests.length, 0);
+  });
+});

@@ -1,0 +1,148 @@
+import type {
+  DataOrigin,
+  FrameChannel,
+  FrameDialer,
+  FrameHandlers,
+  Hello,
+  RequestFrame,
+  ResponseFrame,
+} from '../../../src/server/peers/codecs/frames.ts';
+import { protocolVersion } from '../../../src/server/peers/handshake.ts';
+import type { PeerLinkOptions } from '../../../src/server/peers/peer-link.ts';
+
+/** Streams whose other end is the test. */
+
+/** Of a node that lacks nothing. */
+export const ableToAll = { servesReads: true, takesWrites: true } as const;
+export const someNews = {
+  entries: 5,
+  loads: Uint8Array.of(7),
+  debts: [{ node: 'c', count: 2, dirtyTokens: 0, sinceMs: 1 }],
+  activity: [],
+} as const;
+
+export function helloOf(node: string, change: Partial<Hello> = {}): Hello {
+  return {
+    protocolVersion,
+    clusterName: 'test',
+    clusterId: 'cluster',
+    node,
+    incarnation: 1n,
+    ringOrigin: 'ring',
+    epoch: 1,
+    clockMs: 0,
+    data: dataOf(''),
+    standing: ableToAll,
+    ...change,
+  };
+}
+
+/** Data with an id. */
+export function dataOf(id: string, change: Partial<DataOrigin> = {}): DataOrigin {
+  return { id, isRebuilding: false, replaced: [], marks: [], ...change };
+}
+
+/** A welcome of a node that knew the other one by no other data. */
+export function welcomeOf(hello: Hello): ResponseFrame {
+  return { kind: 'welcome', hello, replaced: [] };
+}
+
+/** A channel that notes what is sent on it. */
+export class FakeChannel<Sent extends { readonly kind: string }> implements FrameChannel<Sent> {
+  readonly sent: Sent[] = [];
+  isClosed = false;
+  /** What the next sends say: whether more may be sent. */
+  hasRoom = true;
+
+  send(frame: Sent): boolean {
+    if (!this.isClosed) this.sent.push(frame);
+    return this.hasRoom;
+  }
+
+  close(): void {
+    this.isClosed = true;
+  }
+
+  /** The frames of one kind that were sent and not yet taken. */
+  take<Kind extends Sent['kind']>(kind: Kind): Extract<Sent, { kind: Kind }>[] {
+    const taken: Extract<Sent, { kind: Kind }>[] = [];
+    for (const frame of this.sent.splice(0)) {
+      if (frame.kind === kind) taken.push(frame as Extract<Sent, { kind: Kind }>);
+      else this.sent.push(frame);
+    }
+    return taken;
+  }
+}
+
+/** One stream that a link has opened. */
+interface Dialled {
+  readonly channel: FakeChannel<RequestFrame>;
+  readonly handlers: FrameHandlers<ResponseFrame>;
+  readonly atMs: number;
+}
+
+/** A way to a peer that the test plays. */
+export class FakeDialer implements FrameDialer {
+  readonly streams: Dialled[] = [];
+  readonly #nowMs: () => number;
+
+  constructor(nowMs: () => number) {
+    this.#nowMs = nowMs;
+  }
+
+  dial(handlers: FrameHandlers<ResponseFrame>): FrameChannel<RequestFrame> {
+    const channel = new FakeChannel<RequestFrame>();
+    this.streams.push({ channel, handlers, atMs: this.#nowMs() });
+    return channel;
+  }
+
+  /** The newest stream. */
+  get stream(): Dialled {
+    const stream = this.streams.at(-1);
+    if (stream === undefined) throw new Error('nothing was dialled');
+    return stream;
+  }
+
+  /** The peer sends a frame on the newest stream. */
+  answer(frame: ResponseFrame): void {
+    this.stream.handlers.onFrame(frame);
+  }
+
+  /** Says whether a stream is the peer's, if that was asked. */
+  confirm(stream: bigint, isOwn: boolean): void {
+    const wasAsked = this.streams
+      .at(-1)
+      ?.channel.take('confirm')
+      .some((frame) => frame.stream === stream);
+    if (wasAsked) this.answer({ kind: 'confirmed', stream, isOwn });
+  }
+
+  /** Answers all pings so far. */
+  pong(clockMs = 0, mark = 0n): void {
+    for (const { id } of this.stream.channel.take('ping')) {
+      this.answer({ kind: 'pong', id, clockMs, standing: ableToAll, mark, news: someNews });
+    }
+  }
+}
+
+/** Options of a link whose news nobody wants. */
+export function quietLink(dialer: FrameDialer): PeerLinkOptions {
+  const ignore = () => undefined;
+  return {
+    dialer,
+    peer: 'b',
+    pingPhase: 0,
+    hello: () => helloOf('a'),
+    judge: ignore,
+    isTogether: () => true,
+    listener: {
+      onWelcome: ignore,
+      onMark: ignore,
+      onLive: ignore,
+      onNotLive: ignore,
+      onRefused: ignore,
+      onAttempted: ignore,
+      onClock: ignore,
+    },
+  };
+}

@@ -1,0 +1,401 @@
+import assert from 'node:assert/strict';
+import { beforeEach, describe, it } from 'node:test';
+import type { KnownData, OwnData } from '../../../src/server/peers/data-history.ts';
+import type { Hello, ResponseFrame } from '../../../src/server/peers/codecs/frames.ts';
+import { ownRelease } from '../../../src/server/peers/handshake.ts';
+import { LinkSet } from '../../../src/server/peers/link-set.ts';
+import { StaticMembership } from '../../../src/server/membership/membership.ts';
+import { ClockMonitor } from '../../../src/server/protocol/clock-monitor.ts';
+import { evenOwners, type RingKeeper } from '../../../src/model/ring.ts';
+import { nextEpoch } from '../../../src/server/ring/ring-change.ts';
+import { readClock } from '../../../src/runtime/clock.ts';
+import { silentLogger } from '../../../src/runtime/logger.ts';
+import { contextOf, ringOf } from '../../support/node-context.ts';
+import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
+import {
+  ableToAll,
+  dataOf,
+  FakeChannel,
+  FakeDialer,
+  helloOf,
+  someNews,
+  welcomeOf,
+} from './fake-streams.ts';
+
+const ring = ringOf('a', 'b', 'c');
+const hello = (node: string, incarnation = 1n) =>
+  helloOf(node, { incarnation, ringOrigin: ring.digest() });
+
+/** What a node keeps of its own data, in memory. */
+class FakeOwnData implements OwnData {
+  origin = dataOf('1-a');
+  clusterId = 'cluster';
+
+  async joinCluster(clusterId: string): Promise<void> {
+    this.clusterId = clusterId;
+  }
+
+  addReplaced(ids: readonly string[]): void {
+    this.origin = { ...this.origin, replaced: [...this.origin.replaced, ...ids] };
+  }
+
+  mark(): void {}
+}
+
+describe('LinkSet', () => {
+  let time: SimulatedTime;
+  let dialers: Map<string, FakeDialer>;
+  let membership: StaticMembership;
+  let clockMonitor: ClockMonitor;
+  let links: LinkSet;
+  let keeper: RingKeeper;
+  let recovered: string[];
+  let calls = 0;
+  let known: Map<string, KnownData>;
+  let own: FakeOwnData;
+  let warnings: string[];
+
+  beforeEach(() => {
+    time = new SimulatedTime();
+    const clock = new SimulatedHost(time);
+    dialers = new Map(['b', 'c'].map((node) => [node, new FakeDialer(() => time.nowMs)]));
+    membership = new StaticMembership({ current: ring });
+    recovered = [];
+    known = new Map();
+    own = new FakeOwnData();
+    warnings = [];
+    membership.onRecovered((node) => recovered.push(node));
+    const start = readClock(clock);
+    const context = contextOf(clock, ring);
+    keeper = context.ring;
+    clockMonitor = new ClockMonitor(start, 2);
+    links = new LinkSet({
+      ...context,
+      logger: { ...silentLogger, warn: (event) => warnings.push(event) },
+      clusterName: 'test',
+      incarnation: 100n,
+      membership,
+      clockMonitor,
+      service: { standing: ableToAll, handle: () => undefined },
+      news: () => someNews,
+      ownData: own,
+      peerData: {
+        knownOf: (node) => known.get(node),
+        forget: (node) => known.delete(node),
+        remember: (node, data) => known.set(node, data),
+      },
+      dialerOf: (node) => dialerTo(node),
+    });
+  });
+
+  function dialerTo(node: string): FakeDialer {
+    const dialer = dialers.get(node);
+    assert.ok(dialer);
+    return dialer;
+  }
+
+  const welcome = (node: string, incarnation = 1n) =>
+    dialerTo(node).answer(welcomeOf(hello(node, incarnation)));
+
+  /**
+   * Somebody opens a stream and says that he is a node: what he hears once that node was asked.
+   *
+   * @param isOwn what the node at the address of that name says of it.
+   */
+  function call(greeting: Hello, isOwn: boolean | 'no answer' = true) {
+    const channel = new FakeChannel<ResponseFrame>();
+    const session = links.accept(channel);
+    const stream = BigInt(++calls);
+    session.onFrame({ kind: 'hello', hello: greeting, stream });
+    if (isOwn !== 'no answer') dialers.get(greeting.node)?.confirm(stream, isOwn);
+    const answers = () =>
+      channel.sent.map((frame) => (frame.kind === 'refusal' ? frame.refusal.reason : frame.kind));
+    return { channel, session, answers };
+  }
+
+  it('dials each other node of the ring with the same hello that it answers with', () => {
+    void links.start();
+    const said = {
+      incarnation: 100n,
+      ringOrigin: ring.digest(),
+      data: dataOf('1-a'),
+      release: ownRelease,
+    };
+    const [sent] = dialerTo('c').stream.channel.sent;
+    assert.equal(sent?.kind, 'hello');
+    assert.deepEqual({ ...sent.hello, clockMs: 0 }, helloOf('a', said));
+    const [answer] = call(hello('b')).channel.take('welcome');
+    assert.deepEqual({ ...answer?.hello, clockMs: 0 }, helloOf('a', said));
+    assert.equal(links.linkTo('a'), undefined);
+  });
+
+  it('enables a capability only while every member announces it', () => {
+    void links.start();
+    const gate = links.capabilities;
+    const later = { version: '9.0.0', capabilities: ['future', 'release-info'] };
+    dialerTo('b').answer(welcomeOf({ ...hello('b'), release: later }));
+    assert.equal(gate.supports('b', 'release-info'), true);
+    assert.deepEqual([gate.versionOf('c'), gate.allSupport('release-info')], [undefined, false]);
+    call({ ...hello('c'), release: later }, false);
+    assert.equal(gate.versionOf('c'), undefined, 'an unverified caller is ignored');
+    call({ ...hello('c'), release: later });
+    assert.deepEqual([gate.versionOf('c'), gate.allSupport('release-info')], ['9.0.0', true]);
+    // The node rolls back to the release that announces nothing.
+    welcome('c', 2n);
+    assert.deepEqual([gate.versionOf('c'), gate.allSupport('release-info')], ['0.1.0', false]);
+  });
+
+  it('serves a caller only when the node of its name says that the call is its own', async () => {
+    void links.start();
+    const unheard = call(hello('b'), 'no answer');
+    assert.deepEqual(unheard.answers(), []);
+    unheard.session.onFrame({ kind: 'requests', requests: [] });
+    assert.deepEqual(unheard.answers(), ['protocol']);
+    assert.deepEqual(call(hello('b'), true).answers(), ['welcome']);
+    const impostor = call(hello('b', 2n), false);
+    assert.deepEqual(impostor.answers(), ['duplicate-node']);
+    assert.equal(impostor.channel.isClosed, true);
+    const mute = call(hello('b'), 'no answer');
+    await time.advance(1_500);
+    assert.deepEqual(mute.answers(), ['unconfirmed']);
+  });
+
+  it('learns nothing from who calls, be it true or forged', () => {
+    void links.start();
+    const forged = { ...hello('b', 9n), data: dataOf('forged') };
+    for (const isOwn of ['no answer', false, true] as const) call(forged, isOwn);
+    assert.equal(known.size, 0);
+    assert.deepEqual(recovered, []);
+    dialerTo('b').answer(welcomeOf({ ...hello('b'), data: dataOf('1-b') }));
+    assert.equal(known.get('b')?.id, '1-b');
+    assert.equal(links.isLive('b'), true);
+  });
+
+  it('dials a peer that greets it at once, not at its next turn, and no peer twice', async () => {
+    call(hello('b'), 'no answer');
+    assert.equal(dialerTo('b').streams.length, 0, 'it has not started');
+    void links.start();
+    call(hello('b'));
+    assert.equal(dialerTo('b').streams.length, 1, 'it dials already');
+    dialerTo('b').stream.handlers.onClosed('connection refused');
+    call(hello('b'));
+    assert.equal(dialerTo('b').streams.length, 2);
+    welcome('b');
+    call(hello('b'));
+    await time.advance(200);
+    assert.equal(dialerTo('b').streams.length, 2);
+    assert.equal(links.isLive('b'), true);
+  });
+
+  it('is settled when each link was up or has failed once', async () => {
+    let isSettled = false;
+    const started = links.start().then(() => {
+      isSettled = true;
+    });
+    welcome('b');
+    await time.advance(1);
+    assert.equal(isSettled, false);
+    assert.deepEqual(
+      ['b', 'c'].map((node) => links.isUnknown(node)),
+      [false, true],
+    );
+    dialerTo('c').stream.handlers.onClosed('connection refused');
+    await started;
+    assert.equal(links.isUnknown('c'), false);
+  });
+
+  it('is settled after 2 s whatever the peers do', async () => {
+    let isSettled = false;
+    void links.start().then(() => {
+      isSettled = true;
+    });
+    await time.advance(1_999);
+    assert.equal(isSettled, false);
+    await time.advance(1);
+    assert.equal(isSettled, true);
+  });
+
+  it('is itself always live, and a peer while its link is', () => {
+    void links.start();
+    assert.deepEqual(
+      ['a', 'b', 'z'].map((node) => links.isLive(node)),
+      [true, false, false],
+    );
+    const live: string[] = [];
+    links.onLive((node) => live.push(node));
+    welcome('b');
+    assert.equal(links.isLive('b'), true);
+    assert.deepEqual(live, ['b']);
+  });
+
+  it('tells membership of the incarnations that it meets', () => {
+    void links.start();
+    welcome('b', 7n);
+    assert.deepEqual(recovered, ['b']);
+    assert.equal(membership.view().incarnations.get('b'), 7n);
+  });
+
+  it('ends the old stream of a node that opens another', () => {
+    void links.start();
+    const old = call(hello('b'));
+    assert.deepEqual(call(hello('b')).answers(), ['welcome']);
+    assert.equal(old.channel.isClosed, true);
+  });
+
+  it('logs once why it refuses a node that calls again and again, and once more after it was let in', () => {
+    void links.start();
+    const wrong = { ...hello('b'), ringOrigin: 'another ring' };
+    for (let round = 0; round < 3; round++) assert.deepEqual(call(wrong).answers(), ['ring']);
+    assert.deepEqual(warnings, ['node refused']);
+    assert.deepEqual(call(hello('b')).answers(), ['welcome']);
+    call(wrong);
+    assert.equal(warnings.length, 2);
+  });
+
+  it('refuses another process that uses its own name', () => {
+    assert.deepEqual(call(hello('a', 200n)).answers(), ['duplicate-node']);
+  });
+
+  it('brings the clocks of pongs to the monitor, and forgets those of nodes that are gone', async () => {
+    void links.start();
+    for (const node of ['b', 'c']) {
+      welcome(node);
+      dialerTo(node).pong(1_767_225_600_000 + time.nowMs + 30);
+    }
+    assert.equal(clockMonitor.aheadMs('b'), 30);
+    dialerTo('b').stream.handlers.onClosed('connection reset');
+    assert.equal(clockMonitor.aheadMs('b'), undefined);
+    assert.equal(clockMonitor.aheadMs('c'), 30);
+  });
+
+  it('is an outcast while peers refuse it for good and none talks to it', async () => {
+    void links.start();
+    const refusal = { reason: 'ring', message: 'the rings differ' } as const;
+    dialerTo('b').answer({ kind: 'refusal', refusal });
+    assert.deepEqual(links.outcastFor(), [refusal]);
+    const passing = { reason: 'unconfirmed', message: 'no answer' } as const;
+    dialerTo('c').answer({ kind: 'refusal', refusal: passing });
+    assert.deepEqual(links.outcastFor(), [refusal]);
+    await time.advance(200);
+    welcome('c');
+    assert.deepEqual(links.outcastFor(), []);
+  });
+
+  it('tells when one peer refuses it for its data, whoever else talks to it', async () => {
+    const heard: string[] = [];
+    links.onDataRefused(({ message }) => heard.push(message));
+    void links.start();
+    welcome('c');
+    const refuse = (reason: 'ring' | 'data') =>
+      dialerTo('b').answer({ kind: 'refusal', refusal: { reason, message: reason } });
+    refuse('ring');
+    assert.deepEqual(heard, []);
+    await time.advance(200);
+    refuse('data');
+    assert.deepEqual(heard, ['data']);
+  });
+
+  it('is no outcast where it is the peer that lost its data', () => {
+    known.set('b', { id: '1-b', replaced: [], mark: 0n });
+    const heard: string[] = [];
+    links.onDataRefused(({ message }) => heard.push(message));
+    void links.start();
+    dialerTo('b').answer(welcomeOf({ ...hello('b'), data: dataOf('2-b') }));
+    assert.equal(links.isLive('b'), false);
+    assert.deepEqual(links.outcastFor(), []);
+    assert.deepEqual(heard, []);
+  });
+
+  it('ends all streams and takes no more when it is stopped', () => {
+    void links.start();
+    const before = call(hello('b'));
+    links.stop();
+    assert.equal(before.channel.isClosed, true);
+    assert.equal(dialerTo('b').stream.channel.isClosed, true);
+    assert.equal(call(hello('c')).channel.isClosed, true);
+  });
+
+  it('tells what the peers do for others, as their last hello or pong says', () => {
+    void links.start();
+    const rebuilding = { servesReads: false, takesWrites: true };
+    dialerTo('b').answer(welcomeOf({ ...hello('b'), standing: rebuilding }));
+    assert.deepEqual(links.standingOf('b'), rebuilding);
+    dialerTo('b').pong();
+    assert.deepEqual(links.standingOf('b'), ableToAll);
+    assert.deepEqual(links.standingOf('a'), ableToAll);
+    assert.deepEqual(links.standingOf('c'), { servesReads: false, takesWrites: false });
+  });
+
+  it('refuses a node with other data than it had, and tells the node itself', () => {
+    void links.start();
+    known.set('b', { id: '1-b', replaced: [], mark: 0n });
+    const caller = call({ ...hello('b'), data: dataOf('2-b') });
+    const [refusal] = caller.channel.take('refusal');
+    assert.equal(refusal?.refusal.reason, 'data');
+    assert.doesNotMatch(refusal.refusal.message, /[12]-b/, 'no id that a forger could use');
+    assert.equal(known.get('b')?.id, '1-b');
+  });
+
+  it('lets a node that has left come back with other data', async () => {
+    void links.start();
+    known.set('b', { id: '1-b', replaced: [], mark: 0n });
+    const withoutB = nextEpoch(ring, { owners: evenOwners(['a', 'c']) });
+    await keeper.adopt(withoutB);
+    assert.equal(links.linkTo('b'), undefined);
+    await keeper.adopt(nextEpoch(withoutB, { owners: ring.owners }));
+    const back = { ...hello('b'), epoch: 3, data: dataOf('2-b') };
+    assert.deepEqual(call(back).answers(), ['welcome']);
+  });
+
+  it('tells a node that rebuilds by which ids it knew it, and keeps those that it is told', () => {
+    void links.start();
+    known.set('b', { id: '1-b', replaced: ['0-b'], mark: 0n });
+    const rebuilding = { ...hello('b'), data: dataOf('2-b', { isRebuilding: true }) };
+    const [answer] = call(rebuilding).channel.take('welcome');
+    assert.deepEqual(answer?.replaced, ['0-b', '1-b']);
+    own.origin = dataOf('2-a', { isRebuilding: true });
+    dialerTo('c').answer({ kind: 'welcome', hello: hello('c'), replaced: ['1-a'] });
+    assert.deepEqual(own.origin.replaced, ['1-a']);
+  });
+
+  it('remembers the marks of pongs, and takes a hello of the same run that is older', () => {
+    void links.start();
+    const data = dataOf('1-b', { marks: [1n << 40n] });
+    dialerTo('b').answer(welcomeOf({ ...hello('b'), data }));
+    dialerTo('b').pong(0, 2n << 40n);
+    assert.equal(known.get('b')?.mark, 2n << 40n);
+    assert.deepEqual(call({ ...hello('b'), data }).answers(), ['welcome']);
+    assert.deepEqual(call({ ...hello('b', 2n), data }).answers(), ['data'], 'an old copy');
+  });
+
+  it('asks a peer whose data was marked between its welcome and the joining of this node', async () => {
+    own.clusterId = '';
+    void links.start();
+    dialerTo('b').answer(welcomeOf({ ...hello('b'), clusterId: '', data: dataOf('1-b') }));
+    dialerTo('b').pong(0, 1n << 40n);
+    welcome('c');
+    await time.advance(1);
+    dialerTo('b').answer(welcomeOf({ ...hello('b'), data: dataOf('1-b') }));
+    assert.equal(links.isLive('b'), true);
+  });
+
+  it('serves nobody before it is in a cluster, and all it has met from then on', async () => {
+    own.clusterId = '';
+    void links.start();
+    const caller = call(hello('c'));
+    const ask = { kind: 'requests', requests: [] } as const;
+    assert.equal(caller.channel.take('welcome')[0]?.hello.clusterId, '');
+    const stranger = call(hello('c'));
+    stranger.session.onFrame(ask);
+    assert.deepEqual(stranger.answers(), ['welcome', 'protocol']);
+    const waiting = call(hello('c'));
+    waiting.channel.take('welcome');
+    welcome('b');
+    await time.advance(1);
+    assert.equal(own.clusterId, 'cluster');
+    assert.equal(links.isLive('b'), true);
+    assert.equal(waiting.channel.take('welcome')[0]?.hello.clusterId, 'cluster');
+    waiting.session.onFrame(ask);
+    assert.equal(waiting.channel.isClosed, false);
+  });
+});

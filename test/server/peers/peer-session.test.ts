@@ -1,0 +1,305 @@
+import assert from 'node:assert/strict';
+import { beforeEach, describe, it } from 'node:test';
+import type { LinkRequest, ResponseFrame } from '../../../src/server/peers/codecs/frames.ts';
+import { PeerSession, type PeerSessionOptions } from '../../../src/server/peers/peer-session.ts';
+import type { ReplicaReply, ReplicaRequest } from '../../../src/server/protocol/replica-messages.ts';
+import { numberKey, textRecord, versionAt } from '../../model/samples.ts';
+import { keeperOf, ringOf } from '../../support/node-context.ts';
+import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
+import { ableToAll, FakeChannel, helloOf, someNews, welcomeOf } from './fake-streams.ts';
+
+const done: ReplicaReply = { outcome: 'ok', version: versionAt(1), record: undefined, clockMs: 0 };
+
+function reading(id: number, timeoutMs = 1_000): LinkRequest {
+  return { id, timeoutMs, request: { operation: 'read-value', key: numberKey(id) } };
+}
+
+const options = {
+  ring: keeperOf(ringOf('a', 'b')),
+  isOwnStream: (node: string, stream: bigint) => node === 'a' && stream === 8n,
+  mark: () => 4n,
+  news: () => someNews,
+};
+
+describe('PeerSession', () => {
+  let time: SimulatedTime;
+  let clock: SimulatedHost;
+  let channel: FakeChannel<ResponseFrame>;
+  let session: PeerSession;
+  let batches: (readonly ReplicaRequest[])[];
+  let respond: (index: number, reply: ReplicaReply) => void;
+  let onHello: PeerSessionOptions['onHello'];
+  let ended: number;
+
+  beforeEach(() => {
+    time = new SimulatedTime();
+    clock = new SimulatedHost(time);
+    channel = new FakeChannel();
+    batches = [];
+    ended = 0;
+    onHello = (_hello, _stream, greeted) => greeted.welcome(helloOf('b'), []);
+    const service = {
+      standing: ableToAll,
+      handle: (requests: readonly ReplicaRequest[], onReply: typeof respond) => {
+        batches.push(requests);
+        respond = onReply;
+      },
+    };
+    session = new PeerSession(
+      clock,
+      {
+        ...options,
+        service,
+        onHello: (...heard) => onHello(...heard),
+        onEnded: () => {
+          ended++;
+        },
+      },
+      channel,
+    );
+  });
+
+  const greet = () => session.onFrame({ kind: 'hello', hello: helloOf('a'), stream: 1n });
+  const ask = (...requests: LinkRequest[]) => session.onFrame({ kind: 'requests', requests });
+  const turn = () => time.advance(0);
+
+  it('answers a hello with its own, and knows its peer from then on', () => {
+    assert.equal(session.peer, undefined);
+    greet();
+    assert.deepEqual(channel.sent, [welcomeOf(helloOf('b'))]);
+    assert.deepEqual(session.peer, helloOf('a'));
+  });
+
+  it('answers a hello that is not admitted with the refusal and ends', () => {
+    const refusal = { reason: 'ring', message: 'the rings differ' } as const;
+    onHello = (_hello, _stream, greeted) => greeted.refuse(refusal);
+    greet();
+    assert.deepEqual(channel.sent, [{ kind: 'refusal', refusal }]);
+    assert.equal(channel.isClosed, true);
+    assert.equal(session.peer, undefined);
+    assert.equal(ended, 1);
+  });
+
+  for (const frame of [
+    { kind: 'requests', requests: [reading(1)] },
+    { kind: 'ping', id: 1 },
+  ] as const) {
+    it(`refuses ${frame.kind} before a hello and asks its replica nothing`, () => {
+      session.onFrame(frame);
+      assert.deepEqual(
+        channel.sent.map((sent) => sent.kind === 'refusal' && sent.refusal.reason),
+        ['protocol'],
+      );
+      assert.equal(channel.isClosed, true);
+      assert.deepEqual(batches, []);
+      greet();
+      assert.equal(session.peer, undefined);
+    });
+  }
+
+  it('refuses a second hello', () => {
+    greet();
+    greet();
+    assert.equal(channel.take('refusal')[0]?.refusal.reason, 'protocol');
+    assert.equal(channel.isClosed, true);
+  });
+
+  it('answers a ping at once with its clock', () => {
+    greet();
+    session.onFrame({ kind: 'ping', id: 9 });
+    assert.deepEqual(channel.take('pong'), [
+      {
+        kind: 'pong',
+        id: 9,
+        clockMs: clock.realtimeMs(),
+        standing: ableToAll,
+        mark: 4n,
+        news: someNews,
+      },
+    ]);
+  });
+
+  it('hands requests that arrived together to the replica together', () => {
+    greet();
+    ask(reading(5), reading(6));
+    assert.deepEqual(batches, [[reading(5).request, reading(6).request]]);
+  });
+
+  it('drops requests whose time is over, and answers the others by their id', async () => {
+    greet();
+    ask(reading(5, 0), reading(6));
+    assert.deepEqual(batches, [[reading(6).request]]);
+    respond(0, done);
+    await turn();
+    assert.deepEqual(channel.take('replies')[0]?.replies, [{ id: 6, reply: done }]);
+  });
+
+  it('sends the answers of one turn in one frame', async () => {
+    greet();
+    ask(reading(5), reading(6));
+    respond(1, done);
+    respond(0, done);
+    assert.deepEqual(channel.take('replies'), []);
+    await turn();
+    const replies = [
+      { id: 6, reply: done },
+      { id: 5, reply: done },
+    ];
+    assert.deepEqual(channel.take('replies'), [{ kind: 'replies', replies }]);
+    ask(reading(7));
+    respond(0, done);
+    await turn();
+    assert.equal(channel.take('replies').length, 1);
+  });
+
+  const long = textRecord(versionAt(1), 'x'.repeat(600_000));
+  const key = new Uint8Array(1_024);
+  const proposal = { ballot: versionAt(1), record: long };
+  const prepared = { isPromised: true, isWhole: true, known: undefined } as const;
+  const position = { memory: 1n, number: 9 };
+  const keyed = Array.from({ length: 600 }, () => ({ key, version: versionAt(1) }));
+  for (const reply of [
+    { ...done, record: long },
+    { outcome: 'prepared', ...prepared, version: versionAt(1), record: long, proposal: undefined },
+    { outcome: 'prepared', ...prepared, version: undefined, record: undefined, proposal },
+    { outcome: 'proposals', promised: 1n, proposals: [{ key, ...proposal }], next: undefined },
+    { outcome: 'changes', changes: keyed, position, isComplete: true, hasMore: false },
+    { outcome: 'listed', keys: keyed, damaged: [], next: undefined },
+  ] as const) {
+    it(`splits answers into frames of at most 1 MiB: ${reply.outcome}`, async () => {
+      greet();
+      ask(reading(5), reading(6), reading(7));
+      for (const index of [0, 1, 2]) respond(index, reply);
+      await turn();
+      assert.deepEqual(
+        channel.take('replies').map(({ replies }) => replies.length),
+        [1, 1, 1],
+      );
+    });
+  }
+
+  it('holds answers back while the channel is full, and goes on when it drains', async () => {
+    greet();
+    ask(reading(5), reading(6), reading(7));
+    channel.hasRoom = false;
+    respond(0, done);
+    await turn();
+    respond(1, done);
+    await turn();
+    respond(2, done);
+    assert.equal(channel.take('replies').length, 1);
+    channel.hasRoom = true;
+    session.onDrain();
+    const ids = channel.take('replies').flatMap(({ replies }) => replies.map(({ id }) => id));
+    assert.deepEqual(ids, [6, 7]);
+  });
+
+  it('only confirms its own streams until it is welcomed, and takes requests in a cluster', () => {
+    onHello = () => undefined;
+    greet();
+    const confirm = (stream: bigint) => session.onFrame({ kind: 'confirm', stream });
+    confirm(8n);
+    confirm(9n);
+    assert.deepEqual(channel.take('confirmed'), [
+      { kind: 'confirmed', stream: 8n, isOwn: true },
+      { kind: 'confirmed', stream: 9n, isOwn: false },
+    ]);
+    assert.equal(session.peer, undefined);
+    session.welcome(helloOf('b', { clusterId: '' }), []);
+    session.onFrame({ kind: 'ping', id: 1 });
+    assert.equal(channel.take('pong').length, 1);
+    session.welcome(helloOf('b'), []);
+    ask(reading(5));
+    assert.equal(batches.length, 1);
+  });
+
+  for (const clusterId of [undefined, '']) {
+    const when = clusterId === undefined ? 'before the welcome' : 'while it is in no cluster';
+    it(`refuses requests ${when} and asks its replica nothing`, () => {
+      onHello = (_hello, _stream, greeted) =>
+        clusterId === undefined ? undefined : greeted.welcome(helloOf('b', { clusterId }), []);
+      greet();
+      ask(reading(5));
+      assert.deepEqual(batches, []);
+      assert.equal(channel.take('refusal')[0]?.refusal.reason, 'protocol');
+      assert.equal(channel.isClosed, true);
+    });
+  }
+
+  it('answers nothing after its end, and ends once', async () => {
+    greet();
+    ask(reading(5), reading(6));
+    respond(0, done);
+    session.onClosed();
+    respond(1, done);
+    await turn();
+    session.onDrain();
+    session.onFrame({ kind: 'ping', id: 1 });
+    session.close();
+    assert.deepEqual(channel.take('replies'), []);
+    assert.deepEqual(channel.take('pong'), []);
+    assert.equal(ended, 1);
+  });
+
+  it('reads values only while there is room for them behind a slow stream', async () => {
+    const record = textRecord(versionAt(1), 'x'.repeat(1024 * 1024));
+    const reply = { outcome: 'ok', version: versionAt(1), record, clockMs: 0 } as const;
+    let valuesRead = 0;
+    const service = {
+      standing: ableToAll,
+      handle: (requests: readonly ReplicaRequest[], answer: typeof respond) => {
+        for (const index of requests.keys()) {
+          valuesRead++;
+          answer(index, reply);
+        }
+      },
+    };
+    session = new PeerSession(
+      clock,
+      { ...options, service, onHello, onEnded: () => undefined },
+      channel,
+    );
+    greet();
+    channel.hasRoom = false;
+    ask(...Array.from({ length: 100 }, (_, id) => reading(id, 60_000)));
+    await turn();
+    assert.ok(valuesRead >= 16 && valuesRead <= 33, `${valuesRead} values were read`);
+    channel.hasRoom = true;
+    for (let round = 0; round < 10; round++) {
+      session.onDrain();
+      await turn();
+    }
+    assert.equal(valuesRead, 100, 'it goes on when the stream drains');
+    const replies = channel.take('replies').flatMap((frame) => frame.replies);
+    assert.equal(replies.length, 100);
+  });
+
+  it('goes on to the reads behind those whose time is over', async () => {
+    const record = textRecord(versionAt(1), 'x'.repeat(1024 * 1024));
+    const reply = { outcome: 'ok', version: versionAt(1), record, clockMs: 0 } as const;
+    let valuesRead = 0;
+    const service = {
+      standing: ableToAll,
+      handle: (requests: readonly ReplicaRequest[], answer: typeof respond) => {
+        valuesRead += requests.length;
+        for (const index of requests.keys()) answer(index, reply);
+      },
+    };
+    session = new PeerSession(
+      clock,
+      { ...options, service, onHello, onEnded: () => undefined },
+      channel,
+    );
+    greet();
+    channel.hasRoom = false;
+    const filling = Array.from({ length: 40 }, (_, id) => reading(id, 60_000));
+    const brief = Array.from({ length: 40 }, (_, at) => reading(100 + at, 50));
+    const patient = Array.from({ length: 5 }, (_, at) => reading(200 + at, 60_000));
+    ask(...filling, ...brief, ...patient);
+    await time.advance(100);
+    channel.hasRoom = true;
+    session.onDrain();
+    await turn();
+    assert.equal(valuesRead, filling.length + patient.length);
+  });
+});

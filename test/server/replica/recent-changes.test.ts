@@ -1,0 +1,122 @@
+import assert from 'node:assert/strict';
+import { beforeEach, describe, it } from 'node:test';
+import { encodeText } from '../../../src/base/bytes.ts';
+import { rangeOfKey, rangeOfPrefix } from '../../../src/model/key-range.ts';
+import type { ChangePosition, ChangesReply } from '../../../src/server/protocol/replica-messages.ts';
+import type { Version } from '../../../src/model/version.ts';
+import { RecentChanges } from '../../../src/server/replica/recent-changes.ts';
+import { versionAt } from '../../model/samples.ts';
+import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
+
+describe('RecentChanges', () => {
+  let time: SimulatedTime;
+  let changes: RecentChanges;
+  let held: Map<string, Version>;
+  let start: ChangePosition;
+  let doubted: string;
+
+  beforeEach(async () => {
+    time = new SimulatedTime();
+    held = new Map();
+    doubted = '';
+    const versionOf = (key: Uint8Array) => held.get(Buffer.from(key).toString());
+    changes = new RecentChanges({
+      clock: new SimulatedHost(time),
+      storage: {
+        newestVersionOf: versionOf,
+        versionOf,
+        isDoubted: (key) => doubted === Buffer.from(key).toString(),
+      },
+      incarnation: 5n,
+    });
+    start = (await ask('', undefined)).position;
+  });
+
+  const store = (key: string, number: number) => {
+    held.set(key, versionAt(number));
+    changes.note(encodeText(key), versionAt(number));
+  };
+  const ask = async (prefix: string, since: ChangePosition | undefined, isPatient = false) => {
+    const { start: key, end } = rangeOfPrefix(encodeText(prefix));
+    return changes.answer({ operation: 'watch', key, end, since, isPatient });
+  };
+  const told = ({ changes: keyed }: ChangesReply) =>
+    keyed.map(({ key }) => Buffer.from(key).toString());
+
+  it('tells what was stored in a range since a position, each key once', async () => {
+    store('a:1', 1);
+    store('b:1', 2);
+    store('a:1', 3);
+    const reply = await ask('a:', start, true);
+    assert.deepEqual([told(reply), reply.isComplete], [['a:1'], true]);
+    assert.deepEqual(told(await ask('a:', reply.position)), []);
+  });
+
+  it('does not tell of a key of which readers may have seen more', async () => {
+    store('a', 1);
+    store('b', 2);
+    doubted = 'a';
+    assert.deepEqual(told(await ask('', start, true)), ['b']);
+  });
+
+  it('holds a question until something is stored there', async () => {
+    const question = ask('a:', start, true);
+    let isAnswered = false;
+    void question.then(() => {
+      isAnswered = true;
+    });
+    store('b:1', 1);
+    store('a', 2);
+    await time.advance(1_000);
+    assert.equal(isAnswered, false);
+    store('a:2', 3);
+    assert.deepEqual(told(await time.settle(question, 1)), ['a:2']);
+  });
+
+  it('holds a question about one key until that is stored', async () => {
+    const { start: key, end } = rangeOfKey(encodeText('a'));
+    const question = { operation: 'watch', key, end, since: start, isPatient: true } as const;
+    const answer = Promise.resolve(changes.answer(question));
+    store('ab', 1);
+    store('a', 2);
+    assert.deepEqual(told(await time.settle(answer, 1)), ['a']);
+  });
+
+  it('answers after a while though nothing has changed, with the position of that moment', async () => {
+    const question = ask('a:', start, true);
+    store('b:1', 1);
+    const reply = await time.settle(question, 20_000);
+    assert.deepEqual([told(reply), reply.position.number], [[], start.number + 1]);
+  });
+
+  it('leaves out what has been replaced, which comes by itself, but not for who catches up', async () => {
+    changes.note(encodeText('a:1'), versionAt(1));
+    held.set('a:1', versionAt(2));
+    assert.deepEqual(told(await time.settle(ask('a:', start, true), 20_000)), []);
+    assert.deepEqual(told(await ask('a:', start)), ['a:1']);
+  });
+
+  it('says when it has forgotten what came after a position', async () => {
+    const { position } = await ask('', start);
+    assert.equal((await ask('', { ...position, memory: 6n })).isComplete, false);
+    assert.equal((await ask('', { ...position, number: position.number + 1 })).isComplete, false);
+    for (let number = 0; number <= 128 * 1024; number++) store('x', number);
+    assert.equal((await ask('', position)).isComplete, false);
+    const question = ask('a', (await ask('', undefined)).position, true);
+    changes.forget();
+    store('a', 1);
+    assert.equal((await time.settle(question)).isComplete, false);
+  });
+
+  it('tells much in parts', async () => {
+    for (let number = 0; number < 3_000; number++) store(`a:${number}`, number);
+    const seen: string[] = [];
+    for (let since = start, hasMore = true; hasMore; ) {
+      const reply = await ask('a:', since);
+      seen.push(...told(reply));
+      ({ hasMore, position: since } = reply);
+    }
+    assert.equal(new Set(seen).size, 3_000);
+    assert.equal(seen.length, 3_000);
+  });
+});

@@ -1,0 +1,63 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import fc from 'fast-check';
+import { carriedLoads, isTelling, ownersByLoad } from '../../../src/server/ring/even-load.ts';
+import { preferenceLists } from '../../../src/model/placement.ts';
+import type { Ring } from '../../../src/model/ring.ts';
+import { type Load, mergeLoads, packLoads, unpackLoads } from '../../../src/server/ring/token-loads.ts';
+import { ringOf } from '../../support/node-context.ts';
+
+const loadsOf = (callsOf: (token: number) => number): readonly Load[] =>
+  Array.from({ length: 256 }, (_, token) => ({ keys: 100, bytes: 10_000, calls: callsOf(token) }));
+const mostOf = (ring: Ring, owners: readonly string[], loads: readonly Load[]) =>
+  Math.max(...[...carriedLoads(ring, owners, loads).values()].map(({ part }) => part));
+const unevennessOf = (ring: Ring, owners: readonly string[], loads: readonly Load[]) =>
+  [...carriedLoads(ring, owners, loads).values()].reduce((sum, { part }) => sum + part * part, 0);
+const movedOf = (ring: Ring, owners: readonly string[]) =>
+  owners.filter((owner, token) => owner !== ring.owners[token]).length;
+
+describe('owners by load', () => {
+  const ring = ringOf('a', 'b', 'c', 'd', 'e');
+
+  it('stay where they are if the load is about even, or too small to tell', () => {
+    const even = loadsOf((token) => 1_000 + (token % 7));
+    assert.deepEqual(ownersByLoad(ring, even), ring.owners);
+    assert.equal(isTelling(loadsOf(() => 0).map((load) => ({ ...load, keys: 30 }))), false);
+  });
+
+  it('spread a hot part of the ring with few moves', () => {
+    const hot = loadsOf((token) => (token < 30 ? 2_000 : 100));
+    const owners = ownersByLoad(ring, hot);
+    assert.ok(mostOf(ring, ring.owners, hot) > 0.24);
+    assert.ok(mostOf(ring, owners, hot) <= 0.22);
+    assert.ok(movedOf(ring, owners) <= 30, `${movedOf(ring, owners)} tokens`);
+  });
+
+  it('never make it less even, leave nobody without a token, and each token with three nodes', () => {
+    const arbitraryLoads = fc
+      .array(fc.nat(100_000), { minLength: 256, maxLength: 256 })
+      .map((calls) => loadsOf((token) => (calls[token] ?? 0) ** 2 / 1_000));
+    fc.assert(
+      fc.property(arbitraryLoads, (loads) => {
+        const owners = ownersByLoad(ring, loads);
+        assert.ok(unevennessOf(ring, owners, loads) <= unevennessOf(ring, ring.owners, loads));
+        assert.equal(new Set(owners).size, 5);
+        assert.ok(preferenceLists(owners, 3).every((list) => new Set(list).size === 3));
+      }),
+      { numRuns: 20 },
+    );
+  });
+});
+
+describe('the loads that nodes tell each other', () => {
+  it('are a twentieth off at most, and add up', () => {
+    const loads = loadsOf((token) => token ** 4);
+    const back = unpackLoads(packLoads(loads));
+    for (const [token, { calls }] of back.entries()) {
+      assert.ok(Math.abs(calls - token ** 4) <= 0.06 * (1 + token ** 4), `${token}: ${calls}`);
+    }
+    const [merged] = mergeLoads([back, back, unpackLoads(Uint8Array.of(1))]);
+    assert.equal(merged?.keys, back[0]?.keys);
+    assert.equal(mergeLoads([loads, loads])[2]?.calls, 32);
+  });
+});

@@ -1,0 +1,104 @@
+import assert from 'node:assert/strict';
+import { mkdirSync, readdirSync, readlinkSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, describe, it } from 'node:test';
+import { DirectoryLock } from '../../../../src/server/storage/directory/directory-lock.ts';
+import { isAlive, ownRun } from '../../../../src/server/storage/directory/process-life.ts';
+import { temporaryFolder } from '../../../support/processes.ts';
+import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
+
+/** Above the greatest id that a system gives. */
+const nobody = 99_999_999;
+
+describe('the lock of a directory', () => {
+  const { path: folder, remove } = temporaryFolder();
+  after(remove);
+  let count = 0;
+
+  const own = ownRun();
+  const ownName = `${own.pid}/${own.start}`;
+
+  function setUp(names: Readonly<Record<string, string>> = {}) {
+    const directory = join(folder, String(count++));
+    const inside = join(directory, 'lock');
+    mkdirSync(inside, { recursive: true });
+    for (const [number, name] of Object.entries(names)) symlinkSync(name, join(inside, number));
+    const time = new SimulatedTime();
+    const clock = new SimulatedHost(time);
+    const take = () => time.settle(DirectoryLock.take(directory, { clock }), 2_000);
+    const read = (number: string) => readlinkSync(join(inside, number));
+    const numbers = () => readdirSync(inside).sort((left, right) => Number(left) - Number(right));
+    return { take, read, numbers, time };
+  }
+
+  async function taken(lock: Promise<unknown>): Promise<DirectoryLock> {
+    const outcome = await lock;
+    assert.ok(outcome instanceof DirectoryLock, `held by ${JSON.stringify(outcome)}`);
+    return outcome;
+  }
+
+  it('is for one at a time, and for the next after it is released', async () => {
+    const { take, read, numbers, time } = setUp();
+    const lock = await taken(take());
+    assert.equal(read('1'), ownName);
+    const sinceMs = time.nowMs;
+    assert.deepEqual(await take(), own);
+    assert.ok(time.nowMs - sinceMs < 1_000, 'a refusal comes within a second');
+    lock.release();
+    const next = await taken(take());
+    assert.deepEqual(numbers(), ['1', '2', '3']);
+    next.release();
+  });
+
+  it('is refused while another process lives that wrote its name', async () => {
+    const { take, numbers } = setUp({ 1: `${process.ppid}/` });
+    assert.deepEqual(await take(), { pid: process.ppid, start: '' });
+    assert.deepEqual(numbers(), ['1']);
+  });
+
+  it('comes free while a starter waits for a moment', async () => {
+    const { take, time } = setUp();
+    const first = await taken(take());
+    time.at(time.nowMs + 300, () => first.release());
+    (await taken(take())).release();
+  });
+
+  for (const [what, content] of Object.entries({
+    'a process that is gone': `${nobody}/`,
+    'a process whose id another one has now': `${process.ppid}/earlier`,
+    'an earlier process with our own id, as in a container': `${process.pid}/earlier`,
+    'an earlier process with our id and start, where starts are not known': ownName,
+    'a holder that stopped': 'nobody',
+  })) {
+    it(`is taken over from ${what}`, async () => {
+      if (process.platform !== 'linux' && what.includes('another one')) return;
+      const { take, read } = setUp({ 1: `${nobody}/`, 7: content });
+      const lock = await taken(take());
+      assert.equal(read('8'), ownName);
+      lock.release();
+    });
+  }
+
+  it('sweeps old numbers, and keeps some', async () => {
+    const old = Array.from({ length: 20 }, (_, index) => [String(index + 1), 'nobody']);
+    const { take, numbers } = setUp(Object.fromEntries(old));
+    const lock = await taken(take());
+    assert.deepEqual(numbers(), ['14', '15', '16', '17', '18', '19', '20', '21']);
+    lock.release();
+  });
+
+  it('needs no room: the name of a holder fits into the inode of its link', () => {
+    const longest = `4194304/${own.start.replace(/\d+$/, '999999999999')}`;
+    assert.ok(longest.length < 60, longest);
+  });
+
+  it('tells which run of a process is alive', () => {
+    assert.ok(isAlive(ownRun()));
+    assert.ok(isAlive({ pid: process.pid, start: '' }));
+    assert.ok(!isAlive({ pid: nobody, start: '' }));
+    if (process.platform === 'linux') {
+      assert.notEqual(ownRun().start, '');
+      assert.ok(!isAlive({ pid: process.pid, start: 'earlier' }));
+    }
+  });
+});

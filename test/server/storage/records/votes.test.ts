@@ -1,0 +1,103 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { encodeText } from '../../../../src/base/bytes.ts';
+import { compareVersions, type Version } from '../../../../src/model/version.ts';
+import type { VersionedValue } from '../../../../src/model/versioned-value.ts';
+import { SystemClock } from '../../../../src/runtime/system-clock.ts';
+import { MemoryTables } from '../../../../src/server/storage/tables/memory-tables.ts';
+import { Outcomes } from '../../../../src/server/storage/records/outcomes.ts';
+import { Promises } from '../../../../src/server/storage/records/promises.ts';
+import { numberKey, textRecord, versionAt } from '../../../model/samples.ts';
+
+function tablesOf(flushes: { count: number } = { count: 0 }, from?: MemoryTables): MemoryTables {
+  const flush = async () => {
+    flushes.count++;
+  };
+  return new MemoryTables({ clock: new SystemClock() }, { flush, ...(from && { from }) });
+}
+
+describe('promises', () => {
+  it('seldom wait for a flush', async () => {
+    const flushes = { count: 0 };
+    const promises = new Promises(tablesOf(flushes), 0n);
+    await promises.promise(numberKey(1), versionAt(0));
+    for (let ms = 1; ms < 1_000; ms++) {
+      await promises.promise(numberKey(ms % 7), versionAt(ms));
+    }
+    assert.ok(flushes.count <= 6, `${flushes.count} flushes for a second of promises`);
+  });
+
+  it('are told only when they outlive the process, and then hold for every key', async () => {
+    const tables = tablesOf();
+    const promises = new Promises(tables, 0n);
+    const told = promises.promise(numberKey(1), versionAt(5));
+    assert.ok(told !== undefined);
+    assert.equal(compareVersions(promises.of(numberKey(1)), versionAt(5)), 0);
+    assert.ok(compareVersions(promises.of(numberKey(2)), versionAt(5)) < 0);
+    await told;
+    await tables.close();
+    const next = new Promises(tablesOf(undefined, tables), 0n);
+    for (const key of [1, 2]) {
+      assert.ok(compareVersions(next.of(numberKey(key)), versionAt(5)) > 0);
+    }
+  });
+
+  it('hold for every key up to now if nobody can tell what they were', async () => {
+    const tables = tablesOf();
+    await new Promises(tables, 0n).promise(numberKey(1), versionAt(5));
+    await tables.write([{ table: 'meta', key: encodeText('promised'), value: Uint8Array.of(1) }]);
+    const next = new Promises(tables, versionAt(9).clock);
+    assert.ok(compareVersions(next.of(numberKey(1)), versionAt(5)) > 0);
+    assert.equal(next.all, versionAt(9).clock);
+  });
+
+  it('are named to others without the room that the mark has', async () => {
+    const promises = new Promises(tablesOf(), 0n);
+    await promises.promise(numberKey(1), versionAt(5));
+    assert.equal(promises.bound, versionAt(5).clock);
+  });
+
+  it('that are forgotten for want of room hold for every key', async () => {
+    const promises = new Promises(tablesOf(), 0n, 2);
+    for (const key of [1, 2, 3, 4, 5]) await promises.promise(numberKey(key), versionAt(key));
+    assert.ok(compareVersions(promises.of(numberKey(1)), versionAt(1)) >= 0);
+    assert.ok(compareVersions(promises.of(numberKey(9)), versionAt(1)) >= 0);
+    assert.equal(compareVersions(promises.of(numberKey(5)), versionAt(5)), 0);
+  });
+});
+
+describe('outcomes', () => {
+  const version: Version = { ...versionAt(1), number: 3 };
+  const written = (requestId: string, madeAt = 50n): VersionedValue => ({
+    ...textRecord(version),
+    origin: { madeAt, requestId, restsOn: undefined },
+  });
+  const ask = (outcomes: Outcomes, requestId: string, madeAt = 50n, asker = 'm') =>
+    outcomes.knowledgeOf(numberKey(7), { version, requestId, madeAt }, asker);
+
+  it('tell what was accepted from what was chosen, and from what was never here', () => {
+    const outcomes = new Outcomes(0n);
+    assert.equal(ask(outcomes, 'a'), 'never');
+    outcomes.noteAccepted(numberKey(7), written('a'), 'n');
+    assert.deepEqual([ask(outcomes, 'a'), ask(outcomes, 'b')], ['accepted', 'never']);
+    outcomes.noteChosen(numberKey(7), written('b'));
+    assert.deepEqual([ask(outcomes, 'a'), ask(outcomes, 'b')], ['other', 'chosen']);
+  });
+
+  it('tell the node that asks whether only its own ballots were accepted', () => {
+    const outcomes = new Outcomes(0n);
+    outcomes.noteAccepted(numberKey(7), written('a'), 'm');
+    assert.equal(ask(outcomes, 'a'), 'accepted-from-asker');
+    assert.equal(ask(outcomes, 'a', 50n, 'n'), 'accepted');
+    outcomes.noteAccepted(numberKey(7), written('a'), 'n');
+    assert.equal(ask(outcomes, 'a'), 'accepted');
+  });
+
+  it('say "forgotten", never "never", of what may have been before a restart or was dropped', () => {
+    const outcomes = new Outcomes(40n, 1);
+    assert.deepEqual([ask(outcomes, 'a', 40n), ask(outcomes, 'a', 41n)], ['forgotten', 'never']);
+    outcomes.noteAccepted(numberKey(7), written('a', 60n), 'n');
+    for (const key of [1, 2]) outcomes.noteChosen(numberKey(key), written('x', 45n));
+    assert.deepEqual([ask(outcomes, 'a', 60n), ask(outcomes, 'a', 61n)], ['forgotten', 'never']);
+  });
+});

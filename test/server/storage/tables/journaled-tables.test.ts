@@ -1,0 +1,176 @@
+import assert from 'node:assert/strict';
+import { join } from 'node:path';
+import { after, describe, it } from 'node:test';
+import fc from 'fast-check';
+import { encodeText } from '../../../../src/base/bytes.ts';
+import { SystemClock } from '../../../../src/runtime/system-clock.ts';
+import { DiskJournalFile } from '../../../../src/server/storage/tables/disk-journal-file.ts';
+import { Journal, type JournalFile } from '../../../../src/server/storage/tables/journal.ts';
+import { JournaledTables, movedFrame } from '../../../../src/server/storage/tables/journaled-tables.ts';
+import { LmdbTables } from '../../../../src/server/storage/tables/lmdb-tables.ts';
+import { MemoryTables } from '../../../../src/server/storage/tables/memory-tables.ts';
+import type { Tables } from '../../../../src/server/storage/tables/tables.ts';
+import { tablesConformance } from '../../../conformance/tables.ts';
+import { PowerCutJournalFile } from '../../../support/power-cut-journal-file.ts';
+import { PowerCutTables } from '../../../support/power-cut-tables.ts';
+import { temporaryFolder } from '../../../support/processes.ts';
+import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
+
+const folder = temporaryFolder();
+after(folder.remove);
+
+let opened = 0;
+const owner = new Uint8Array(16).fill(7);
+
+function open(clock: SystemClock | SimulatedHost, file: JournalFile, base: Tables) {
+  const journal = Journal.open(file, owner, movedFrame(base));
+  assert(journal !== undefined, 'the journal can be read');
+  return new JournaledTables({ clock }, base, journal);
+}
+
+tablesConformance('JournaledTables', () => {
+  const clock = new SystemClock();
+  const path = join(folder.path, `${opened++}`);
+  DiskJournalFile.create(`${path}.journal`, Journal.blank(owner));
+  return open(clock, new DiskJournalFile(`${path}.journal`), new LmdbTables({ clock }, path));
+});
+
+/** A write of some keys, with values of a length; then a pause. */
+const arbitraryWrite = fc.record({
+  keys: fc.array(fc.integer({ min: 0, max: 30 }), { minLength: 1, maxLength: 4 }),
+  length: fc.oneof(fc.constant(undefined), fc.nat(200), fc.integer({ min: 9_000, max: 70_000 })),
+  pauseMs: fc.oneof(fc.constant(0), fc.nat(3), fc.nat(300)),
+});
+const arbitraryCut = fc.record({
+  sectors: fc.constantFrom('none', 'all', 'even', 'odd', 'first'),
+  isFlushingKept: fc.boolean(),
+});
+const keptSectors = {
+  none: () => false,
+  all: () => true,
+  even: (sector: number) => sector % 2 === 0,
+  odd: (sector: number) => sector % 2 === 1,
+  first: (sector: number) => sector === 0,
+};
+
+describe('a journal in front of tables', () => {
+  for (const microtasks of [0, 1, 2, 3, 4]) {
+    it(`keeps a write whose flush ends ${microtasks} microtasks after a checkpoint is requested`, async () => {
+      const clock = new SystemClock();
+      const bytes = Journal.blank(owner, 64 * 1024);
+      const base = new MemoryTables({ clock });
+      let checkpoint: Promise<void> | undefined;
+      const file: JournalFile = {
+        read: () => bytes,
+        close: async () => undefined,
+        write: (frame, position) =>
+          new Promise((resolve) =>
+            setImmediate(async () => {
+              bytes.set(frame, position);
+              if (microtasks === 0) resolve();
+              if (tables.count('data') > 0) checkpoint = tables.moveAll();
+              for (let turn = 1; turn < microtasks; turn++) await Promise.resolve();
+              resolve();
+            }),
+          ),
+      };
+      const tables = open(clock, file, base);
+      for (const key of [encodeText('a'), encodeText('b')]) {
+        await tables.write([{ table: 'data', key, value: key }]);
+      }
+      await checkpoint;
+      assert.equal(open(clock, file, base).count('data'), 2);
+    });
+  }
+
+  it('calls fdatasync on macOS, and fails the write if the flush fails', async () => {
+    const path = join(folder.path, 'darwin.journal');
+    DiskJournalFile.create(path, new Uint8Array(2));
+    const file = new DiskJournalFile(path, 'darwin');
+    await file.write(Uint8Array.of(7), 1);
+    assert.deepEqual([...file.read()], [0, 7]);
+    await file.close();
+    // The null device accepts writes but cannot be flushed.
+    const device = new DiskJournalFile('/dev/null', 'darwin');
+    await assert.rejects(device.write(Uint8Array.of(7), 0), { syscall: 'fdatasync' });
+    await device.close();
+  });
+
+  it('has every acknowledged write after each power cut, or a newer one', async () => {
+    const lives = fc.array(fc.tuple(fc.array(arbitraryWrite, { maxLength: 40 }), arbitraryCut), {
+      minLength: 1,
+      maxLength: 6,
+    });
+    await fc.assert(
+      fc.asyncProperty(lives, async (runs) => {
+        const time = new SimulatedTime();
+        const clock = new SimulatedHost(time);
+        const file = new PowerCutJournalFile(clock, Journal.blank(owner, 512 * 1024));
+        const disk = new PowerCutTables(clock, () => 7);
+        /** The writes of each key that it may show: the last acknowledged one, and those after it. */
+        const possible = new Map<number, number[]>();
+        const contents = new Map([[0, 'none']]);
+        let number = 0;
+        for (const [writes, { sectors, isFlushingKept }] of runs) {
+          const tables = open(clock, file, disk.tables);
+          for (const [key, numbers] of possible) {
+            const value = tables.get('data', encodeText(`${key}`));
+            const found = numbers.find((each) => contents.get(each) === textOf(value));
+            assert(found !== undefined, `key ${key} shows ${textOf(value)?.slice(0, 9)}`);
+            // It is what the key has now: what it may have had instead never returns.
+            possible.set(key, [found]);
+          }
+          for (const { keys, length, pauseMs } of writes) {
+            const own = ++number;
+            const text = length === undefined ? 'none' : `${own} ${'x'.repeat(length)}`;
+            contents.set(own, text);
+            const value = length === undefined ? undefined : encodeText(text);
+            for (const key of keys) possible.set(key, [...(possible.get(key) ?? [0]), own]);
+            const changes = keys.map((key) => ({
+              table: 'data' as const,
+              key: encodeText(`${key}`),
+              value,
+            }));
+            void tables.write(changes).then(() => {
+              for (const key of keys) {
+                const left = (possible.get(key) ?? []).filter((each) => each >= own);
+                possible.set(key, left);
+              }
+            });
+            await time.advance(pauseMs);
+          }
+          file.cut(keptSectors[sectors]);
+          disk.cut(isFlushingKept);
+        }
+      }),
+      { numRuns: 200 },
+    );
+  });
+
+  it('counts without a look at all that is on its way to the tables', async () => {
+    const time = new SimulatedTime();
+    const clock = new SimulatedHost(time);
+    const file = new PowerCutJournalFile(clock, Journal.blank(owner));
+    const base = new MemoryTables({ clock });
+    const tables = open(clock, file, base);
+    const changes = Array.from({ length: 1_000 }, (_, index) => {
+      return { table: 'data', key: encodeText(`${index}`), value: encodeText('value') } as const;
+    });
+    await time.settle(tables.write(changes));
+    let looks = 0;
+    const view = base.view.bind(base);
+    base.view = (...place) => {
+      looks++;
+      return view(...place);
+    };
+    assert.equal(tables.count('data'), 1_000);
+    assert.ok(looks < 100, `${looks} looks`);
+    await time.advance(1_000);
+    assert.equal(base.count('data'), 1_000);
+    assert.equal(tables.count('data'), 1_000);
+  });
+});
+
+function textOf(value: Uint8Array | undefined): string {
+  return value === undefined ? 'none' : Buffer.from(value).toString();
+}

@@ -1,0 +1,120 @@
+import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
+import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, it } from 'node:test';
+import { CertificateFolder } from '../../src/tls/certificate-folder.ts';
+import { parseIdentity } from '../../src/tls/identity.ts';
+import { SystemClock } from '../../src/runtime/system-clock.ts';
+import { SystemRandom } from '../../src/runtime/system-random.ts';
+import { temporaryFolder } from '../support/processes.ts';
+
+const hasOpenssl = spawnSync('openssl', ['version']).status === 0;
+const dayMs = 86_400_000;
+const nodes = [
+  { name: 'replica0', host: '10.0.0.1', port: 1 },
+  { name: 'replica1', host: 'db.example.com', port: 1 },
+  { name: 'replica2', host: '2001:db8::1:0.0.0.2', port: 1 },
+];
+
+describe('a folder of certificates', () => {
+  let folder: ReturnType<typeof temporaryFolder>;
+  beforeEach(() => {
+    folder = temporaryFolder();
+  });
+  afterEach(() => folder.remove());
+
+  const path = (file: string) => join(folder.path, file);
+  const complete = (users: readonly string[] = [], laterDays = 0, of = nodes) => {
+    const clock = new SystemClock(() => laterDays * dayMs);
+    const components = { clock, random: new SystemRandom() };
+    return new CertificateFolder(components, folder.path, 'shop').complete(of, users);
+  };
+  const newOnes = (held: ReturnType<typeof complete>) =>
+    held.filter(({ isNew }) => isNew).map(({ name }) => name);
+
+  it('has one file for each node and user, which only its owner reads', () => {
+    complete(['ada']);
+    for (const file of ['authority.key', 'nodes/replica0.pem', 'users/ada.pem']) {
+      assert.equal(statSync(path(file)).mode & 0o777, 0o600, file);
+    }
+    const { own } = parseIdentity(readFileSync(path('users/ada.pem'), 'utf8'), 'ada.pem');
+    assert.deepEqual(own?.name, { cluster: 'shop', kind: 'user', name: 'ada' });
+    assert.equal(own.certificate.ca, false);
+  });
+
+  it('satisfies the strictest check of openssl', { skip: !hasOpenssl }, () => {
+    complete(['ada']);
+    const files = [...nodes.map(({ name }) => `nodes/${name}.pem`), 'users/ada.pem'].map(path);
+    const words = ['verify', '-x509_strict', '-CAfile', path('authority.crt'), ...files];
+    const { stdout, stderr } = spawnSync('openssl', words, { encoding: 'utf8' });
+    assert.equal(stdout, files.map((file) => `${file}: OK\n`).join(''), stderr);
+  });
+
+  it('names the host of each node, for clients that compare it', () => {
+    complete();
+    const certificates = nodes.map(({ name }) => {
+      const file = path(`nodes/${name}.pem`);
+      return parseIdentity(readFileSync(file, 'utf8'), file).own?.certificate;
+    });
+    assert.equal(certificates[0]?.checkIP('10.0.0.1'), '10.0.0.1');
+    assert.equal(certificates[0].checkIP('10.0.0.2'), undefined);
+    assert.equal(certificates[1]?.checkHost('db.example.com'), 'db.example.com');
+    assert.ok(certificates[2]?.checkIP('2001:db8::1:0:2'));
+  });
+
+  it('stays as it is until a certificate has 60 days left, or its node has moved', () => {
+    assert.equal(newOnes(complete(['ada'])).length, 5);
+    assert.deepEqual(newOnes(complete([], 300)), []);
+    const [first, ...others] = nodes;
+    assert.ok(first !== undefined);
+    const moved = complete([], 300, [{ ...first, host: '10.0.0.9' }, ...others]);
+    assert.deepEqual(newOnes(moved), ['replica0']);
+    assert.deepEqual(newOnes(complete([], 310)), ['replica0', 'replica1', 'replica2', 'ada']);
+  });
+
+  it('shows how long they last while the key of the authority is kept elsewhere', () => {
+    complete(['ada']);
+    rmSync(path('authority.key'));
+    assert.deepEqual(newOnes(complete()), []);
+    assert.throws(() => complete(['eve']), { message: /cannot read .*authority\.key/ });
+  });
+
+  it('makes nothing with the key of another authority', () => {
+    complete(['ada']);
+    const key = readFileSync(path('authority.key'));
+    rmSync(path('authority.crt'));
+    complete();
+    writeFileSync(path('authority.key'), key);
+    const kept = readFileSync(path('nodes/replica0.pem'), 'utf8');
+    const message = /authority\.key does not belong to .*authority\.crt/;
+    assert.throws(() => complete([], 310), { code: 'CONFIGURATION', message });
+    assert.equal(readFileSync(path('nodes/replica0.pem'), 'utf8'), kept);
+  });
+
+  it('makes all anew for a new authority', () => {
+    complete(['ada']);
+    rmSync(path('authority.crt'));
+    assert.equal(newOnes(complete()).length, 5);
+  });
+
+  it('says which file is wrong, and why', () => {
+    complete();
+    const file = path('nodes/replica0.pem');
+    const pem = readFileSync(file, 'utf8');
+    const other = readFileSync(path('nodes/replica1.pem'), 'utf8');
+    const [key = ''] = pem.split('-----BEGIN CERTIFICATE');
+    const wrong = [
+      ['', /no certificate in PEM/],
+      [key + other.slice(other.indexOf('-----BEGIN CERT')), /matches the private key/],
+      [pem + other, /several keys/],
+      [pem.replace('MII', 'AAA'), /damaged/],
+    ] as const;
+    for (const [text, reason] of wrong) {
+      assert.throws(() => parseIdentity(text, file), { code: 'CONFIGURATION', message: reason });
+    }
+    writeFileSync(file, 'half');
+    assert.throws(() => complete(), { message: /replica0\.pem/ });
+    assert.ok(existsSync(path('authority.key')));
+  });
+});
