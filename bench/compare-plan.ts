@@ -3,7 +3,7 @@ import { ListRequest } from '../generated/quorate/v1/key_value.ts';
 import { benchKey } from '../src/cli/bench/load.ts';
 import { methods } from '../src/wire/methods.ts';
 import { encodeRequest, outgoingRequest } from '../src/wire/outgoing-request.ts';
-import { outgoingValue } from '../src/wire/value-form.ts';
+import { outgoingValue } from '../src/wire/value-proto.ts';
 import { bareCalls, type Subject } from './load-clients.ts';
 import { type Row, ratioTo } from './measure.ts';
 

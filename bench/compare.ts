@@ -1,8 +1,8 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { envelope } from '../src/server/api/request/envelopes.ts';
 import type { Clock } from '../src/runtime/clock.ts';
+import { envelope } from '../src/server/api/request/envelopes.ts';
 import {
   type Addresses,
   answerBytesMin,

@@ -9,9 +9,9 @@ import {
 import { QuorateError } from '../src/base/quorate-error.ts';
 import { type KeyCalls, keyCallsOf } from '../src/cli/bench/cluster-bench.ts';
 import type { LoadClient } from '../src/cli/bench/load.ts';
+import { QuorateClient } from '../src/client/index.ts';
 import { channelOptions } from '../src/client/transport/channel.ts';
 import { NodeClient } from '../src/client/transport/node-client.ts';
-import { QuorateClient } from '../src/client/index.ts';
 import type { ConsistencyLevel } from '../src/model/choices.ts';
 import type { Clock } from '../src/runtime/clock.ts';
 import type { Random } from '../src/runtime/random.ts';

@@ -1,5 +1,5 @@
-import { NodeClient } from '../src/client/transport/node-client.ts';
 import { openSeeds } from '../src/client/routing/seeds.ts';
+import { NodeClient } from '../src/client/transport/node-client.ts';
 import { formatHostPort } from '../src/model/node-address.ts';
 import { parseTarget } from '../src/model/target.ts';
 import type { Clock } from '../src/runtime/clock.ts';

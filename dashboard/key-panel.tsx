@@ -1,7 +1,7 @@
 import type { JSX, RefObject, TargetedSubmitEvent } from 'preact';
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
-import type { DashboardState } from '../src/server/api/http/routes/dashboard-state.ts';
 import { type ConsistencyLevel, consistencyLevels } from '../src/model/consistency-level.ts';
+import type { DashboardState } from '../src/server/api/http/routes/dashboard-state.ts';
 import { asEdit, type EditBase, nextBase } from './edit-base.ts';
 import { formatMs, formatSpan } from './format.ts';
 import {

@@ -1,6 +1,6 @@
+import { formatHostPort } from '../src/model/node-address.ts';
 import type { DashboardState } from '../src/server/api/http/routes/dashboard-state.ts';
 import { clockApartMsMax } from '../src/server/protocol/clock-monitor.ts';
-import { formatHostPort } from '../src/model/node-address.ts';
 import { formatBytes, formatCount, formatMs, formatSpan } from './format.ts';
 import { nodeColour } from './node-colour.ts';
 

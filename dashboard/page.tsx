@@ -1,6 +1,6 @@
 import { useEffect, useState } from 'preact/hooks';
-import type { DashboardState } from '../src/server/api/http/routes/dashboard-state.ts';
 import { formatHostPort } from '../src/model/node-address.ts';
+import type { DashboardState } from '../src/server/api/http/routes/dashboard-state.ts';
 import { ActivityChart } from './activity-chart.tsx';
 import { formatCount, formatMs, formatSpan } from './format.ts';
 import { KeyPanel } from './key-panel.tsx';

@@ -1,5 +1,8 @@
 import { useEffect, useState } from 'preact/hooks';
-import type { ActivityPoint, DashboardState } from '../src/server/api/http/routes/dashboard-state.ts';
+import type {
+  ActivityPoint,
+  DashboardState,
+} from '../src/server/api/http/routes/dashboard-state.ts';
 
 /**
  * Asks the node once a second how the cluster is, while somebody looks, and only for the seconds that

@@ -1,9 +1,68 @@
 /** The dependency rules of src/, which tidy.test.ts enforces. */
 
 /** Every folder of src/, lowest layer first. A folder imports only from itself and the folders before it. */
-export const layerOrder: readonly string[] = ['base', 'model', 'runtime', 'tls', 'wire', 'zookeeper', 'client/transport', 'client/routing', 'client/keys', 'client/recipes', 'client', 'client/adapters', 'server/process', 'server/config', 'server/ring', 'server/protocol', 'server/status', 'server/paxos', 'server/storage/tables', 'server/storage/state', 'server/storage/records', 'server/storage/directory', 'server/membership', 'server/peers/codecs', 'server/peers', 'server/replica', 'server/coordinator/read-repair', 'server/coordinator/plan', 'server/coordinator/quorum', 'server/coordinator/list', 'server/coordinator/cas', 'server/coordinator', 'server/watch', 'server/hinted-handoff', 'server/repair', 'server/gc', 'server/topology', 'server/api/request', 'server/api/auth', 'server/api/metrics', 'server/api/grpc', 'server/api/http/core', 'server/api/http/routes', 'server/api/workers', 'server/api', 'server/handlers', 'server/node', 'server/migration', 'testing', 'cli/framework', 'cli/backup/formats', 'cli/backup', 'cli/bench', 'cli/cluster', 'cli/commands', 'cli/console', 'cli'];
+export const layerOrder: readonly string[] = [
+  'base',
+  'model',
+  'runtime',
+  'tls',
+  'wire',
+  'zookeeper',
+  'client/transport',
+  'client/routing',
+  'client/keys',
+  'client/recipes',
+  'client',
+  'client/adapters',
+  'server/process',
+  'server/config',
+  'server/ring',
+  'server/protocol',
+  'server/status',
+  'server/paxos',
+  'server/storage/tables',
+  'server/storage/state',
+  'server/storage/records',
+  'server/storage/directory',
+  'server/membership',
+  'server/peers/codecs',
+  'server/peers',
+  'server/replica',
+  'server/coordinator/read-repair',
+  'server/coordinator/plan',
+  'server/coordinator/quorum',
+  'server/coordinator/list',
+  'server/coordinator/cas',
+  'server/coordinator',
+  'server/watch',
+  'server/hinted-handoff',
+  'server/repair',
+  'server/gc',
+  'server/topology',
+  'server/api/request',
+  'server/api/auth',
+  'server/api/metrics',
+  'server/api/grpc',
+  'server/api/http/core',
+  'server/api/http/routes',
+  'server/api/workers',
+  'server/api',
+  'server/handlers',
+  'server/node',
+  'server/migration',
+  'testing',
+  'cli/framework',
+  'cli/backup/formats',
+  'cli/backup',
+  'cli/bench',
+  'cli/cluster',
+  'cli/commands',
+  'cli/console',
+  'cli',
+];
 
-const engine = 'server/(paxos|storage|membership|peers|replica|coordinator|watch|hinted-handoff|repair|gc|topology)/';
+const engine =
+  'server/(paxos|storage|membership|peers|replica|coordinator|watch|hinted-handoff|repair|gc|topology)/';
 const transport = '(generated|wire|tls)/';
 
 /** Lower layers that a path must not import either, as pairs of importer and target patterns. */
@@ -19,8 +78,19 @@ export const forbiddenImports: readonly (readonly [string, string])[] = [
 
 /** For each npm package, the path prefixes in src/ that may import it. */
 export const packageHomes: Record<string, readonly string[]> = {
-  '@bufbuild/protobuf': ['wire/', 'server/peers/codecs/', 'server/api/http/core/contract-schemas', 'server/api/http/core/connect-error'],
-  '@grpc/grpc-js': ['server/api/', 'tls/secure-credentials', 'client/', 'server/node/peer-stream', 'runtime/grpc-resolver'],
+  '@bufbuild/protobuf': [
+    'wire/',
+    'server/peers/codecs/',
+    'server/api/http/core/contract-schemas',
+    'server/api/http/core/connect-error',
+  ],
+  '@grpc/grpc-js': [
+    'server/api/',
+    'tls/secure-credentials',
+    'client/',
+    'server/node/peer-stream',
+    'runtime/grpc-resolver',
+  ],
   '@grpc/reflection': ['server/api/'],
   'grpc-health-check': ['server/api/'],
   '@node-rs/crc32': ['server/storage/'],
@@ -35,4 +105,5 @@ export const packageHomes: Record<string, readonly string[]> = {
 };
 
 /** Paths in src/ that must be pure: no promises and no Node.js modules. */
-export const purePath = /^(model|server\/(config|ring|protocol|status|paxos))\/|^server\/(coordinator|watch)\/.*(-core|replica-plan)\.ts$/;
+export const purePath =
+  /^(model|server\/(config|ring|protocol|status|paxos))\/|^server\/(coordinator|watch)\/.*(-core|replica-plan)\.ts$/;

@@ -3,7 +3,7 @@
  * what to do instead. A rule is a pure function from files to findings, and is tried on a planted
  * bad file as well: a rule that cannot fail is a defect.
  */
-import { forbiddenImports, layerOrder, packageHomes, purePath } from './layers.ts';
+
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
@@ -12,6 +12,7 @@ import { dirname, join, relative, sep } from 'node:path';
 import { describe, it } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { types } from 'node:util';
+import { forbiddenImports, layerOrder, packageHomes, purePath } from './layers.ts';
 
 const require = createRequire(import.meta.url);
 
@@ -95,12 +96,20 @@ function layers(files: readonly SourceFile[]): Findings {
   const layerOf = (path: string) => layerOrder.indexOf(dirname(path));
   const matches = (path: string, pattern: string) => new RegExp(`^(${pattern})`).test(path);
   return files.flatMap(({ path, text }) => {
-    if (layerOf(path) === -1) return [`${path}:1 is in an unknown folder: add it to test/layers.ts`];
+    if (layerOf(path) === -1)
+      return [`${path}:1 is in an unknown folder: add it to test/layers.ts`];
     return importsOf(text)
       .filter(({ specifier }) => specifier.startsWith('.'))
       .map(({ specifier, line }) => ({ line, target: resolveImport(path, specifier) }))
-      .filter(({ target }) => layerOf(target) > layerOf(path) || forbiddenImports.some(([from, to]) => matches(path, from) && matches(target, to)))
-      .map(({ target, line }) => `${path}:${line} may not import ${target}: declare an interface beside its consumer`);
+      .filter(
+        ({ target }) =>
+          layerOf(target) > layerOf(path) ||
+          forbiddenImports.some(([from, to]) => matches(path, from) && matches(target, to)),
+      )
+      .map(
+        ({ target, line }) =>
+          `${path}:${line} may not import ${target}: declare an interface beside its consumer`,
+      );
   });
 }
 
@@ -326,11 +335,17 @@ const rules: readonly Rule[] = [
     planted: [
       { path: 'base/bad.ts', text: "import { a } from '../model/ring.ts';" },
       { path: 'model/bad.ts', text: "import {\n  a,\n} from '../runtime/clock.ts';" },
-      { path: 'server/repair/bad.ts', text: "import type { A } from '../coordinator/coordinator.ts';" },
+      {
+        path: 'server/repair/bad.ts',
+        text: "import type { A } from '../coordinator/coordinator.ts';",
+      },
       { path: 'server/coordinator/bad.ts', text: "export { a } from '../../../generated/a.ts';" },
       { path: 'cli/bad.ts', text: "const a = await import('../server/api/server.ts');" },
       { path: 'client/bad.ts', text: "import '../server/node/node.ts';" },
-      { path: 'server/api/bad.ts', text: "import type { A } from '../coordinator/coordinator.ts';" },
+      {
+        path: 'server/api/bad.ts',
+        text: "import type { A } from '../coordinator/coordinator.ts';",
+      },
       { path: 'novelty/bad.ts', text: 'export const a = 1;' },
     ],
   },
@@ -447,9 +462,9 @@ const rules: readonly Rule[] = [
 ];
 
 describe('the source', () => {
- it('has no import cycles in bench/ and dashboard/', () => {
- assert.deepEqual([...cycles(bench), ...cycles(dashboard)], []);
-});
+  it('has no import cycles in bench/ and dashboard/', () => {
+    assert.deepEqual([...cycles(bench), ...cycles(dashboard)], []);
+  });
 
   for (const { name, check, files } of rules) {
     it(name, () => {

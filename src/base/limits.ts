@@ -37,7 +37,7 @@ export const pipelineCallsMax = requestsInFlightMax / 2;
 export const pipelineBytesMax = 16 * mebibyte;
 
 /** How much may wait until clients take it. */
-export const outboxBytesMax = 256 * mebibyte;
+export const responseQuotaBytesMax = 256 * mebibyte;
 
 /** The largest gRPC message, either way: any valid request fits. */
 export const messageBytesMax = 4 * mebibyte;

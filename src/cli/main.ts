@@ -9,18 +9,24 @@ import { benchCommand } from './bench/bench-command.ts';
 import { certificatesCommand } from './commands/certificates-command.ts';
 import { clientCommands } from './commands/client-commands.ts';
 import { clusterCommand } from './commands/cluster-command.ts';
-import { runWords } from './framework/command-line.ts';
 import { compactCommand } from './commands/compact-command.ts';
 import { completionCommand } from './commands/completion-command.ts';
-import { consoleCommand } from './console/console-command.ts';
-import { describeError, type ExitCode, exitCodeOf, exitCodes, exitCodesHelp } from './framework/exit-code.ts';
 import { lockCommand } from './commands/lock-command.ts';
 import { migrateCommand } from './commands/migrate-command.ts';
 import { replicaCommand } from './commands/replica-command.ts';
-import { commandLineSession } from './framework/session.ts';
-import { say } from './framework/terminal.ts';
 import { userCommand } from './commands/user-command.ts';
 import { versionCommand } from './commands/version-command.ts';
+import { consoleCommand } from './console/console-command.ts';
+import { runWords } from './framework/command-line.ts';
+import {
+  describeError,
+  type ExitCode,
+  exitCodeOf,
+  exitCodes,
+  exitCodesHelp,
+} from './framework/exit-code.ts';
+import { commandLineSession } from './framework/session.ts';
+import { say } from './framework/terminal.ts';
 
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   if (error.code === 'EPIPE') process.exit();

@@ -5,19 +5,6 @@ export {
   type QuorateErrorDetails,
 } from '../base/quorate-error.ts';
 export type { ConsistencyLevel } from '../model/consistency-level.ts';
-export type { Explanation, KeyEntry, Sum, WriteOutcome, Written } from './transport/answers.ts';
-export type { Claimed, ClaimOptions } from './recipes/claim.ts';
-export type { LeadOptions } from './recipes/lead.ts';
-export type { HeldLock } from './recipes/lease.ts';
-export type { LockOptions } from './recipes/lock.ts';
-export type { Run, RunOnceOptions } from './recipes/run-once.ts';
-export type {
-  AttemptErrorEvent,
-  CallEndEvent,
-  CallStartEvent,
-  TracedCall,
-  TracedError,
-} from './routing/call-trace.ts';
 export { type AnyValue, bytes, type Codec, json, type StoredValue, text } from './keys/codec.ts';
 export type {
   BasicKeyView,
@@ -32,7 +19,6 @@ export type {
   ViewOptions,
 } from './keys/key-view.ts';
 export type { Mirror, MirrorChange } from './keys/mirror.ts';
-export { QuorateClient } from './quorate-client.ts';
 export type {
   Change,
   ListedEntry,
@@ -41,3 +27,17 @@ export type {
   WatchOptions,
   WatchRange,
 } from './keys/range-options.ts';
+export { QuorateClient } from './quorate-client.ts';
+export type { Claimed, ClaimOptions } from './recipes/claim.ts';
+export type { LeadOptions } from './recipes/lead.ts';
+export type { HeldLock } from './recipes/lease.ts';
+export type { LockOptions } from './recipes/lock.ts';
+export type { Run, RunOnceOptions } from './recipes/run-once.ts';
+export type {
+  AttemptErrorEvent,
+  CallEndEvent,
+  CallStartEvent,
+  TracedCall,
+  TracedError,
+} from './routing/call-trace.ts';
+export type { Explanation, KeyEntry, Sum, WriteOutcome, Written } from './transport/responses.ts';

@@ -3,20 +3,8 @@ import { timeoutMsDefault } from '../base/limits.ts';
 import { defaultConsistencyLevel } from '../model/consistency-level.ts';
 import { SystemClock } from '../runtime/system-clock.ts';
 import { SystemRandom } from '../runtime/system-random.ts';
-import type { KeyEntry, Sum, WriteOutcome, Written } from './transport/answers.ts';
-import { credentialsOf } from './transport/credentials.ts';
-import { NodeClient } from './transport/node-client.ts';
-import { type Claimed, type ClaimOptions, claim } from './recipes/claim.ts';
-import type { RecipeContext } from './recipes/context.ts';
-import { type LeadOptions, lead } from './recipes/lead.ts';
-import type { HeldLock } from './recipes/lease.ts';
-import { type LockOptions, lock } from './recipes/lock.ts';
-import { OpenWork } from './routing/open-work.ts';
-import { claimOptions, lockOptions, runOnceOptions } from './recipes/options.ts';
-import { type Run, type RunOnceOptions, runOnce } from './recipes/run-once.ts';
-import { resolveAddress } from './transport/resolve-address.ts';
+import { parseConnectionString } from './connection-string.ts';
 import { CallingView, type CallingViewInit } from './keys/calling-view.ts';
-import { Calls } from './routing/calls.ts';
 import {
   checkCodec,
   checkOptions,
@@ -26,7 +14,6 @@ import {
   type WorkArguments,
 } from './keys/checked-arguments.ts';
 import { type AnyValue, anyKind, type Codec } from './keys/codec.ts';
-import { parseConnectionString } from './connection-string.ts';
 import type { UntypedValue } from './keys/deprecated.ts';
 import { increment } from './keys/increment.ts';
 import type {
@@ -52,7 +39,20 @@ import type {
   WatchOptions,
   WatchRange,
 } from './keys/range-options.ts';
+import { type Claimed, type ClaimOptions, claim } from './recipes/claim.ts';
+import type { RecipeContext } from './recipes/context.ts';
+import { type LeadOptions, lead } from './recipes/lead.ts';
+import type { HeldLock } from './recipes/lease.ts';
+import { type LockOptions, lock } from './recipes/lock.ts';
+import { claimOptions, lockOptions, runOnceOptions } from './recipes/options.ts';
+import { type Run, type RunOnceOptions, runOnce } from './recipes/run-once.ts';
+import { Calls } from './routing/calls.ts';
+import { OpenWork } from './routing/open-work.ts';
 import { openSeeds } from './routing/seeds.ts';
+import { credentialsOf } from './transport/credentials.ts';
+import { NodeClient } from './transport/node-client.ts';
+import { resolveAddress } from './transport/resolve-address.ts';
+import type { KeyEntry, Sum, WriteOutcome, Written } from './transport/responses.ts';
 
 const connectTimeoutMsDefault = 5_000;
 /** How long a node may take to say who it is. */

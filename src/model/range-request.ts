@@ -39,7 +39,7 @@ export interface KeyedResult extends Omit<ReadResult, 'explanation'> {
 }
 
 /** What a watch tells; the contract says what it means. */
-export interface WatchNews {
+export interface WatchEvents {
   readonly changes: readonly KeyedResult[];
   readonly position: Uint8Array;
   readonly isCurrent: boolean;

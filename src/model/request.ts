@@ -58,7 +58,7 @@ export interface WriteRequest extends RequestBase {
  * at QUORUM and ALL.
  */
 export interface ConditionalRequest extends RequestBase {
-  readonly change: Change;
+  readonly change: ConditionalChange;
   /** Tells it from all other requests, 1 to 64 printable ASCII characters; one is made without it. */
   readonly requestId?: string | undefined;
   /** What an earlier try of the same request told when its outcome was uncertain. */
@@ -68,7 +68,7 @@ export interface ConditionalRequest extends RequestBase {
 }
 
 /** What a conditional write does. */
-export type Change =
+export type ConditionalChange =
   | {
       readonly kind: 'write';
       /** What must hold of what is there. */

@@ -94,12 +94,12 @@ export function newerVersion(
 const floorNode = '!';
 
 /** The version that a replica with this floor answers for an absent key; none for the floor 0. */
-export function floorVersion(clock: bigint): Version | undefined {
+export function thresholdVersion(clock: bigint): Version | undefined {
   return clock === 0n ? undefined : { clock, node: floorNode };
 }
 
 /** Whether a version comes from a floor: it means "absent", and nobody wrote it. */
-export function isFloorVersion(version: Version | undefined): boolean {
+export function isThresholdVersion(version: Version | undefined): boolean {
   return version?.node === floorNode && version.number === undefined;
 }
 

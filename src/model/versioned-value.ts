@@ -4,7 +4,7 @@ import {
   clockMax,
   clockToMs,
   compareVersions,
-  isFloorVersion,
+  isThresholdVersion,
   laterClock,
   type Version,
 } from './version.ts';
@@ -128,7 +128,7 @@ export function isAbsentBefore(record: VersionedValue, clock: bigint): boolean {
 
 /** The tombstone that a floor's version stands for; `undefined` for any other version. */
 export function recordOfFloor(version: Version | undefined): VersionedValue | undefined {
-  if (version === undefined || !isFloorVersion(version)) return undefined;
+  if (version === undefined || !isThresholdVersion(version)) return undefined;
   return { version, value: undefined };
 }
 

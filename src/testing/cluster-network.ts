@@ -1,7 +1,7 @@
 import { assert } from '../base/assert.ts';
 import type { NodeAddress } from '../model/node-address.ts';
-import type { NodePorts } from '../server/node/quorate-node.ts';
 import type { Clock } from '../runtime/clock.ts';
+import type { NodePorts } from '../server/node/quorate-node.ts';
 import { loopback, ProxiedLink } from './proxied-link.ts';
 
 /**

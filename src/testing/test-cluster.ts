@@ -3,12 +3,12 @@ import type { ConnectOptions, Key } from '../client/keys/key-view.ts';
 import { QuorateClient } from '../client/quorate-client.ts';
 import { formatHostPort } from '../model/node-address.ts';
 import type { Ring } from '../model/ring.ts';
-import { nodeRing } from '../server/node/node-ring.ts';
 import { type Clock, sleep } from '../runtime/clock.ts';
 import { drawId } from '../runtime/random.ts';
 import { SystemClock } from '../runtime/system-clock.ts';
 import { SystemRandom } from '../runtime/system-random.ts';
-import { keyFromWire, spellingToWire } from '../wire/key-form.ts';
+import { nodeRing } from '../server/node/node-ring.ts';
+import { keyFromWire, spellingToWire } from '../wire/key-proto.ts';
 import { ClusterNetwork } from './cluster-network.ts';
 import {
   type CheckedOptions,

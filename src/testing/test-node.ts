@@ -1,14 +1,14 @@
 import { join } from 'node:path';
 import type { RepairMode } from '../model/repair-mode.ts';
-import { MemoryDirectory } from '../server/node/memory-directory.ts';
-import { QuorateNode } from '../server/node/quorate-node.ts';
 import { silentLogger } from '../runtime/logger.ts';
 import { drawId } from '../runtime/random.ts';
 import { SystemClock } from '../runtime/system-clock.ts';
 import { SystemRandom } from '../runtime/system-random.ts';
+import { MemoryDirectory } from '../server/node/memory-directory.ts';
+import { QuorateNode } from '../server/node/quorate-node.ts';
 import type { ClusterNetwork } from './cluster-network.ts';
-import { MortalClock } from './mortal-clock.ts';
 import { loopback } from './proxied-link.ts';
+import { ScopedClock } from './scoped-clock.ts';
 
 /** One node over all its runs: its data, the error of its clock, and the current run. */
 export interface TestNodeOptions {
@@ -24,7 +24,7 @@ export interface TestNodeOptions {
 }
 
 interface Run {
-  readonly clock: MortalClock;
+  readonly clock: ScopedClock;
   readonly node: QuorateNode;
 }
 
@@ -52,7 +52,7 @@ export class TestNode {
   /** Begins a run: others can reach it, but it takes part only after {@link start}. */
   async listen(): Promise<void> {
     const { name, mode, dataDirectory, onEnd } = this.#options;
-    const clock = new MortalClock(new SystemClock(() => this.skewMs));
+    const clock = new ScopedClock(new SystemClock(() => this.skewMs));
     const node = await QuorateNode.open(
       {
         logger: silentLogger,

@@ -9,7 +9,6 @@ import type { Clock } from '../runtime/clock.ts';
 import type { Random } from '../runtime/random.ts';
 import { replaceFile } from '../runtime/replace-file.ts';
 import { readTextFile } from '../runtime/text-file.ts';
-import { daysLeft, isVouchedFor, parseIdentity } from './identity.ts';
 import {
   clusterOf,
   type Issued,
@@ -17,6 +16,7 @@ import {
   issueCertificate,
   type Validity,
 } from './issue.ts';
+import { daysLeft, isVouchedFor, parseIdentity } from './tls-identity.ts';
 
 /**
  * A folder with all certificates of a cluster:

@@ -1,11 +1,11 @@
 import { QuorateError } from '../base/quorate-error.ts';
 import { SystemClock } from '../runtime/system-clock.ts';
 import { checkReplacement } from './defects.ts';
-import type { Identity } from './identity.ts';
 import { type IdentityFiles, readIdentity } from './identity-files.ts';
+import type { TlsIdentity } from './tls-identity.ts';
 
 /** The last usable content by paths. It outlives channels, because each reconnect creates a new one. */
-const loaded = new Map<string, { readonly identity: Identity; warning?: string }>();
+const loaded = new Map<string, { readonly identity: TlsIdentity; warning?: string }>();
 const clock = new SystemClock();
 
 /**
@@ -14,7 +14,7 @@ const clock = new SystemClock();
  *
  * @throws QuorateError CONFIGURATION if this process has never loaded the files.
  */
-export function loadClientIdentity(files: IdentityFiles): Identity {
+export function loadClientIdentity(files: IdentityFiles): TlsIdentity {
   const paths = JSON.stringify([files.certificate, files.tlsKey, files.tlsCa]);
   const previous = loaded.get(paths);
   try {

@@ -1,11 +1,11 @@
 import { momentOf } from '../runtime/format-time.ts';
-import { endOf, type Identity, isVouchedFor } from './identity.ts';
 import { unusableFile } from './pem.ts';
+import { endOf, isVouchedFor, type TlsIdentity } from './tls-identity.ts';
 
 const usageIds = { serverAuth: '1.3.6.1.5.5.7.3.1', clientAuth: '1.3.6.1.5.5.7.3.2' } as const;
 
 /** Lists the reasons why a peer that trusts the same CAs would reject the own certificate. */
-export function defectsOf(identity: Identity, nowMs: number): readonly string[] {
+export function defectsOf(identity: TlsIdentity, nowMs: number): readonly string[] {
   if (identity.own === undefined) return ['the private key is missing'];
   const { certificate, name } = identity.own;
   const defects: string[] = [];
@@ -34,8 +34,8 @@ export function defectsOf(identity: Identity, nowMs: number): readonly string[] 
  * @throws QuorateError CONFIGURATION
  */
 export function checkReplacement(
-  previous: Identity,
-  next: Identity,
+  previous: TlsIdentity,
+  next: TlsIdentity,
   path: string,
   nowMs: number,
 ): void {

@@ -1,20 +1,24 @@
 /** Decides when a node warns that a certificate in its chain is about to expire. */
 import type { X509Certificate } from 'node:crypto';
 import { momentOf } from '../runtime/format-time.ts';
-import { daysLeft, type Identity } from './identity.ts';
 import { clusterOf } from './issue.ts';
+import { daysLeft, type TlsIdentity } from './tls-identity.ts';
 
 const noticeMsMax = 30 * 86_400_000;
 /** Short-lived certificates are renewed automatically, well before this share of their life is left. */
 const noticeShare = 0.1;
 
 /** When the first warning about the chain is due, in milliseconds since 1970. */
-export function renewalDueOf({ own }: Identity): number | undefined {
+export function renewalDueOf({ own }: TlsIdentity): number | undefined {
   return own && Math.min(...[own.certificate, ...own.issuers].map(dueAtMs));
 }
 
 /** Describes the overdue certificate that expires first; `undefined` if none is overdue. */
-export function expiryWarning({ own }: Identity, node: string, nowMs: number): string | undefined {
+export function expiryWarning(
+  { own }: TlsIdentity,
+  node: string,
+  nowMs: number,
+): string | undefined {
   if (own === undefined) return undefined;
   const [first] = [own.certificate, ...own.issuers]
     .filter((certificate) => dueAtMs(certificate) < nowMs)

@@ -1,7 +1,7 @@
 import { QuorateError } from '../base/quorate-error.ts';
 import { readTextFile } from '../runtime/text-file.ts';
-import { buildIdentity, type Identity } from './identity.ts';
 import { type PemContents, parsePem, unusableFile } from './pem.ts';
+import { buildIdentity, type TlsIdentity } from './tls-identity.ts';
 
 /** Paths of the PEM files that enable TLS. Changed files apply to new connections. */
 export interface IdentityFiles {
@@ -17,7 +17,7 @@ export interface IdentityFiles {
 }
 
 /** @throws QuorateError CONFIGURATION naming the file and the cause. */
-export function readIdentity({ certificate, tlsKey, tlsCa }: IdentityFiles): Identity {
+export function readIdentity({ certificate, tlsKey, tlsCa }: IdentityFiles): TlsIdentity {
   const trusted =
     tlsCa === undefined ? undefined : buildIdentity({ ...readPem(tlsCa), keys: [] }, tlsCa);
   if (certificate === undefined) {

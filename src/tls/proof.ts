@@ -3,7 +3,7 @@ import { isIP, type Socket } from 'node:net';
 import { connect, type TLSSocket } from 'node:tls';
 import type { CertificateName } from '../model/certificate-name.ts';
 import { parseCertificateName } from '../model/certificate-name.ts';
-import { type Identity, isVouchedFor, tlsOptions } from './identity.ts';
+import { isVouchedFor, type TlsIdentity, tlsOptions } from './tls-identity.ts';
 
 /** Who is at the other end of a TLS connection, as far as a certificate proves it. */
 export type Proof =
@@ -17,7 +17,7 @@ export type Proof =
 /** Reads the certificate that the other end has shown. */
 export function proofOf(
   socket: TLSSocket,
-  identity: Identity,
+  identity: TlsIdentity,
   certificate: X509Certificate | undefined = socket.getPeerX509Certificate(),
 ): Proof {
   if (certificate === undefined) return nobody('it shows no certificate');
@@ -56,7 +56,7 @@ function nobody(problem: string): Proof {
  */
 export function secured(
   socket: Socket,
-  identity: Identity,
+  identity: TlsIdentity,
   objection: (proof: Proof, verified: X509Certificate | undefined) => string | undefined,
   host = '',
 ): Promise<TLSSocket> {

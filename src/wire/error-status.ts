@@ -13,7 +13,7 @@ import {
   isOversizedMessage,
   isRefusedStream,
 } from './transport-failure.ts';
-import { durationToMs } from './version-form.ts';
+import { durationToMs } from './version-proto.ts';
 
 /**
  * QuorateError to and from a gRPC status with google.rpc details, the error model of AIP-193. The

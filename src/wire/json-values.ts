@@ -7,7 +7,7 @@
 import type { DescMessage } from '@bufbuild/protobuf';
 import { BinaryReader, BinaryWriter, WireType } from '@bufbuild/protobuf/wire';
 import { Value } from '../../generated/google/protobuf/struct.ts';
-import { valueFromWire } from './value-form.ts';
+import { valueFromWire } from './value-proto.ts';
 
 const valueType = 'google.protobuf.Value';
 

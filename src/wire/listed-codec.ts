@@ -11,7 +11,7 @@ import { clockOffset, nameLengthOffset, nameOffset } from '../model/record-layou
 import { clockToMs, formatVersion } from '../model/version.ts';
 import { madeAt, type VersionedValue } from '../model/versioned-value.ts';
 import { FieldWriter } from './field-writer.ts';
-import { valueToResponse } from './value-form.ts';
+import { valueToResponse } from './value-proto.ts';
 
 /** Encodes a part once, however many lists got the same records. */
 export function encodeListed(part: ListPart): Buffer {

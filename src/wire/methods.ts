@@ -1,11 +1,11 @@
 import { ClusterServiceService as cluster } from '../../generated/quorate/v1/cluster.ts';
 import { KeyValueServiceService as keyValue } from '../../generated/quorate/v1/key_value.ts';
-import { decodeImport } from './entry-form.ts';
+import { decodeImport } from './entry-proto.ts';
 import { encodeListed } from './listed-codec.ts';
 import { encodeRequest } from './outgoing-request.ts';
 import { decodeStrictly, type StrictDecoder } from './protobuf.ts';
-import { decodeList, decodeWatch, encodeNews } from './range-form.ts';
-import { decodeRequest, type RequestKind } from './request-codec.ts';
+import { decodeList, decodeWatch, encodeNews } from './range-proto.ts';
+import { decodeRequest, type KeyRequestKind } from './request-codec.ts';
 import { encodeResult, encodeSum } from './result-codec.ts';
 
 /**
@@ -84,7 +84,7 @@ export function isWritePath(path: string): boolean {
 }
 
 /** Requests for one key do without generated objects where speed counts. */
-function keyCodec(kind: RequestKind) {
+function keyCodec(kind: KeyRequestKind) {
   return {
     requestSerialize: encodeRequest,
     requestDeserialize: (bytes: Buffer) => decodeRequest(kind, bytes),

@@ -6,12 +6,12 @@ import type { BinaryWriter } from '@bufbuild/protobuf/wire';
 import { Duration } from '../../generated/google/protobuf/duration.ts';
 import type { ConsistencyLevel } from '../model/consistency-level.ts';
 import type { KeyRequest } from '../model/request.ts';
-import { type KeySpelling, outgoingKey, type PlainKey } from './key-form.ts';
-import { levelToWire } from './level-form.ts';
+import { outgoingKey, type PlainKey, type WireKeySpelling } from './key-proto.ts';
+import { levelToWire } from './level-proto.ts';
 import { bytes, encodeMessage, varint } from './protobuf.ts';
-import { wholeTtl } from './ttl-form.ts';
-import type { OutgoingValue } from './value-form.ts';
-import { durationToWire } from './version-form.ts';
+import { wholeTtl } from './ttl-proto.ts';
+import type { OutgoingValue } from './value-proto.ts';
+import { durationToWire } from './version-proto.ts';
 
 export interface OutgoingRequest {
   readonly kind: KeyRequest['kind'];
@@ -54,7 +54,7 @@ export interface RequestOptions {
  */
 export function outgoingRequest(
   kind: KeyRequest['kind'],
-  key: KeySpelling,
+  key: WireKeySpelling,
   value: OutgoingValue | undefined,
   levelDefault: ConsistencyLevel,
   { consistency = levelDefault, explain, ttlMs }: RequestOptions,

@@ -5,7 +5,7 @@ import { QuorateError } from '../base/quorate-error.ts';
 import type { KeyRequest } from '../model/request.ts';
 import { type OutgoingRequest, writeRequest } from './outgoing-request.ts';
 import { bytes, strictReader, varint } from './protobuf.ts';
-import { decodeRequest, decodeRequestIn, type RequestKind } from './request-codec.ts';
+import { decodeRequest, decodeRequestIn, type KeyRequestKind } from './request-codec.ts';
 
 const callTag = bytes(1);
 const kinds = [undefined, undefined, 'get', 'put', 'delete', undefined, 'increment'] as const;
@@ -49,7 +49,7 @@ export class PipelineCallReader {
     const begin = reader.pos;
     let id = 0;
     let timeoutMs = 0;
-    let kind: RequestKind | undefined;
+    let kind: KeyRequestKind | undefined;
     let start = 0;
     let stop = 0;
     // Protobuf merges consecutive occurrences of the same request field.
@@ -75,7 +75,7 @@ export class PipelineCallReader {
   }
 
   #request(
-    kind: RequestKind | undefined,
+    kind: KeyRequestKind | undefined,
     start: number,
     stop: number,
     earlier: readonly Buffer[] | undefined,
@@ -91,7 +91,7 @@ export class PipelineCallReader {
   }
 }
 
-function kindOf(tag: number): RequestKind | undefined {
+function kindOf(tag: number): KeyRequestKind | undefined {
   return (tag & 7) === 2 ? kinds[tag >>> 3] : undefined;
 }
 

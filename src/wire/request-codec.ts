@@ -23,17 +23,17 @@ import {
   checkUnconditional,
   conditionFromWire,
   identityFromWire,
-} from './conditional-form.ts';
-import { isKeyLength, keyFromWire } from './key-form.ts';
-import { levelFromWire } from './level-form.ts';
+} from './conditional-proto.ts';
+import { isKeyLength, keyFromWire } from './key-proto.ts';
+import { levelFromWire } from './level-proto.ts';
 import { requestShapes } from './message-shapes.ts';
 import { bytes, decodeStrictly, strictReader, varint } from './protobuf.ts';
-import { ttlFromWire } from './ttl-form.ts';
-import { valueFromWire } from './value-form.ts';
+import { ttlFromWire } from './ttl-proto.ts';
+import { valueFromWire } from './value-proto.ts';
 
-export type RequestKind = KeyRequest['kind'];
+export type KeyRequestKind = KeyRequest['kind'];
 /** The kinds that need no generated code. */
-type PlainKind = Exclude<RequestKind, 'increment'>;
+type PlainKind = Exclude<KeyRequestKind, 'increment'>;
 
 /** Where each kind has the level. */
 const levelFields = { get: 4, put: 7, delete: 4 } as const;
@@ -44,13 +44,13 @@ const levelFields = { get: 4, put: 7, delete: 4 } as const;
  * @throws QuorateError INVALID_ARGUMENT, INVALID_KEY, INVALID_VALUE, INVALID_TTL,
  * INVALID_CONSISTENCY naming the field.
  */
-export function decodeRequest(kind: RequestKind, body: Buffer): KeyRequest {
+export function decodeRequest(kind: KeyRequestKind, body: Buffer): KeyRequest {
   return decodeRequestIn(kind, strictReader(body), body, { start: 0, stop: body.length });
 }
 
 /** A request that is part of a message. The reader keeps its position. */
 export function decodeRequestIn(
-  kind: RequestKind,
+  kind: KeyRequestKind,
   reader: BinaryReader,
   message: Buffer,
   part: { readonly start: number; readonly stop: number },
@@ -63,7 +63,7 @@ export function decodeRequestIn(
 }
 
 /** A request of any form, by the generated code. */
-export function decodeByContract(kind: RequestKind, body: Buffer): KeyRequest {
+export function decodeByContract(kind: KeyRequestKind, body: Buffer): KeyRequest {
   if (kind === 'get') return { kind, ...baseOf(decodeStrictly(GetRequest.decode, body)) };
   if (kind === 'increment') return decodeIncrement(body);
   if (kind === 'delete') {

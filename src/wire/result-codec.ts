@@ -13,10 +13,10 @@ import { assert } from '../base/assert.ts';
 import { decodeText } from '../base/bytes.ts';
 import type { ConditionalResult, ReadResult, WriteResult } from '../model/request.ts';
 import { clockToMs, formatVersion, type Version } from '../model/version.ts';
-import { explanationToWire } from './explanation-form.ts';
+import { explanationToWire } from './explanation-proto.ts';
 import { bytes, encodeMessage, varint } from './protobuf.ts';
-import { valueToResponse } from './value-form.ts';
-import { timestampToWire, writeTimeToWire } from './version-form.ts';
+import { valueToResponse } from './value-proto.ts';
+import { timestampToWire, writeTimeToWire } from './version-proto.ts';
 
 export type KeyResult = ReadResult | WriteResult | ConditionalResult;
 

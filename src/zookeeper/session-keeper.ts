@@ -1,8 +1,8 @@
 import { assert } from '../base/assert.ts';
 import type { Clock, Timer } from '../runtime/clock.ts';
+import { ConnectFailureLog } from '../runtime/connect-failure-log.ts';
 import type { LogData, Logger } from '../runtime/logger.ts';
 import type { Random } from '../runtime/random.ts';
-import { ConnectFailureLog } from '../runtime/connect-failure-log.ts';
 import type {
   ChangeKind,
   OpenConnection,
@@ -143,11 +143,11 @@ export class SessionKeeper {
     const sentAtMs = this.#nowMs();
     try {
       const result = await send(connection);
-      this.#onAnswer(connection, sentAtMs);
+      this.#onResponse(connection, sentAtMs);
       return result;
     } catch (error: unknown) {
       const isAnswer = error instanceof ZookeeperError && error.isAnswer;
-      if (isAnswer) this.#onAnswer(connection, sentAtMs);
+      if (isAnswer) this.#onResponse(connection, sentAtMs);
       throw error;
     }
   }
@@ -236,7 +236,7 @@ export class SessionKeeper {
     this.call((connection) => connection.exists('/')).catch(() => undefined);
   }
 
-  #onAnswer(connection: ZookeeperConnection, sentAtMs: number): void {
+  #onResponse(connection: ZookeeperConnection, sentAtMs: number): void {
     const lease = this.#lease;
     if (connection !== this.#connection || lease === undefined || this.#isStopping) return;
     // Anyone who read the state since then saw `suspended`, and has to hear that it is over.

@@ -2,7 +2,7 @@ import { assert } from '../base/assert.ts';
 import type { ChangeKind } from './connection.ts';
 
 /** Called once, when the data that was read may have changed. */
-export type OnChange = () => void;
+export type ZnodeListener = () => void;
 
 const listenersMax = 100;
 
@@ -12,10 +12,10 @@ const listenersMax = 100;
  * Here each function is kept only once, and all are dropped when the connection ends.
  */
 export class WatchTable {
-  readonly #listeners = new Map<string, Set<OnChange>>();
+  readonly #listeners = new Map<string, Set<ZnodeListener>>();
 
   /** @returns a function that removes the listener, for reads that fail and leave no watch. */
-  add(kind: ChangeKind, path: string, onChange: OnChange): () => void {
+  add(kind: ChangeKind, path: string, onChange: ZnodeListener): () => void {
     const key = `${kind} ${path}`;
     const listeners = this.#listeners.get(key) ?? new Set();
     const wasThere = listeners.has(onChange);

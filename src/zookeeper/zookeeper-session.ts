@@ -12,7 +12,7 @@ import {
   SessionKeeper,
   type SessionState,
 } from './session-keeper.ts';
-import { type OnChange, WatchTable } from './watch-table.ts';
+import { WatchTable, type ZnodeListener } from './watch-table.ts';
 import { ZookeeperError } from './zookeeper-error.ts';
 
 /**
@@ -165,7 +165,7 @@ export class ZookeeperSession {
   }
 
   /** With `onChange`, also watches the znode, or waits for it to appear. */
-  exists(path: string, onChange?: OnChange): Promise<Stat | undefined> {
+  exists(path: string, onChange?: ZnodeListener): Promise<Stat | undefined> {
     const absolute = this.#absolute(path);
     return this.#watched('node', absolute, onChange, (connection) =>
       connection.exists(absolute, onChange !== undefined),
@@ -173,7 +173,7 @@ export class ZookeeperSession {
   }
 
   /** `undefined` if the znode does not exist; then nothing is watched: use {@link exists}. */
-  get(path: string, onChange?: OnChange): Promise<ZnodeValue | undefined> {
+  get(path: string, onChange?: ZnodeListener): Promise<ZnodeValue | undefined> {
     const absolute = this.#absolute(path);
     return orUndefined(
       this.#watched('node', absolute, onChange, (connection) =>
@@ -183,7 +183,7 @@ export class ZookeeperSession {
   }
 
   /** The names, in no order; `undefined`, and nothing is watched, if the znode does not exist. */
-  children(path: string, onChange?: OnChange): Promise<readonly string[] | undefined> {
+  children(path: string, onChange?: ZnodeListener): Promise<readonly string[] | undefined> {
     const absolute = this.#absolute(path);
     return orUndefined(
       this.#watched('children', absolute, onChange, (connection) =>
@@ -255,7 +255,7 @@ export class ZookeeperSession {
   async #watched<T>(
     kind: ChangeKind,
     path: string,
-    onChange: OnChange | undefined,
+    onChange: ZnodeListener | undefined,
     send: (connection: ZookeeperConnection) => Promise<T>,
   ): Promise<T> {
     if (onChange === undefined) return this.#call(send);

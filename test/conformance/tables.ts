@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, it } from 'node:test';
 import fc from 'fast-check';
 import { compareBytes, encodeText, formatHex } from '../../src/base/bytes.ts';
-import type { Change, Entry, Tables } from '../../src/server/storage/tables/tables.ts';
+import type { Entry, TableChange, Tables } from '../../src/server/storage/tables/tables.ts';
 import { arbitraryKey } from '../model/samples.ts';
 
 const all = { start: new Uint8Array(), limit: Number.MAX_SAFE_INTEGER, bytesMax: 2 ** 40 };
@@ -210,7 +210,7 @@ export function tablesConformance(name: string, open: () => Tables): void {
   });
 }
 
-function data(key: string, value: string | undefined): Change {
+function data(key: string, value: string | undefined): TableChange {
   return {
     table: 'data',
     key: encodeText(key),

@@ -3,12 +3,15 @@ import { randomBytes } from 'node:crypto';
 import { after, before, describe, it } from 'node:test';
 import { PutRequest } from '../../generated/quorate/v1/key_value.ts';
 import { QuorateError } from '../../src/base/quorate-error.ts';
-import type { Hello } from '../../src/server/peers/codecs/frames.ts';
-import { protocolVersion } from '../../src/server/peers/handshake.ts';
 import { peerPortOffset } from '../../src/model/node-address.ts';
 import { hashPartitioner } from '../../src/model/partitioner.ts';
 import { evenOwners, Ring } from '../../src/model/ring.ts';
-import { decodeResponseFrame, encodeRequestFrame } from '../../src/server/peers/codecs/frame-codec.ts';
+import {
+  decodeResponseFrame,
+  encodeRequestFrame,
+} from '../../src/server/peers/codecs/frame-codec.ts';
+import type { Hello } from '../../src/server/peers/codecs/frames.ts';
+import { protocolVersion } from '../../src/server/peers/handshake.ts';
 import {
   CliProcess,
   freePorts,

@@ -6,10 +6,13 @@ import assert from 'node:assert/strict';
 import { cpSync, rmSync } from 'node:fs';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { nodeRing } from '../../src/server/node/node-ring.ts';
+import {
+  decodeResponseFrame,
+  encodeRequestFrame,
+} from '../../src/server/peers/codecs/frame-codec.ts';
 import type { Hello } from '../../src/server/peers/codecs/frames.ts';
 import { protocolVersion } from '../../src/server/peers/handshake.ts';
-import { nodeRing } from '../../src/server/node/node-ring.ts';
-import { decodeResponseFrame, encodeRequestFrame } from '../../src/server/peers/codecs/frame-codec.ts';
 import { type ProcessCluster, startCluster, until } from '../support/processes.ts';
 import { RawRpc } from '../support/raw-rpc.ts';
 

@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { ChannelCredentials } from '@grpc/grpc-js';
-import { parseIdentity } from '../../src/tls/identity.ts';
+import { peerPortOf } from '../../src/model/node-address.ts';
+import { readTextFile } from '../../src/runtime/text-file.ts';
+import { GrpcDialer } from '../../src/server/node/peer-stream.ts';
+import type { ResponseFrame } from '../../src/server/peers/codecs/frames.ts';
 import { secured } from '../../src/tls/proof.ts';
 import { SecureCredentials } from '../../src/tls/secure-credentials.ts';
-import type { ResponseFrame } from '../../src/server/peers/codecs/frames.ts';
-import { peerPortOf } from '../../src/model/node-address.ts';
-import { GrpcDialer } from '../../src/server/node/peer-stream.ts';
-import { readTextFile } from '../../src/runtime/text-file.ts';
+import { parseIdentity } from '../../src/tls/tls-identity.ts';
 import { dataOf, helloOf } from '../server/peers/fake-streams.ts';
 import { clusterName, SecureCluster } from '../support/secure-cluster.ts';
 

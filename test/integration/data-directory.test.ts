@@ -24,19 +24,23 @@ import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { QuorateError } from '../../src/base/quorate-error.ts';
-import { nodeRing } from '../../src/server/node/node-ring.ts';
 import { SystemClock } from '../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../src/runtime/system-random.ts';
+import { nodeRing } from '../../src/server/node/node-ring.ts';
 import {
   DataDirectory,
   type DataDirectoryOptions,
 } from '../../src/server/storage/directory/data-directory.ts';
+import {
+  decodeIdentity,
+  encodeIdentity,
+  metaKeys,
+} from '../../src/server/storage/directory/directory-identity.ts';
 import { DirectoryLock } from '../../src/server/storage/directory/directory-lock.ts';
-import { decodeIdentity, encodeIdentity, metaKeys } from '../../src/server/storage/directory/identity.ts';
 import { DiskStateFile } from '../../src/server/storage/state/disk-state-file.ts';
 import { DurableState } from '../../src/server/storage/state/durable-state.ts';
-import { LmdbTables } from '../../src/server/storage/tables/lmdb-tables.ts';
 import { nodeStateFormat } from '../../src/server/storage/state/node-state.ts';
+import { LmdbTables } from '../../src/server/storage/tables/lmdb-tables.ts';
 import { plain, sampleState } from '../server/storage/state/states.ts';
 import { temporaryFolder } from '../support/processes.ts';
 

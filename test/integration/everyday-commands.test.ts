@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { clientCommands } from '../../src/cli/commands/client-commands.ts';
-import { NodeClient } from '../../src/client/transport/node-client.ts';
 import { rewriteWithTtl } from '../../src/cli/commands/rewrite-with-ttl.ts';
 import type { QuorateClient } from '../../src/client/quorate-client.ts';
+import { NodeClient } from '../../src/client/transport/node-client.ts';
 import { SystemClock } from '../../src/runtime/system-clock.ts';
 import { TestCluster } from '../../src/testing/index.ts';
 import { CliProcess } from '../support/processes.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import type { EntryAnswer } from '../../src/client/transport/answers.ts';
 import type { NodeClient } from '../../src/client/transport/node-client.ts';
+import type { EntryAnswer } from '../../src/client/transport/responses.ts';
 import { byFirstByte, type ProcessCluster, startCluster, until } from '../support/processes.ts';
 
 const isLong = process.env['QUORATE_TEST_LONG'] !== undefined;

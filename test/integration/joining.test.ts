@@ -3,13 +3,13 @@ import { rmSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import { CertificateFolder } from '../../src/tls/certificate-folder.ts';
 import { NodeClient } from '../../src/client/transport/node-client.ts';
 import { peerPortOf } from '../../src/model/node-address.ts';
-import { QuorateNode, type QuorateNodeOptions } from '../../src/server/node/quorate-node.ts';
 import { silentLogger } from '../../src/runtime/logger.ts';
 import { SystemClock } from '../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../src/runtime/system-random.ts';
+import { QuorateNode, type QuorateNodeOptions } from '../../src/server/node/quorate-node.ts';
+import { CertificateFolder } from '../../src/tls/certificate-folder.ts';
 import { freePorts, temporaryFolder, until } from '../support/processes.ts';
 
 const host = '127.0.0.1';

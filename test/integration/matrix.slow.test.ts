@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../src/base/quorate-error.ts';
-import type { Written } from '../../src/client/transport/answers.ts';
 import type { NodeClient } from '../../src/client/transport/node-client.ts';
+import type { Written } from '../../src/client/transport/responses.ts';
 import type { ConsistencyLevel } from '../../src/model/consistency-level.ts';
 import { keepsHints, type RepairMode, repairModes } from '../../src/model/repair-mode.ts';
 import { type ProcessCluster, startCluster } from '../support/processes.ts';

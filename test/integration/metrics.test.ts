@@ -9,12 +9,12 @@ import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { CertificateFolder } from '../../src/tls/certificate-folder.ts';
 import { QuorateClient } from '../../src/client/index.ts';
-import { QuorateNode } from '../../src/server/node/quorate-node.ts';
 import { silentLogger } from '../../src/runtime/logger.ts';
 import { SystemClock } from '../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../src/runtime/system-random.ts';
+import { QuorateNode } from '../../src/server/node/quorate-node.ts';
+import { CertificateFolder } from '../../src/tls/certificate-folder.ts';
 import { freePorts, runCli, temporaryFolder, until } from '../support/processes.ts';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));

@@ -3,8 +3,8 @@ import { describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { QuorateError } from '../../src/base/quorate-error.ts';
-import type { EntryAnswer } from '../../src/client/transport/answers.ts';
 import type { NodeClient } from '../../src/client/transport/node-client.ts';
+import type { EntryAnswer } from '../../src/client/transport/responses.ts';
 import { type ProcessCluster, startCluster, until } from '../support/processes.ts';
 
 const clientsPerNode = 50;

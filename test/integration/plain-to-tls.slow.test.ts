@@ -3,10 +3,10 @@ import assert from 'node:assert/strict';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { it } from 'node:test';
-import { CertificateFolder } from '../../src/tls/certificate-folder.ts';
 import { QuorateClient, QuorateError } from '../../src/client/index.ts';
 import { SystemClock } from '../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../src/runtime/system-random.ts';
+import { CertificateFolder } from '../../src/tls/certificate-folder.ts';
 import { startCluster, until } from '../support/processes.ts';
 
 it('no call fails from plain to TLS, and from old certificates to new ones', async (t) => {

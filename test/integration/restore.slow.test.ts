@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import { NodeClient } from '../../src/client/transport/node-client.ts';
 import { QuorateClient } from '../../src/client/index.ts';
+import { NodeClient } from '../../src/client/transport/node-client.ts';
 import {
   CliProcess,
   freePorts,

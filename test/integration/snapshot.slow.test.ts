@@ -8,7 +8,7 @@ import { SystemClock } from '../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../src/runtime/system-random.ts';
 import { DataDirectory } from '../../src/server/storage/directory/data-directory.ts';
 import { DurableStorage } from '../../src/server/storage/records/durable-storage.ts';
-import { keyFromWire } from '../../src/wire/key-form.ts';
+import { keyFromWire } from '../../src/wire/key-proto.ts';
 import { type ProcessCluster, runCli, startCluster } from '../support/processes.ts';
 
 /** Puts numbers that grow under some keys, until it is stopped. */

@@ -6,10 +6,10 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { silentLogger } from '../../src/runtime/logger.ts';
 import { LeaderElection } from '../../src/server/membership/leader-election.ts';
 import { ZookeeperError } from '../../src/zookeeper/zookeeper-error.ts';
 import type { ZookeeperSession } from '../../src/zookeeper/zookeeper-session.ts';
-import { silentLogger } from '../../src/runtime/logger.ts';
 import { until } from '../support/processes.ts';
 import { zookeeperInstallation } from '../support/zookeeper.ts';
 import {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import type { LocalZookeeper } from '../../src/cli/cluster/local-zookeeper.ts';
-import type { ClusterAnswer } from '../../src/client/transport/answers.ts';
+import type { ClusterAnswer } from '../../src/client/transport/responses.ts';
 import {
   byFirstByte,
   CliProcess,

@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { encodeMember } from '../../src/zookeeper/znode-data.ts';
-import { ZookeeperMembership } from '../../src/server/membership/zookeeper-membership.ts';
-import type { ZookeeperSession } from '../../src/zookeeper/zookeeper-session.ts';
 import { silentLogger } from '../../src/runtime/logger.ts';
 import { SystemClock } from '../../src/runtime/system-clock.ts';
+import { ZookeeperMembership } from '../../src/server/membership/zookeeper-membership.ts';
+import { encodeMember } from '../../src/zookeeper/znode-data.ts';
+import type { ZookeeperSession } from '../../src/zookeeper/zookeeper-session.ts';
 import { contextOf, ringOf } from '../support/node-context.ts';
 import { byFirstByte, until } from '../support/processes.ts';
 import { zookeeperInstallation } from '../support/zookeeper.ts';

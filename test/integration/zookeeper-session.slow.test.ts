@@ -8,6 +8,10 @@ import { after, afterEach, before, describe, it } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
 import { queryObjects } from 'node:v8';
 import type { LocalZookeeper } from '../../src/cli/cluster/local-zookeeper.ts';
+import { silentLogger } from '../../src/runtime/logger.ts';
+import { SystemClock } from '../../src/runtime/system-clock.ts';
+import { SystemRandom } from '../../src/runtime/system-random.ts';
+import { ZookeeperMembership } from '../../src/server/membership/zookeeper-membership.ts';
 import type {
   OpenConnection,
   OpenedSession,
@@ -15,11 +19,7 @@ import type {
 } from '../../src/zookeeper/connection.ts';
 import type { SessionChange } from '../../src/zookeeper/session-keeper.ts';
 import { clientConnections } from '../../src/zookeeper/zookeeper-connection.ts';
-import { ZookeeperMembership } from '../../src/server/membership/zookeeper-membership.ts';
 import { ZookeeperSession } from '../../src/zookeeper/zookeeper-session.ts';
-import { silentLogger } from '../../src/runtime/logger.ts';
-import { SystemClock } from '../../src/runtime/system-clock.ts';
-import { SystemRandom } from '../../src/runtime/system-random.ts';
 import { zookeeperSessionConformance } from '../conformance/zookeeper-session.ts';
 import { FakeZookeeper } from '../support/fake-zookeeper.ts';
 import { contextOf, ringOf } from '../support/node-context.ts';

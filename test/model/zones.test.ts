@@ -1,7 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { parseReplicas } from '../../src/server/config/replicas-file.ts';
 import type { Ring } from '../../src/model/ring.ts';
+import { ringOfOrigin } from '../../src/model/ring-origin.ts';
+import { parseZones } from '../../src/model/zones.ts';
+import { parseReplicas } from '../../src/server/config/replicas-file.ts';
+import { nodeRing } from '../../src/server/node/node-ring.ts';
 import {
   abortChange,
   beginChange,
@@ -10,7 +13,6 @@ import {
   moveOn,
 } from '../../src/server/ring/ring-change.ts';
 import { withNode } from '../../src/server/ring/ring-nodes.ts';
-import { ringOfOrigin } from '../../src/model/ring-origin.ts';
 import {
   planBalance,
   planJoin,
@@ -21,8 +23,6 @@ import {
 } from '../../src/server/ring/ring-plan.ts';
 import { formatRing, parseRing } from '../../src/server/ring/ring-text.ts';
 import { planZones, zoneWarning } from '../../src/server/ring/zone-plan.ts';
-import { parseZones } from '../../src/model/zones.ts';
-import { nodeRing } from '../../src/server/node/node-ring.ts';
 
 /** Nodes n0, n1, ... with one letter each for the zone, or `-` for none. */
 function ringIn(layout: string, replicationFactor = 3): Ring {

@@ -1,15 +1,21 @@
-import { listPlants, listScenarioPlants } from './list-mutants.ts';
+import { listMutants, listScenarioPlants } from './list-mutants.ts';
 import { livenessMutants, livenessScenarioMutants } from './liveness-mutants.ts';
-import { type Plant, plants, type ScenarioPlant, scenarioPlants, votePlants } from './mutants.ts';
-import { ringPlants } from './ring-mutants.ts';
-import { watchPlants, watchScenarioPlants } from './watch-mutants.ts';
+import {
+  type Mutant,
+  mutants,
+  paxosMutants,
+  type ScenarioPlant,
+  scenarioPlants,
+} from './mutants.ts';
+import { ringMutants } from './ring-mutants.ts';
+import { watchMutants, watchScenarioPlants } from './watch-mutants.ts';
 
 /** Mutants that the simulator must detect. */
-export const simulatorMutants: readonly Plant[] = [
-  ...plants,
-  ...votePlants,
-  ...watchPlants,
-  ...listPlants,
+export const simulatorMutants: readonly Mutant[] = [
+  ...mutants,
+  ...paxosMutants,
+  ...watchMutants,
+  ...listMutants,
   ...livenessMutants,
 ];
 
@@ -17,7 +23,7 @@ export const simulatorMutants: readonly Plant[] = [
 export const scenarioMutants: readonly ScenarioPlant[] = [
   ...scenarioPlants,
   ...watchScenarioPlants,
-  ...ringPlants,
+  ...ringMutants,
   ...listScenarioPlants,
   ...livenessScenarioMutants,
 ];

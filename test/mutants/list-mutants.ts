@@ -1,7 +1,7 @@
 import type { Profile } from '../simulation/profile.ts';
-import { type Plant, type ScenarioPlant, withCuts } from './mutants.ts';
+import { type Mutant, type ScenarioPlant, withCuts } from './mutants.ts';
 
-/** Bugs that could be in lists; see {@link Plant}. */
+/** Bugs that could be in lists; see {@link Mutant}. */
 
 const core = 'src/server/coordinator/list/list-core.js';
 
@@ -16,7 +16,7 @@ const listing: Partial<Profile> = {
 /** So many that a node misses the first write of some. */
 const manyKeys = Array.from({ length: 60 }, (_, index) => index);
 
-export const listPlants: readonly Plant[] = [
+export const listMutants: readonly Mutant[] = [
   {
     name: 'lists what one replica holds, whatever the others say',
     edits: [
@@ -58,7 +58,7 @@ export const listScenarioPlants: readonly ScenarioPlant[] = [
     name: 'shares with a list what was read before it began',
     edits: [
       {
-        file: 'src/base/joined-calls.js',
+        file: 'src/base/request-coalescer.js',
         find: 'const waiting = this.#waiting.get(name);',
         replace: 'const waiting = this.#newest.get(name);',
       },

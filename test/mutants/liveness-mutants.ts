@@ -1,6 +1,6 @@
-import type { Edit, Plant, ScenarioPlant } from './mutants.ts';
+import type { Edit, Mutant, ScenarioPlant } from './mutants.ts';
 
-const voter = 'src/server/replica/voter.js';
+const voter = 'src/server/replica/key-acceptor.js';
 const clockMonitor = 'src/server/protocol/clock-monitor.js';
 
 const thresholdHidesLiveKeys: Edit = {
@@ -10,7 +10,7 @@ const thresholdHidesLiveKeys: Edit = {
 };
 
 /** Outages that the liveness and aged modes must find with their default, random profiles. */
-export const livenessMutants: readonly Plant[] = [
+export const livenessMutants: readonly Mutant[] = [
   {
     name: 'rejects conditional writes on live keys below the GC threshold',
     mode: 'liveness',

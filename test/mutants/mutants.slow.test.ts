@@ -8,7 +8,7 @@ import type { Profile } from '../simulation/profile.ts';
 import type { SeedReport, SeedTask } from '../simulation/seed-worker.ts';
 import { scenarioMutants, simulatorMutants } from './all-mutants.ts';
 import { brokenCopy, removeCopy } from './broken-copy.ts';
-import { blindness, type Edit, type Plant, plants } from './mutants.ts';
+import { blindness, type Edit, type Mutant, mutants } from './mutants.ts';
 
 /** A bug has to show within so many operations of its scenario. */
 const operationsMax = 100_000;
@@ -29,7 +29,7 @@ async function hunt(
     firstSeed = 0,
     limit = operationsMax,
     mode,
-  }: Pick<Plant, 'firstSeed' | 'mode'> & { limit?: number } = {},
+  }: Pick<Mutant, 'firstSeed' | 'mode'> & { limit?: number } = {},
 ): Promise<Hunt> {
   const folder = brokenCopy(name, edits);
   const worker = new Worker(join(folder, 'test', 'simulation', 'seed-worker.js'), {
@@ -90,7 +90,7 @@ describe('a scenario finds a cluster that', () => {
 
 describe('without its checks the simulator', () => {
   it('finds nothing where a quorum is one answer', async () => {
-    const [{ edits, profile }] = plants as readonly [Plant];
+    const [{ edits, profile }] = mutants as readonly [Mutant];
     // Lists and watches have checks of their own.
     const quiet = { ...profile, listers: 0, watchers: 0 };
     const blind = await hunt('blind', [...edits, ...blindness], quiet, { limit: 8_000 });
@@ -98,7 +98,7 @@ describe('without its checks the simulator', () => {
   });
 
   it('finds nothing where there is nothing to find, with them', async () => {
-    const [{ profile }] = plants as readonly [Plant];
+    const [{ profile }] = mutants as readonly [Mutant];
     const sound = await hunt('sound', [], profile, { limit: 8_000 });
     assert.equal(sound.seed, undefined, sound.problem);
   });

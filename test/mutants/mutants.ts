@@ -5,7 +5,7 @@ import type { Profile } from '../simulation/profile.ts';
  * Bugs that could be in the product, each as a change of a line or two of the compiled code. The
  * simulator has to find every one; a bug that it does not find would be a hole in its checks.
  */
-export interface Plant {
+export interface Mutant {
   /** What the broken cluster does. */
   readonly name: string;
   readonly edits: readonly Edit[];
@@ -89,7 +89,7 @@ const read = 'src/server/coordinator/quorum/read-core.js';
 const write = 'src/server/coordinator/quorum/write-operation.js';
 const storage = 'src/server/storage/records/durable-storage.js';
 
-export const plants: readonly Plant[] = [
+export const mutants: readonly Mutant[] = [
   {
     name: 'takes one answer for a quorum',
     edits: [
@@ -348,7 +348,7 @@ export const plants: readonly Plant[] = [
     firstSeed: 56,
     edits: [
       {
-        file: 'src/server/hinted-handoff/debt-ledger.js',
+        file: 'src/server/hinted-handoff/repair-backlog.js',
         find: 'const marked = this.mark(target, TokenSet.of(tokens));',
         replace: 'const marked = Promise.resolve(tokens);',
       },
@@ -380,7 +380,7 @@ export const plants: readonly Plant[] = [
     firstSeed: 48,
     edits: [
       {
-        file: 'src/server/hinted-handoff/debt-ledger.js',
+        file: 'src/server/hinted-handoff/repair-backlog.js',
         find: 'return this.mark(node, tokens);',
         replace: 'return tokens;',
       },
@@ -404,12 +404,12 @@ export const plants: readonly Plant[] = [
     firstSeed: 225,
     edits: [
       {
-        file: 'src/server/repair/token-copier.js',
+        file: 'src/server/repair/range-streamer.js',
         find: 'if (found.record === undefined)',
         replace: 'if (found.record?.value === undefined)',
       },
       {
-        file: 'src/server/repair/token-copier.js',
+        file: 'src/server/repair/range-streamer.js',
         find: 'if (!this.#misses(entry))',
         replace: 'if (entry.record.value === undefined || !this.#misses(entry))',
       },
@@ -434,7 +434,7 @@ export const plants: readonly Plant[] = [
     edits: [
       {
         file: 'src/server/repair/rebuild.js',
-        find: 'replica.setStanding({ servesReads: false });',
+        find: 'replica.setStatus({ servesReads: false });',
         replace: '',
       },
     ],
@@ -446,7 +446,7 @@ export const plants: readonly Plant[] = [
     edits: [
       {
         file: storage,
-        find: "if (this.#isDamaged(key))\n            throw new QuorateError('RECORD_DAMAGED');",
+        find: "if (this.#isCorrupt(key))\n            throw new QuorateError('RECORD_DAMAGED');",
         replace: '',
       },
       {
@@ -519,14 +519,18 @@ const votingWithKills: Partial<Profile> = {
 
 const conditional = 'src/server/coordinator/cas/conditional-operation.js';
 const prepare = 'src/server/coordinator/cas/prepare-core.js';
-const voter = 'src/server/replica/voter.js';
+const voter = 'src/server/replica/key-acceptor.js';
 
 /** Mistakes in the protocol of conditional writes. */
-export const votePlants: readonly Plant[] = [
+export const paxosMutants: readonly Mutant[] = [
   {
     name: 'gives every increment of a batch the final sum',
     edits: [
-      { file: 'src/server/coordinator/cas/increment-batch.js', find: 'total - laterSum', replace: 'total' },
+      {
+        file: 'src/server/coordinator/cas/increment-batch.js',
+        find: 'total - laterSum',
+        replace: 'total',
+      },
     ],
     profile: { ...voting, counters: 1, clients: 24, restMsMax: 5, timeoutsMs: [500] },
   },
@@ -556,7 +560,7 @@ export const votePlants: readonly Plant[] = [
     name: 'answers a conditional write from the last one though it came after that',
     edits: [
       {
-        file: 'src/server/coordinator/cas/answer-in-line.js',
+        file: 'src/server/coordinator/cas/reject-from-last-write.js',
         find: 'arrival > shownAt ||',
         replace: 'false ||',
       },
@@ -670,7 +674,7 @@ export const votePlants: readonly Plant[] = [
     name: 'trusts what it holds after a restart before its votes are finished',
     edits: [
       {
-        file: 'src/server/repair/unfinished-votes.js',
+        file: 'src/server/repair/paxos-repair.js',
         find: 'const newest = await finish(key);',
         replace: 'const newest = undefined;',
       },
@@ -711,7 +715,10 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'kept.number > 0',
       },
     ],
-    test: ['test/server/repair/copy-rounds.test.js', 'bring every node what any had before it asked'],
+    test: [
+      'test/server/repair/copy-rounds.test.js',
+      'bring every node what any had before it asked',
+    ],
   },
   {
     name: 'takes a copy for whole that has joined another one halfway',
@@ -745,7 +752,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
       },
     ],
     test: [
-      'test/server/replica/voter.test.js',
+      'test/server/replica/key-acceptor.test.js',
       'acknowledges what it accepts only when that is on the disk',
     ],
   },
@@ -798,7 +805,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     name: 'lets tombstones go before all replicas have copied',
     edits: [
       {
-        file: 'src/server/gc/tombstone-reclaim.js',
+        file: 'src/server/gc/tombstone-gc.js',
         find: 'if (!(await this.#copyAll(replicas, tokens, round)))',
         replace: 'if (replicas.length === 0)',
       },
@@ -825,7 +832,10 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'if (isUnderWay) this.#queue.push(id);\n            else this.end(id, notSent);',
       },
     ],
-    test: ['test/server/peers/peer-link-requests.test.js', 'sends nothing again on the next stream'],
+    test: [
+      'test/server/peers/peer-link-requests.test.js',
+      'sends nothing again on the next stream',
+    ],
   },
   {
     name: 'knows a node that came back by its name alone',
@@ -876,7 +886,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: 'src/server/node/engine.js',
-        find: 'compareFloors: () => this.#floorExchange.verify(),',
+        find: 'compareFloors: () => this.#thresholdExchange.verify(),',
         replace: 'compareFloors: async () => this.#onOutdated(),',
       },
     ],
@@ -884,8 +894,13 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
   },
   {
     name: 'serves whoever says that he is a node',
-    edits: [{ file: 'src/server/peers/link-set.js', find: 'if (isOwn)', replace: 'if (isOwn || true)' }],
-    test: ['test/server/peers/link-set.test.js', 'serves a caller only when the node of its name says'],
+    edits: [
+      { file: 'src/server/peers/link-set.js', find: 'if (isOwn)', replace: 'if (isOwn || true)' },
+    ],
+    test: [
+      'test/server/peers/link-set.test.js',
+      'serves a caller only when the node of its name says',
+    ],
   },
   {
     name: 'takes an old copy of a disk for the disk, once it was started often enough',
@@ -896,14 +911,24 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: '(marks.at(-1) ?? 0n) < mark',
       },
     ],
-    test: ['test/server/peers/data-history.test.js', 'is an old copy when it lacks the latest mark'],
+    test: [
+      'test/server/peers/data-history.test.js',
+      'is an old copy when it lacks the latest mark',
+    ],
   },
   {
     name: 'founds a cluster while one that may have an identity is away',
     edits: [
-      { file: 'src/server/peers/cluster-founding.js', find: 'missing.length > 0', replace: 'false' },
+      {
+        file: 'src/server/peers/cluster-founding.js',
+        find: 'missing.length > 0',
+        replace: 'false',
+      },
     ],
-    test: ['test/server/peers/cluster-founding.test.js', 'is not drawn anew while somebody who may'],
+    test: [
+      'test/server/peers/cluster-founding.test.js',
+      'is not drawn anew while somebody who may',
+    ],
   },
   {
     name: 'finishes any proposal, not the one with the greatest ballot',
@@ -919,33 +944,51 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
   {
     name: 'counts the answer of a replica where the condition does not hold as a promise',
     edits: [{ file: voter, find: 'isPromised: false,', replace: 'isPromised: true,' }],
-    test: ['test/server/replica/voter.test.js', 'promises nothing where the condition'],
+    test: ['test/server/replica/key-acceptor.test.js', 'promises nothing where the condition'],
   },
   {
     name: 'answers a conditional write from the last one though it came after others had seen that',
     edits: [
-      { file: 'src/server/coordinator/cas/cas-scheduler.js', find: 'if (!isStored)', replace: 'if (true)' },
+      {
+        file: 'src/server/coordinator/cas/cas-scheduler.js',
+        find: 'if (!isStored)',
+        replace: 'if (true)',
+      },
     ],
-    test: ['test/server/coordinator/cas/conditional-operation.test.js', 'who came after a replica had shown'],
+    test: [
+      'test/server/coordinator/cas/conditional-operation.test.js',
+      'who came after a replica had shown',
+    ],
   },
   {
     name: 'leaves no mark where a replica may have stored what nobody else has heard of',
     edits: [
-      { file: 'src/server/coordinator/cas/cas-scheduler.js', find: 'if (doubts > 0)', replace: 'if (false)' },
+      {
+        file: 'src/server/coordinator/cas/cas-scheduler.js',
+        find: 'if (doubts > 0)',
+        replace: 'if (false)',
+      },
     ],
-    test: ['test/server/coordinator/cas/conditional-operation.test.js', 'leaves a mark if nobody heard'],
+    test: [
+      'test/server/coordinator/cas/conditional-operation.test.js',
+      'leaves a mark if nobody heard',
+    ],
   },
   {
     name: 'retries a member of a batch under the request id of the batch',
     edits: [
-      { file: 'src/server/coordinator/cas/cas-scheduler.js', find: 'resumeMember(write)', replace: 'write' },
+      {
+        file: 'src/server/coordinator/cas/cas-scheduler.js',
+        find: 'resumeMember(write)',
+        replace: 'write',
+      },
     ],
     test: ['test/scenarios/hot-keys.test.js', 'applied exactly once'],
   },
   {
     name: 'lets one vote decide long after it was asked for',
     edits: [{ file: voter, find: '&& !isLate', replace: '' }],
-    test: ['test/server/replica/voter.test.js', 'not if it was asked too late'],
+    test: ['test/server/replica/key-acceptor.test.js', 'not if it was asked too late'],
   },
   {
     name: 'forgets what it has promised when it restarts',
@@ -956,7 +999,10 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: "this.#all = { clock: 0n, node: '' };",
       },
     ],
-    test: ['test/server/storage/records/votes.test.js', 'are told only when they outlive the process'],
+    test: [
+      'test/server/storage/records/votes.test.js',
+      'are told only when they outlive the process',
+    ],
   },
   {
     name: 'rebuilds a disk without what the others have accepted',
@@ -974,7 +1020,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: 'src/server/replica/replica-reads.js',
-        find: 'return isAbsentBefore(record, this.#floors.floorOf(token));',
+        find: 'return isAbsentBefore(record, this.#floors.gcThresholdOf(token));',
         replace: 'return (record.value?.expireTimeMs ?? Infinity) < this.#clock.realtimeMs();',
       },
     ],
@@ -984,7 +1030,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     name: 'raises floors before all have what was stored until the last seal',
     edits: [
       {
-        file: 'src/server/gc/tombstone-reclaim.js',
+        file: 'src/server/gc/tombstone-gc.js',
         find: 'if (isSealed && (await this.#askAll(replicas, settle)) !== undefined)',
         replace: 'if (isSealed)',
       },
@@ -995,7 +1041,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     name: 'does not note what is stored while it copies',
     edits: [
       {
-        file: 'src/server/gc/reclaim-member.js',
+        file: 'src/server/gc/gc-participant.js',
         find: 'round.noted.push(bytesToMapKey(key));',
         replace: '',
       },
@@ -1006,18 +1052,18 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     name: 'names what is not on the disk yet',
     edits: [
       {
-        file: 'src/server/gc/reclaim-member.js',
+        file: 'src/server/gc/gc-participant.js',
         find: 'await floors.seal([], () => 0n);',
         replace: '',
       },
     ],
-    test: ['test/server/gc/reclaim-member.test.js', 'names only what is on the disk'],
+    test: ['test/server/gc/gc-participant.test.js', 'names only what is on the disk'],
   },
   {
     name: 'cannot tell what became of a create that a floor has passed',
     edits: [
       {
-        file: 'src/server/replica/voter.js',
+        file: 'src/server/replica/key-acceptor.js',
         find: 'const isForgone =',
         replace: 'const isForgone = false &&',
       },
@@ -1028,7 +1074,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     name: 'refuses creates until a node is back that died after a seal',
     edits: [
       {
-        file: 'src/server/gc/tombstone-reclaim.js',
+        file: 'src/server/gc/tombstone-gc.js',
         find: "const end = { operation: 'end-reclaim', round };",
         replace: "const end = { operation: 'read-floors' };",
       },
@@ -1039,7 +1085,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     name: 'refuses creates until the leader of a round is back',
     edits: [
       {
-        file: 'src/server/gc/reclaim-member.js',
+        file: 'src/server/gc/gc-participant.js',
         find: 'if (floors.length === asked.length)',
         replace: 'if (false)',
       },
@@ -1050,18 +1096,18 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     name: 'takes its seal back although another replica has raised its floor',
     edits: [
       {
-        file: 'src/server/gc/reclaim-member.js',
+        file: 'src/server/gc/gc-participant.js',
         find: 'floors.some((theirs) => theirs.of(token) >= round.clock)',
         replace: 'false',
       },
     ],
-    test: ['test/server/gc/reclaim-member.test.js', 'raises alone when the leader is silent'],
+    test: ['test/server/gc/gc-participant.test.js', 'raises alone when the leader is silent'],
   },
   {
     name: 'drops values as soon as they expire',
     edits: [
       {
-        file: 'src/server/gc/reclaim-walk.js',
+        file: 'src/server/gc/gc-scan.js',
         find: ' - requestLifeMsMax - clockDriftMsMax',
         replace: '',
       },

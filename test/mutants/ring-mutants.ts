@@ -4,7 +4,7 @@ import type { ScenarioPlant } from './mutants.ts';
  * Bugs that show only while the ring changes, which takes a moment for each token: random histories seldom meet
  * it, so each has a test that does.
  */
-export const ringPlants: readonly ScenarioPlant[] = [
+export const ringMutants: readonly ScenarioPlant[] = [
   {
     name: 'answers what was planned before the token changed',
     edits: [
@@ -51,7 +51,7 @@ export const ringPlants: readonly ScenarioPlant[] = [
     name: 'deletes what it has given away without asking those that hold it now',
     edits: [
       {
-        file: 'src/server/topology/leftovers.js',
+        file: 'src/server/topology/range-handoff.js',
         find: 'if (!(isKnown || (await this.#haveAll(some))) ||',
         replace: 'if (',
       },
@@ -65,7 +65,7 @@ export const ringPlants: readonly ScenarioPlant[] = [
     name: 'lets a node leave that still keeps writes for others',
     edits: [
       {
-        file: 'src/server/topology/departure.js',
+        file: 'src/server/topology/decommission.js',
         find: '&& !this.#owesAnything()',
         replace: '',
       },

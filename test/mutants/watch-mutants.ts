@@ -1,5 +1,5 @@
 import type { Profile } from '../simulation/profile.ts';
-import type { Plant, ScenarioPlant } from './mutants.ts';
+import type { Mutant, ScenarioPlant } from './mutants.ts';
 
 /** Bugs that only those notice who watch. */
 
@@ -27,7 +27,7 @@ const watched: Partial<Profile> = {
   faultMsMax: 1_500,
 };
 
-export const watchPlants: readonly Plant[] = [
+export const watchMutants: readonly Mutant[] = [
   {
     name: 'tells watchers only of what one replica stored as a new write',
     edits: [
@@ -181,7 +181,7 @@ export const watchScenarioPlants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: 'src/server/watch/watcher.js',
-        find: 'else if (!hasRoom)',
+        find: 'else if (!hasCapacity)',
         replace: 'else if (false)',
       },
     ],

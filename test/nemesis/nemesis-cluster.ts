@@ -1,9 +1,9 @@
 import { rmSync } from 'node:fs';
 import { formatHex } from '../../src/base/bytes.ts';
 import type { LocalZookeeper } from '../../src/cli/cluster/local-zookeeper.ts';
-import type { ClusterAnswer } from '../../src/client/transport/answers.ts';
+import type { ClusterAnswer } from '../../src/client/transport/responses.ts';
 import { peerPortOffset } from '../../src/model/node-address.ts';
-import { keyFromWire, spellingToWire } from '../../src/wire/key-form.ts';
+import { keyFromWire, spellingToWire } from '../../src/wire/key-proto.ts';
 import { freePorts, ProcessCluster } from '../support/processes.ts';
 import { startZookeeper } from '../support/zookeeper.ts';
 import type { FaultKind } from './faults.ts';

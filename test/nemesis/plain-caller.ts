@@ -1,6 +1,6 @@
 import { QuorateError } from '../../src/base/quorate-error.ts';
-import type { GetAnswer } from '../../src/client/transport/answers.ts';
 import type { NodeClient } from '../../src/client/transport/node-client.ts';
+import type { GetAnswer } from '../../src/client/transport/responses.ts';
 import { type Caller, outcomeOf, type Told, type Wish, wordsOf } from './caller.ts';
 import { type Coordinator, type Coordinators, suspectAfterMs } from './coordinators.ts';
 

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ClusterAnswer } from '../../src/client/transport/answers.ts';
 import type { NodeClient } from '../../src/client/transport/node-client.ts';
-import type { RingAction, RingWish } from '../../src/wire/cluster-form.ts';
+import type { ClusterAnswer } from '../../src/client/transport/responses.ts';
+import type { RingAction, RingWish } from '../../src/wire/cluster-proto.ts';
 import { until } from '../support/processes.ts';
 import type { SeededRandom } from '../support/simulated-time.ts';
 import type { NemesisCluster } from './nemesis-cluster.ts';

@@ -1,10 +1,10 @@
 import { QuorateError } from '../../src/base/quorate-error.ts';
-import { NodeClient } from '../../src/client/transport/node-client.ts';
 import { CallingView } from '../../src/client/keys/calling-view.ts';
-import { Calls } from '../../src/client/routing/calls.ts';
 import { text } from '../../src/client/keys/codec.ts';
 import { increment } from '../../src/client/keys/increment.ts';
 import type { KeyView } from '../../src/client/keys/key-view.ts';
+import { Calls } from '../../src/client/routing/calls.ts';
+import { NodeClient } from '../../src/client/transport/node-client.ts';
 import { SystemClock } from '../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../src/runtime/system-random.ts';
 import { type Caller, outcomeOf, type Told, type Wish, wordsOf } from './caller.ts';

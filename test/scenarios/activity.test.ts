@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import type { Handlers } from '../../src/server/api/request/engine.ts';
+import { encodeText } from '../../src/base/bytes.ts';
 import { ActivityHistory } from '../../src/server/api/metrics/activity-history.ts';
 import { CallCounts } from '../../src/server/api/metrics/call-counts.ts';
-import { encodeText } from '../../src/base/bytes.ts';
+import type { Handlers } from '../../src/server/api/request/engine.ts';
 import { keyHandlers } from '../../src/server/handlers/key-handlers.ts';
 import { SimulatedCluster } from '../support/simulated-cluster.ts';
 

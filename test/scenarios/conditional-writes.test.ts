@@ -2,21 +2,21 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import { parseAttempt } from '../../src/model/attempt.ts';
-import type { Change, ConditionalResult } from '../../src/model/request.ts';
+import type { ConditionalChange, ConditionalResult } from '../../src/model/request.ts';
 import { type Version, versionAfter } from '../../src/model/version.ts';
 import { SimulatedCluster, textOf, textValue } from '../support/simulated-cluster.ts';
 
 const key = 7;
 
-function create(text: string): Change {
+function create(text: string): ConditionalChange {
   return { kind: 'write', condition: { kind: 'absent' }, value: textValue(text) };
 }
 
-function replace(version: Version, text: string): Change {
+function replace(version: Version, text: string): ConditionalChange {
   return { kind: 'write', condition: { kind: 'version', version }, value: textValue(text) };
 }
 
-function add(by: number): Change {
+function add(by: number): ConditionalChange {
   return { kind: 'add', by: BigInt(by) };
 }
 
@@ -278,7 +278,7 @@ describe('a conditional write', () => {
 
   it('creates anew what has expired', async () => {
     const cluster = await SimulatedCluster.start();
-    const lock = (text: string): Change => ({ ...create(text), ttlMs: 5_000 });
+    const lock = (text: string): ConditionalChange => ({ ...create(text), ttlMs: 5_000 });
     assert.equal(told(await cluster.writeIf('replica0', key, lock('a'))), 'a');
     assert.equal(told(await cluster.writeIf('replica1', key, lock('b'))), 'not: a');
     await cluster.time.advance(6_000);

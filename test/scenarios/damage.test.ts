@@ -43,7 +43,7 @@ function damaged(cluster: SimulatedCluster): number {
 }
 
 function healed(cluster: SimulatedCluster): number {
-  const counts = holders.map((node) => cluster.engine(node).damageHealer.status().healed);
+  const counts = holders.map((node) => cluster.engine(node).corruptionRepair.status().healed);
   return counts.reduce((sum, count) => sum + count);
 }
 

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { beforeEach, describe, it } from 'node:test';
-import { noFloors } from '../../src/server/protocol/floor-clocks.ts';
-import type { ReplicaReply, ReplicaRequest } from '../../src/server/protocol/replica-messages.ts';
 import { TokenSet } from '../../src/model/token-set.ts';
-import { clockAtMs, floorVersion } from '../../src/model/version.ts';
+import { clockAtMs, thresholdVersion } from '../../src/model/version.ts';
 import { type Logger, silentLogger } from '../../src/runtime/logger.ts';
+import { noThresholds } from '../../src/server/protocol/gc-thresholds.ts';
+import type { ReplicaReply, ReplicaRequest } from '../../src/server/protocol/replica-messages.ts';
 import { SimulatedCluster, textValue } from '../support/simulated-cluster.ts';
 
 const dayMs = 24 * 60 * 60 * 1_000;
@@ -55,10 +55,10 @@ describe('a false message', () => {
   ] as const) {
     it(`with a floor ${when} ends no node`, async () => {
       const clock = aheadBy(ms);
-      const version = floorVersion(clock);
+      const version = thresholdVersion(clock);
       assert.ok(version !== undefined);
       const tokens = TokenSet.of([7]).toBytes();
-      const floors = noFloors.with([7], () => clock).toBytes();
+      const floors = noThresholds.with([7], () => clock).toBytes();
       for (const node of holders) {
         await send(node, { operation: 'spread', key, record: { version, value: undefined } });
         await send(node, { operation: 'join-reclaim', round: 1n, tokens, clock: 1n });

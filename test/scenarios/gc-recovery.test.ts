@@ -18,7 +18,11 @@ async function crashInRound(nodes: number, delayMs: number): Promise<SimulatedCl
   cluster.network.delayMs = (_from, to) => (to === 'replica2' ? 20 : 10);
   await cluster.delete('replica0', token);
   cluster.time.skip(31_000);
-  await cluster.time.until(() => cluster.engine('replica0').floors.sealOf(token) > 0n, 60_000, 5);
+  await cluster.time.until(
+    () => cluster.engine('replica0').floors.closedTimestampOf(token) > 0n,
+    60_000,
+    5,
+  );
   await cluster.time.advance(delayMs);
   for (const node of cluster.names) cluster.kill(node);
   return cluster;
@@ -46,12 +50,12 @@ describe('a GC round that a power cut interrupts', () => {
         } as const;
         const result = await cluster.writeIf(coordinator, token, create);
         assert.ok(result.isApplied, `crash after ${delayMs} ms`);
-        outcomes.add(cluster.floorOf(coordinator, token) > 0n);
+        outcomes.add(cluster.gcThresholdOf(coordinator, token) > 0n);
 
         void cluster.boot(absent);
         await cluster.time.advance(5_000);
         assert.equal(await cluster.get(absent, token, 'ALL'), 'a');
-        assert.equal(new Set(replicas.map((node) => cluster.floorOf(node, token))).size, 1);
+        assert.equal(new Set(replicas.map((node) => cluster.gcThresholdOf(node, token))).size, 1);
       }
       assert.equal(outcomes.size, 2, 'some rounds commit and some abort');
     });

@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import type { Handlers } from '../../src/server/api/request/engine.ts';
 import { QuorateError } from '../../src/base/quorate-error.ts';
-import { copiesSentence } from '../../src/cli/commands/copies-sentence.ts';
+import { backlogSummary } from '../../src/cli/commands/backlog-summary.ts';
 import { healthExitCode, waitUntilHealthy } from '../../src/cli/commands/status-check.ts';
 import { consistencyLevels } from '../../src/model/consistency-level.ts';
-import { headlineOf } from '../../src/server/status/headline.ts';
-import { failureLines } from '../../src/server/status/request-failures.ts';
+import type { Handlers } from '../../src/server/api/request/engine.ts';
 import { reportingFailures } from '../../src/server/handlers/reporting-failures.ts';
-import { clusterAnswer } from '../../src/wire/cluster-form.ts';
+import { headlineOf } from '../../src/server/status/health-summary.ts';
+import { failureLines } from '../../src/server/status/request-failures.ts';
+import { clusterAnswer } from '../../src/wire/cluster-proto.ts';
 import { handlersOf } from '../support/cluster-handlers.ts';
 import { SimulatedCluster } from '../support/simulated-cluster.ts';
 
@@ -75,7 +75,7 @@ describe('health reports', () => {
 
   it('say unknown for the state of an unreachable node', async () => {
     const status = await statusOf(await startWithout('replica2'));
-    assert.equal(copiesSentence(status), 'copies: unknown while replica2 is down');
+    assert.equal(backlogSummary(status), 'copies: unknown while replica2 is down');
     const { health, downForMs = 0 } = status.nodes[2] ?? {};
     assert.equal(health, undefined);
     assert.ok(downForMs >= 3_000 && downForMs <= 4_000, `${downForMs}`);

@@ -24,7 +24,7 @@ async function startWithOldCounter(): Promise<SimulatedCluster> {
     ttlMs: 1_000,
   } as const;
   await cluster.writeIf('replica0', counter, session, { key: Uint8Array.of(counter, 1) });
-  await cluster.time.until(() => cluster.floorOf('replica0', counter) > 0n, 120_000, 500);
+  await cluster.time.until(() => cluster.gcThresholdOf('replica0', counter) > 0n, 120_000, 500);
   return cluster;
 }
 
@@ -59,7 +59,7 @@ describe('a live key below the GC threshold', () => {
   it('completes a proposal that was pending when the threshold passed it', async () => {
     const cluster = await startWithOldCounter();
     const { record: base } = await cluster.read('replica0', counter);
-    const madeAt = cluster.floorOf('replica0', counter) - clockAtMs(1);
+    const madeAt = cluster.gcThresholdOf('replica0', counter) - clockAtMs(1);
     const origin = { madeAt, requestId: 'pending', restsOn: undefined };
     const record = { version: versionAfter(base?.version), value: textValue('2'), origin };
     const proposal = { ballot: { clock: madeAt, node: 'replica3' }, record };

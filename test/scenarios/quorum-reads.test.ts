@@ -6,7 +6,7 @@ import { CallRecorder } from '../support/call-recorder.ts';
 import { SimulatedCluster, textValue } from '../support/simulated-cluster.ts';
 
 /** A version that one replica alone holds, as a write that died half-way leaves it. */
-async function plant(cluster: SimulatedCluster, node: string, key: number, text: string) {
+async function mutant(cluster: SimulatedCluster, node: string, key: number, text: string) {
   const clock = (BigInt(Math.floor(cluster.host(node).realtimeMs())) << 16n) + 9n;
   const record = { version: { clock, node: 'replica9' }, value: textValue(text) };
   await cluster.give(node, Uint8Array.of(key), record);
@@ -17,7 +17,7 @@ describe('a get at QUORUM', () => {
     it(`spreads a half-written value before it answers (${mode})`, async () => {
       const cluster = await SimulatedCluster.start({ mode });
       await cluster.put('replica0', 7, 'old', 'ALL');
-      await plant(cluster, 'replica0', 7, 'half');
+      await mutant(cluster, 'replica0', 7, 'half');
       const { explanation } = await cluster.read('replica0', 7);
       assert.ok((explanation?.writeBacks ?? 0) >= 1);
       const holders = ['replica0', 'replica1', 'replica2'].filter(
@@ -35,7 +35,7 @@ describe('a get at QUORUM', () => {
   it('answers with a value that its nearest replica does not hold', async () => {
     const cluster = await SimulatedCluster.start({ mode: 'NONE' });
     await cluster.put('replica0', 7, 'old', 'ALL');
-    await plant(cluster, 'replica1', 7, 'newer');
+    await mutant(cluster, 'replica1', 7, 'newer');
     assert.equal(await cluster.get('replica0', 7), 'newer');
   });
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import { type Release, unannouncedRelease } from '../../src/model/capabilities.ts';
-import { compareVersions, floorVersion, type Version } from '../../src/model/version.ts';
+import { compareVersions, thresholdVersion, type Version } from '../../src/model/version.ts';
 import { SimulatedCluster, textOf, textValue } from '../support/simulated-cluster.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 
@@ -26,7 +26,7 @@ async function startWithFloors(flushMsMax = 1, release?: Release): Promise<Simul
     tombstoneAgeMs: 1_000,
   });
   await cluster.delete('replica0', 7);
-  await cluster.time.until(() => cluster.floorOf('replica0', 7) > 0n, 120_000, 50);
+  await cluster.time.until(() => cluster.gcThresholdOf('replica0', 7) > 0n, 120_000, 50);
   await cluster.delete('replica0', 7);
   await cluster.time.advance(29_000);
   return cluster;
@@ -66,11 +66,11 @@ describe('a round that raises floors, while new keys are created all the time', 
     const cluster = await startWithFloors(40);
     // One replica misses all that is written.
     cluster.network.cut('replica3', 'replica2');
-    const before = cluster.floorOf('replica0', 7);
-    const isRaised = () => holders.every((node) => cluster.floorOf(node, 7) > before);
+    const before = cluster.gcThresholdOf('replica0', 7);
+    const isRaised = () => holders.every((node) => cluster.gcThresholdOf(node, 7) > before);
     const { created, failures } = await createUntil(cluster, 1, isRaised);
     assert.deepEqual(failures, []);
-    const floor = floorVersion(cluster.floorOf('replica2', 7));
+    const floor = thresholdVersion(cluster.gcThresholdOf('replica2', 7));
     const isBelow = ({ version }: Created) => compareVersions(version, floor) < 0;
     assert.ok(created.filter(isBelow).length > 20, `${created.length} keys`);
     cluster.network.isolate('replica1');
@@ -95,10 +95,10 @@ describe('a round that raises floors, while new keys are created all the time', 
       for (let delayMs = 0; delayMs < 12; delayMs += 3) {
         const cluster = await startWithFloors(1, release);
         const { floors } = cluster.engine('replica2');
-        const before = floors.sealOf(7);
-        await cluster.time.until(() => floors.sealOf(7) > before);
+        const before = floors.closedTimestampOf(7);
+        await cluster.time.until(() => floors.closedTimestampOf(7) > before);
         await cluster.time.advance(delayMs);
-        if (floors.floorOf(7) < floors.sealOf(7)) interrupted++;
+        if (floors.gcThresholdOf(7) < floors.closedTimestampOf(7)) interrupted++;
         cluster.kill(victim);
         await cluster.time.advance(6_000);
         let left = 20;

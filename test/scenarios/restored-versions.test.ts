@@ -129,7 +129,7 @@ describe('versions after an import into a new cluster', () => {
     );
     for (
       let minutes = 0;
-      cluster.floorOf('replica0', 1) <= cluster.ring.versionBaseline;
+      cluster.gcThresholdOf('replica0', 1) <= cluster.ring.versionBaseline;
       minutes++
     ) {
       assert.ok(minutes < 60, 'the GC threshold advances');

@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { StaticMembership } from '../../src/server/membership/membership.ts';
 import { evenOwners, type Ring, type RingView } from '../../src/model/ring.ts';
+import type { VersionedValue } from '../../src/model/versioned-value.ts';
+import { StaticMembership } from '../../src/server/membership/membership.ts';
 import {
   abortChange,
   canDoWithout,
   isTurnedBack,
   resumeChange,
 } from '../../src/server/ring/ring-change.ts';
-import type { VersionedValue } from '../../src/model/versioned-value.ts';
 import {
   SimulatedCluster,
   type SimulatedClusterOptions,
@@ -375,7 +375,7 @@ describe('an old value of a token that is being copied', () => {
     const { time, network } = cluster;
     // As after a round that forgot old deletes: everything that is there is below the seals.
     const clock = BigInt(Math.floor(cluster.host('replica0').realtimeMs())) << 16n;
-    assert.equal(floors.sealOf(8), 0n);
+    assert.equal(floors.closedTimestampOf(8), 0n);
     for (const node of cluster.names) {
       await time.settle(cluster.engine(node).floors.seal(everyToken, () => clock));
     }

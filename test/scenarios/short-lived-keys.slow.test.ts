@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../src/base/quorate-error.ts';
-import type { Change } from '../../src/model/request.ts';
+import type { ConditionalChange } from '../../src/model/request.ts';
 import { SimulatedCluster, textValue } from '../support/simulated-cluster.ts';
 
 const minuteMs = 60_000;
@@ -14,7 +14,7 @@ describe('keys that live for some seconds', () => {
     const endMs = time.nowMs + 60 * minuteMs;
     const failures: string[] = [];
     let slowestMs = 0;
-    const write = async (key: Uint8Array, change: Change) => {
+    const write = async (key: Uint8Array, change: ConditionalChange) => {
       const beganMs = time.nowMs;
       const { coordinator } = cluster.engine(random.pick(names));
       const request = { key, level: 'QUORUM', timeoutMs: 5_000, isExplained: false } as const;

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { repairModes } from '../../src/model/repair-mode.ts';
 import { TokenSet } from '../../src/model/token-set.ts';
-import { isFloorVersion } from '../../src/model/version.ts';
+import { isThresholdVersion } from '../../src/model/version.ts';
 import { SimulatedCluster, type SimulatedClusterOptions } from '../support/simulated-cluster.ts';
 
 /** Key 7 is held by the nodes 0, 1 and 2 of four. */
@@ -44,7 +44,7 @@ describe('old tombstones', () => {
     for (const level of ['QUORUM', 'ALL', 'ONE'] as const) {
       const { record, explanation } = await cluster.read('replica3', 7, level);
       assert.equal(record?.value, undefined);
-      assert.ok(isFloorVersion(record?.version));
+      assert.ok(isThresholdVersion(record?.version));
       assert.ok(record !== undefined && record.version.clock > version.clock);
       assert.equal(explanation?.writeBacks, 0);
     }
@@ -86,7 +86,7 @@ describe('old tombstones', () => {
     await cluster.time.until(() => records(cluster, 'replica0') === 2, anyTime);
     assert.equal(await cluster.get('replica1', 6, 'ALL'), 'stays');
     assert.notEqual(cluster.engine('replica0').storage.get(Uint8Array.of(8)), undefined);
-    assert.equal(cluster.floorOf('replica0', 9), 0n);
+    assert.equal(cluster.gcThresholdOf('replica0', 9), 0n);
     await cluster.time.until(() => records(cluster, 'replica0') === 1, anyTime);
     assert.equal(cluster.held('replica2', 6), 'stays');
   });
@@ -107,7 +107,7 @@ describe('old tombstones', () => {
         await isAbsent();
       }
       assert.deepEqual([records(cluster, 'replica1'), records(cluster, 'replica2')], [1, 1]);
-      assert.equal(cluster.floorOf('replica1', 7), 0n);
+      assert.equal(cluster.gcThresholdOf('replica1', 7), 0n);
       await cluster.time.settle(cluster.boot('replica0'));
       while (!areGone(cluster)) {
         await isAbsent();
@@ -136,7 +136,7 @@ describe('old tombstones', () => {
       await cluster.time.settle(ledger.mark('replica2', TokenSet.of([7])));
       await cluster.time.advance(1_000);
     }
-    assert.equal(cluster.floorOf('replica0', 7), 0n);
+    assert.equal(cluster.gcThresholdOf('replica0', 7), 0n);
     await cluster.time.until(() => areGone(cluster), anyTime);
   });
 
@@ -151,7 +151,7 @@ describe('old tombstones', () => {
     };
     await cluster.time.advance(60_000);
     assert.deepEqual([...asked], [true]);
-    assert.equal(cluster.floorOf('replica0', 7), 0n);
+    assert.equal(cluster.gcThresholdOf('replica0', 7), 0n);
     ledger.isClear = () => true;
     await cluster.time.until(() => areGone(cluster), anyTime);
   });
@@ -166,7 +166,7 @@ describe('old tombstones', () => {
     cluster.disk('replica1').flipRecord(key, 1);
     await assert.rejects(async () => cluster.engine('replica1').storage.get(key));
     await cluster.time.advance(28_000);
-    assert.equal(cluster.floorOf('replica0', 7), 0n);
+    assert.equal(cluster.gcThresholdOf('replica0', 7), 0n);
     await cluster.time.until(() => areGone(cluster), anyTime);
     assert.deepEqual(cluster.engine('replica1').storage.damagedKeys(), []);
   });
@@ -247,7 +247,7 @@ describe('below a floor', () => {
     assert.equal(await cluster.get('replica0', 6, 'ALL'), 'stays');
     assert.equal(await cluster.get('replica0', 7, 'ALL'), undefined);
     assert.deepEqual(outdated, ['replica0']);
-    assert.ok(cluster.floorOf('replica0', 7) > 0n);
+    assert.ok(cluster.gcThresholdOf('replica0', 7) > 0n);
   });
 
   it('an old disk is noticed without any request', async () => {

@@ -131,9 +131,9 @@ class AgedRun {
     const cluster = this.#cluster;
     const node = cluster.random.pick(this.#running());
     if (cluster.isUp('replica0')) {
-      const { floors, dailyComparison, scrubber } = cluster.engine('replica0');
+      const { floors, antiEntropy, scrubber } = cluster.engine('replica0');
       this.#activity['tombstone GC'].add(Buffer.from(floors.newest.toBytes()).toString('hex'));
-      this.#activity['anti-entropy'].add(dailyComparison.lastMs);
+      this.#activity['anti-entropy'].add(antiEntropy.lastMs);
       this.#activity.scrub.add(scrubber.lastPassMs);
     }
     if (cluster.random.fraction() > 0.25) return;

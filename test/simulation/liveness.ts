@@ -110,7 +110,8 @@ class LivenessRun {
     const tokens = await this.#makeGcDue(
       names.flatMap((node) => cluster.engine(node).storage.keys(everything, 1_000)),
     );
-    const isAged = (token: number) => cluster.floorOf(cluster.ring.ownerOf(token), token) > 0n;
+    const isAged = (token: number) =>
+      cluster.gcThresholdOf(cluster.ring.ownerOf(token), token) > 0n;
     await time.until(() => tokens.every(isAged), phaseMsMax, 500);
   }
 
@@ -148,7 +149,9 @@ class LivenessRun {
     if (!endsInGcRound) return time.advance(durationMs).then(() => ({ load }));
     const isInRound = (node: string) => {
       const floors = cluster.isUp(node) ? cluster.engine(node).floors : undefined;
-      return tokens.some((token) => floors?.sealOf(token) !== floors?.floorOf(token));
+      return tokens.some(
+        (token) => floors?.closedTimestampOf(token) !== floors?.gcThresholdOf(token),
+      );
     };
     const endMs = time.nowMs + durationMs + 20 * roundTripMs;
     await time.until(

@@ -1,4 +1,4 @@
-import { headlineOf } from '../../src/server/status/headline.ts';
+import { headlineOf } from '../../src/server/status/health-summary.ts';
 import { connectClient } from '../support/simulated-client.ts';
 import type { SimulatedCluster } from '../support/simulated-cluster.ts';
 import { statusOf } from '../support/simulated-connection.ts';

@@ -1,10 +1,10 @@
+import type { RingView } from '../../src/model/ring.ts';
+import type { Clock } from '../../src/runtime/clock.ts';
 import {
   type Membership,
   type MembershipView,
   StaticMembership,
 } from '../../src/server/membership/membership.ts';
-import type { RingView } from '../../src/model/ring.ts';
-import type { Clock } from '../../src/runtime/clock.ts';
 import type { SeededRandom } from '../support/simulated-time.ts';
 
 /**

@@ -3,7 +3,7 @@ import { QuorateError } from '../../src/base/quorate-error.ts';
 import { type Attempt, parseAttempt, unheardAttempt } from '../../src/model/attempt.ts';
 import type { Condition } from '../../src/model/condition.ts';
 import type { ConsistencyLevel } from '../../src/model/consistency-level.ts';
-import type { Change, ConditionalRequest } from '../../src/model/request.ts';
+import type { ConditionalChange, ConditionalRequest } from '../../src/model/request.ts';
 import { formatVersion, parseVersion } from '../../src/model/version.ts';
 import { callsByKey, problemsOf } from '../checkers/check-history.ts';
 import type { Call } from '../checkers/history.ts';
@@ -128,7 +128,7 @@ export class CallRecorder {
     const { coordinator } = this.#cluster.engine(by);
     const { nowMs } = this.#cluster.time;
     const value = text === undefined ? undefined : textValue(text);
-    const change: Change =
+    const change: ConditionalChange =
       kind === 'add'
         ? { kind, by: 1n }
         : { kind: 'write', condition: conditionOf(condition), value, ttlMs };

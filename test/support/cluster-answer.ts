@@ -1,4 +1,4 @@
-import type { ClusterAnswer, NodeAnswer } from '../../src/wire/cluster-form.ts';
+import type { ClusterAnswer, NodeAnswer } from '../../src/wire/cluster-proto.ts';
 
 /** What a ready node in memory says of its cluster, but for what the caller knows better. */
 export function clusterAnswer(

@@ -1,13 +1,18 @@
+import { hashPartitioner } from '../../src/model/partitioner.ts';
+import { evenOwners, Ring } from '../../src/model/ring.ts';
 import {
   type ActivityPoint,
   type DashboardState,
   dashboardState,
 } from '../../src/server/api/http/routes/dashboard-state.ts';
-import { hashPartitioner } from '../../src/model/partitioner.ts';
-import { evenOwners, Ring } from '../../src/model/ring.ts';
-import { beginChange, moveOn, tokensLeft, tokensMoving } from '../../src/server/ring/ring-change.ts';
+import {
+  beginChange,
+  moveOn,
+  tokensLeft,
+  tokensMoving,
+} from '../../src/server/ring/ring-change.ts';
 import { planLeave } from '../../src/server/ring/ring-plan.ts';
-import type { ClusterAnswer, NodeAnswer } from '../../src/wire/cluster-form.ts';
+import type { ClusterAnswer, NodeAnswer } from '../../src/wire/cluster-proto.ts';
 import { clusterAnswer, nodeAnswer } from './cluster-answer.ts';
 
 /** Invented states of clusters, to look at the dashboard in situations that are hard to bring about. */

@@ -9,13 +9,13 @@ import {
   type WatchResponse,
 } from '../../generated/quorate/v1/key_value.ts';
 import { QuorateError } from '../../src/base/quorate-error.ts';
-import type { ClusterAnswer, GetAnswer } from '../../src/client/transport/answers.ts';
-import type { PipelineEvents, PipelineStream } from '../../src/client/transport/pipeline-stream.ts';
-import type { Connection } from '../../src/client/routing/attempt.ts';
 import { CallingView } from '../../src/client/keys/calling-view.ts';
-import { Calls, type CallsInit } from '../../src/client/routing/calls.ts';
 import { text } from '../../src/client/keys/codec.ts';
 import type { KeyView } from '../../src/client/keys/key-view.ts';
+import type { Connection } from '../../src/client/routing/call-attempt.ts';
+import { Calls, type CallsInit } from '../../src/client/routing/calls.ts';
+import type { PipelineEvents, PipelineStream } from '../../src/client/transport/pipeline-stream.ts';
+import type { ClusterAnswer, GetAnswer } from '../../src/client/transport/responses.ts';
 import { errorToWire } from '../../src/wire/error-status.ts';
 import { clusterAnswer, nodeAnswer } from './cluster-answer.ts';
 import { FakeAnswers } from './fake-answers.ts';

@@ -1,6 +1,6 @@
 import { createServer, type Server, type Socket } from 'node:net';
-import type { OpenSocket } from '../../src/zookeeper/zookeeper-connection.ts';
 import type { Clock, Timer } from '../../src/runtime/clock.ts';
+import type { OpenSocket } from '../../src/zookeeper/zookeeper-connection.ts';
 import { FakeRefusal, type FakeWatcher, FakeZnodes } from './fake-znodes.ts';
 import { MemorySocket, type ServerEnd } from './memory-socket.ts';
 import {
@@ -111,7 +111,7 @@ export class FakeZookeeper {
   }
 
   /** The next request of this kind ends like this. */
-  plant(kind: RequestFrame['kind'], fault: FakeFault): void {
+  mutant(kind: RequestFrame['kind'], fault: FakeFault): void {
     this.#faults.push([kind, fault]);
   }
 

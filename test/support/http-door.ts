@@ -2,13 +2,6 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
 import { text } from 'node:stream/consumers';
-import type { EngineNumbers, EngineService, Handlers } from '../../src/server/api/request/engine.ts';
-import { httpHandler } from '../../src/server/api/http/core/http-handler.ts';
-import { KnownHosts } from '../../src/server/api/http/core/known-hosts.ts';
-import type { Route } from '../../src/server/api/http/core/route.ts';
-import { httpRoutes } from '../../src/server/api/http/routes/routes.ts';
-import { Inbox } from '../../src/server/api/request/inbox.ts';
-import { Outbox } from '../../src/server/api/request/outbox.ts';
 import { bytesToMapKey, compareBytes, mapKeyToBytes } from '../../src/base/bytes.ts';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import { holds } from '../../src/model/condition.ts';
@@ -19,6 +12,13 @@ import type { CallContext, KeyRequest } from '../../src/model/request.ts';
 import type { VersionedValue } from '../../src/model/versioned-value.ts';
 import { silentLogger } from '../../src/runtime/logger.ts';
 import { SystemClock } from '../../src/runtime/system-clock.ts';
+import { httpHandler } from '../../src/server/api/http/core/http-handler.ts';
+import { KnownHosts } from '../../src/server/api/http/core/known-hosts.ts';
+import type { Route } from '../../src/server/api/http/core/route.ts';
+import { httpRoutes } from '../../src/server/api/http/routes/routes.ts';
+import type { EngineService, EngineStats, Handlers } from '../../src/server/api/request/engine.ts';
+import { RequestQuota } from '../../src/server/api/request/request-quota.ts';
+import { ResponseQuota } from '../../src/server/api/request/response-quota.ts';
 
 /** An engine with one copy of everything, in memory. */
 export class OneCopyEngine implements EngineService {
@@ -64,7 +64,7 @@ export class OneCopyEngine implements EngineService {
     return [];
   }
 
-  async numbers(): Promise<EngineNumbers> {
+  async numbers(): Promise<EngineStats> {
     const counts = { requestsInFlight: 0, watches: 0, writeBacks: 0, readRepairs: 0 };
     return { ...counts, takesWrites: true, disk: undefined };
   }
@@ -107,7 +107,7 @@ const noMetrics = { text: async () => '', activity: { samplesAfter: () => [] } }
 /** The HTTP door alone, on a port of this machine, in front of an engine. */
 export class HttpDoor {
   readonly engine = new OneCopyEngine();
-  readonly outbox = new Outbox(new SystemClock(), { cutOff: () => undefined });
+  readonly responseQuota = new ResponseQuota(new SystemClock(), { cutOff: () => undefined });
   readonly #server = createServer();
   #port = 0;
   /** How many requests were read. */
@@ -119,8 +119,8 @@ export class HttpDoor {
     const handler = httpHandler({
       logger,
       transportClock: new SystemClock(),
-      inbox: new Inbox(),
-      outbox: this.outbox,
+      requestQuota: new RequestQuota(),
+      responseQuota: this.responseQuota,
       guard: { requireUser: () => undefined },
       hosts: new KnownHosts(['node0.example', 'shop.example']),
       routes: [...more, ...httpRoutes({ engine: this.engine, logger, metrics: noMetrics })],

@@ -1,9 +1,9 @@
 import { QuorateError } from '../../src/base/quorate-error.ts';
-import type { KeyEntry, WriteOutcome } from '../../src/client/transport/answers.ts';
-import type { ConditionalKeys, RecipeContext } from '../../src/client/recipes/context.ts';
-import { OpenWork } from '../../src/client/routing/open-work.ts';
 import { anyKind } from '../../src/client/keys/codec.ts';
 import type { Change } from '../../src/client/keys/range-options.ts';
+import type { ConditionalKeys, RecipeContext } from '../../src/client/recipes/context.ts';
+import { OpenWork } from '../../src/client/routing/open-work.ts';
+import type { KeyEntry, WriteOutcome } from '../../src/client/transport/responses.ts';
 import { FakeAnswers } from './fake-answers.ts';
 import { SeededRandom, SimulatedHost, SimulatedTime } from './simulated-time.ts';
 

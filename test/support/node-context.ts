@@ -2,11 +2,11 @@ import { fail } from 'node:assert/strict';
 import { byteOrderedPartitioner } from '../../src/model/partitioner.ts';
 import { evenOwners, Ring } from '../../src/model/ring.ts';
 import { allTokens } from '../../src/model/token-set.ts';
-import type { ArrivalRounds } from '../../src/server/replica/replica.ts';
 import type { Clock } from '../../src/runtime/clock.ts';
 import { silentLogger } from '../../src/runtime/logger.ts';
 import type { NodeContext } from '../../src/server/protocol/node-context.ts';
-import { DurableRing, noKeptRing } from '../../src/server/storage/state/durable-ring.ts';
+import type { BootstrapProgress } from '../../src/server/replica/replica.ts';
+import { DurableRing, noStoredRing } from '../../src/server/storage/state/durable-ring.ts';
 import { MemoryStateFile } from '../../src/server/storage/state/state-file.ts';
 import { SeededRandom } from './simulated-time.ts';
 
@@ -22,7 +22,7 @@ export function ringOf(...nodes: readonly string[]): Ring {
 
 /** Keeps a ring in memory, and those that come after it. */
 export function keeperOf(ring: Ring): DurableRing {
-  return new DurableRing(new MemoryStateFile(noKeptRing), ring, fail);
+  return new DurableRing(new MemoryStateFile(noStoredRing), ring, fail);
 }
 
 /** What a part of the first node of a ring is given. */
@@ -41,7 +41,7 @@ export function contextOf(
 }
 
 /** Of a replica that has everything of all its tokens. */
-export const noArrivals: ArrivalRounds = {
+export const noArrivals: BootstrapProgress = {
   areOpening: false,
   opening: () => undefined,
   isWhole: () => true,

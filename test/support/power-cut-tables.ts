@@ -1,7 +1,7 @@
 import type { Clock } from '../../src/runtime/clock.ts';
 import { MemoryTables } from '../../src/server/storage/tables/memory-tables.ts';
 import { StorageError } from '../../src/server/storage/tables/storage-error.ts';
-import { type Change, tableNames } from '../../src/server/storage/tables/tables.ts';
+import { type TableChange, tableNames } from '../../src/server/storage/tables/tables.ts';
 
 /**
  * A disk whose power can be cut: what was not flushed is gone then, or there by chance if its flush
@@ -13,7 +13,7 @@ export class PowerCutTables {
   readonly #flushMs: () => number;
   #faultIn = 0;
   #fullIn = 0;
-  #flushing: readonly Change[] | undefined;
+  #flushing: readonly TableChange[] | undefined;
   #tables: MemoryTables;
   /** While true each flush ends with NO_SPACE, the probe for space too. */
   isFull = false;
@@ -69,7 +69,7 @@ export class PowerCutTables {
     return tables;
   }
 
-  async #flush(isPowered: () => boolean, changes: readonly Change[]): Promise<void> {
+  async #flush(isPowered: () => boolean, changes: readonly TableChange[]): Promise<void> {
     if (!isPowered()) return never();
     this.flushes += 1;
     this.#faultIn -= 1;

@@ -1,6 +1,6 @@
 import { encodeText } from '../../src/base/bytes.ts';
 import { rangeOfPrefix } from '../../src/model/key-range.ts';
-import type { WatchNews } from '../../src/model/range-request.ts';
+import type { WatchEvents } from '../../src/model/range-request.ts';
 import type { Engine } from '../../src/server/node/engine.ts';
 import { textOf } from './simulated-cluster.ts';
 
@@ -27,7 +27,7 @@ export class ReturningWatcher {
     }
   }
 
-  #apply({ changes, position, isRestart }: WatchNews): void {
+  #apply({ changes, position, isRestart }: WatchEvents): void {
     if (isRestart) {
       this.restarts++;
       this.values.clear();

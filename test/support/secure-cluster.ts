@@ -1,15 +1,15 @@
 /** Nodes with certificates, in this process, and what it takes to attack them. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { CertificateFolder } from '../../src/tls/certificate-folder.ts';
-import { issueCertificate } from '../../src/tls/issue.ts';
 import { NodeClient, type NodeClientOptions } from '../../src/client/transport/node-client.ts';
 import type { NodeAddress } from '../../src/model/node-address.ts';
-import { QuorateNode, type QuorateNodeOptions } from '../../src/server/node/quorate-node.ts';
 import type { LogData, Logger } from '../../src/runtime/logger.ts';
 import { SystemClock } from '../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../src/runtime/system-random.ts';
 import { readTextFile } from '../../src/runtime/text-file.ts';
+import { QuorateNode, type QuorateNodeOptions } from '../../src/server/node/quorate-node.ts';
+import { CertificateFolder } from '../../src/tls/certificate-folder.ts';
+import { issueCertificate } from '../../src/tls/issue.ts';
 import { freePorts, temporaryFolder, until } from './processes.ts';
 
 export const clusterName = 'shop';

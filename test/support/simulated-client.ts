@@ -1,6 +1,6 @@
-import { Calls } from '../../src/client/routing/calls.ts';
 import type { ConnectOptions } from '../../src/client/keys/key-view.ts';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
+import { Calls } from '../../src/client/routing/calls.ts';
 import type { SimulatedCluster } from './simulated-cluster.ts';
 import { SimulatedConnection } from './simulated-connection.ts';
 import { SimulatedHost } from './simulated-time.ts';

@@ -1,4 +1,3 @@
-import { type Membership, StaticMembership } from '../../src/server/membership/membership.ts';
 import type { Release } from '../../src/model/capabilities.ts';
 import type { ConsistencyLevel } from '../../src/model/consistency-level.ts';
 import { everything } from '../../src/model/key-range.ts';
@@ -6,25 +5,29 @@ import type { NodeAddress } from '../../src/model/node-address.ts';
 import { byteOrderedPartitioner, type Partitioner } from '../../src/model/partitioner.ts';
 import type { RepairMode } from '../../src/model/repair-mode.ts';
 import type {
-  Change,
+  ConditionalChange,
   ConditionalRequest,
   ConditionalResult,
   ReadResult,
   WriteResult,
 } from '../../src/model/request.ts';
 import { evenOwners, Ring, type RingView } from '../../src/model/ring.ts';
-import { beginChange } from '../../src/server/ring/ring-change.ts';
-import { withNode } from '../../src/server/ring/ring-nodes.ts';
-import { planLeave, type RingPlan } from '../../src/server/ring/ring-plan.ts';
 import type { Value, VersionedValue } from '../../src/model/versioned-value.ts';
 import { zonesOf } from '../../src/model/zones.ts';
+import type { Clock } from '../../src/runtime/clock.ts';
+import { type Logger, silentLogger } from '../../src/runtime/logger.ts';
+import {
+  defaultHintLimits,
+  type HintLimits,
+} from '../../src/server/hinted-handoff/repair-backlog.ts';
+import { type Membership, StaticMembership } from '../../src/server/membership/membership.ts';
 import { type Disk, openDisk } from '../../src/server/node/disk.ts';
 import { Engine } from '../../src/server/node/engine.ts';
 import { MemoryDirectory } from '../../src/server/node/memory-directory.ts';
-import type { Clock } from '../../src/runtime/clock.ts';
-import { type Logger, silentLogger } from '../../src/runtime/logger.ts';
 import type { NodeContext } from '../../src/server/protocol/node-context.ts';
-import { defaultHintLimits, type HintLimits } from '../../src/server/hinted-handoff/debt-ledger.ts';
+import { beginChange } from '../../src/server/ring/ring-change.ts';
+import { withNode } from '../../src/server/ring/ring-nodes.ts';
+import { planLeave, type RingPlan } from '../../src/server/ring/ring-plan.ts';
 import { type FlushMs, SimulatedDisk } from './simulated-disk.ts';
 import { SimulatedNetwork } from './simulated-network.ts';
 import { SeededRandom, SimulatedHost, SimulatedTime } from './simulated-time.ts';
@@ -279,7 +282,7 @@ export class SimulatedCluster {
   writeIf(
     node: string,
     key: number,
-    change: Change,
+    change: ConditionalChange,
     options: Partial<ConditionalRequest> = {},
   ): Promise<ConditionalResult> {
     return this.time.settle(this.startWriteIf(node, key, change, options));
@@ -289,7 +292,7 @@ export class SimulatedCluster {
   startWriteIf(
     node: string,
     key: number,
-    change: Change,
+    change: ConditionalChange,
     options: Partial<ConditionalRequest> = {},
   ): Promise<ConditionalResult> {
     const request = { key: Uint8Array.of(key), level: 'QUORUM', timeoutMs: 2_000 } as const;
@@ -410,8 +413,8 @@ export class SimulatedCluster {
   }
 
   /** The floor of a token on one node; 0 if it has none. */
-  floorOf(node: string, token: number): bigint {
-    return this.engine(node).floors.floorOf(token);
+  gcThresholdOf(node: string, token: number): bigint {
+    return this.engine(node).floors.gcThresholdOf(token);
   }
 
   #owesNothing(holder: string): boolean {

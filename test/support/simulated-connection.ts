@@ -5,18 +5,18 @@ import type {
   WatchRequest,
   WatchResponse,
 } from '../../generated/quorate/v1/key_value.ts';
-import type { Handlers, StreamHandler } from '../../src/server/api/request/engine.ts';
-import { Outbox } from '../../src/server/api/request/outbox.ts';
-import { PipelineSession } from '../../src/server/api/grpc/pipeline-session.ts';
 import { QuorateError } from '../../src/base/quorate-error.ts';
-import type { ClusterAnswer } from '../../src/client/transport/answers.ts';
+import type { Connection } from '../../src/client/routing/call-attempt.ts';
 import type { PipelineEvents, PipelineStream } from '../../src/client/transport/pipeline-stream.ts';
-import type { Connection } from '../../src/client/routing/attempt.ts';
+import type { ClusterAnswer } from '../../src/client/transport/responses.ts';
+import { silentLogger } from '../../src/runtime/logger.ts';
+import { PipelineSession } from '../../src/server/api/grpc/pipeline-session.ts';
+import type { Handlers, StreamHandler } from '../../src/server/api/request/engine.ts';
+import { ResponseQuota } from '../../src/server/api/request/response-quota.ts';
 import { keyHandlers } from '../../src/server/handlers/key-handlers.ts';
 import { rangeHandlers } from '../../src/server/handlers/range-handlers.ts';
 import { reportingFailures } from '../../src/server/handlers/reporting-failures.ts';
-import { silentLogger } from '../../src/runtime/logger.ts';
-import { clusterAnswer } from '../../src/wire/cluster-form.ts';
+import { clusterAnswer } from '../../src/wire/cluster-proto.ts';
 import { type Method, methods } from '../../src/wire/methods.ts';
 import { handlersOf } from './cluster-handlers.ts';
 import type { SimulatedCluster } from './simulated-cluster.ts';
@@ -62,7 +62,7 @@ export class SimulatedConnection implements Connection {
   openPipeline(events: PipelineEvents): PipelineStream {
     const { time } = this.#cluster;
     const clock = this.#host;
-    const outbox = new Outbox(clock, { cutOff: () => this.close() });
+    const responseQuota = new ResponseQuota(clock, { cutOff: () => this.close() });
     const end = (error?: QuorateError) => {
       if (!this.#onClose.delete(abort)) return;
       clock.run(() => session.onClosed());
@@ -70,7 +70,7 @@ export class SimulatedConnection implements Connection {
     };
     const abort = () => end(connectionFailed());
     const session = new PipelineSession(
-      { clock, outbox, logger: silentLogger, handlers: this.#handlers },
+      { clock, responseQuota, logger: silentLogger, handlers: this.#handlers },
       { getPeer: () => 'client' },
       {
         write: (message, onTaken) =>

@@ -1,11 +1,19 @@
 import { encodeText } from '../../src/base/bytes.ts';
-import type { OpenDirectory } from '../../src/server/node/disk.ts';
 import type { Clock } from '../../src/runtime/clock.ts';
-import { metaKeys } from '../../src/server/storage/directory/identity.ts';
-import { type KeptRing, lostRing, noKeptRing } from '../../src/server/storage/state/durable-ring.ts';
+import type { OpenDirectory } from '../../src/server/node/disk.ts';
+import { metaKeys } from '../../src/server/storage/directory/directory-identity.ts';
+import {
+  lostRing,
+  noStoredRing,
+  type StoredRing,
+} from '../../src/server/storage/state/durable-ring.ts';
+import {
+  initialNodeState,
+  type NodeState,
+  noProvenance,
+} from '../../src/server/storage/state/node-state.ts';
 import { findCorruptRow, metaRows } from '../../src/server/storage/tables/meta-rows.ts';
-import { initialNodeState, type NodeState, noProvenance } from '../../src/server/storage/state/node-state.ts';
-import { type Change, tableNames } from '../../src/server/storage/tables/tables.ts';
+import { type TableChange, tableNames } from '../../src/server/storage/tables/tables.ts';
 import { PowerCutStateFile } from './power-cut-state-file.ts';
 import { PowerCutTables } from './power-cut-tables.ts';
 import type { SeededRandom } from './simulated-time.ts';
@@ -22,7 +30,7 @@ export class SimulatedDisk {
   readonly #flushMs: FlushMs;
   #power: PowerCutTables;
   #stateFile: PowerCutStateFile<NodeState>;
-  #ringFile: PowerCutStateFile<KeptRing>;
+  #ringFile: PowerCutStateFile<StoredRing>;
   #generation = 1;
 
   /**
@@ -35,7 +43,7 @@ export class SimulatedDisk {
     this.#flushMs = flushMs;
     this.#power = new PowerCutTables(clock, () => flushMs('tables'));
     this.#stateFile = this.#newStateFile(clusterId);
-    this.#ringFile = this.#newRingFile(noKeptRing);
+    this.#ringFile = this.#newRingFile(noStoredRing);
   }
 
   get tables(): PowerCutTables {
@@ -131,13 +139,13 @@ export class SimulatedDisk {
   }
 
   /** Puts an older state of the whole disk in its place. */
-  putBack(contents: readonly Change[]): void {
+  putBack(contents: readonly TableChange[]): void {
     this.#power = new PowerCutTables(this.#clock, () => this.#flushMs('tables'));
     this.#power.tables.writeNow(contents);
   }
 
   /** Everything that is durable. */
-  contents(): readonly Change[] {
+  contents(): readonly TableChange[] {
     return tableNames.flatMap((table) =>
       this.#power.tables
         .range(table, { start: new Uint8Array(), limit: 1_000_000, bytesMax: 1_000_000_000 })
@@ -150,7 +158,7 @@ export class SimulatedDisk {
     return new PowerCutStateFile<NodeState>(this.#clock, () => this.#flushMs('state'), state);
   }
 
-  #newRingFile(ring: KeptRing): PowerCutStateFile<KeptRing> {
+  #newRingFile(ring: StoredRing): PowerCutStateFile<StoredRing> {
     return new PowerCutStateFile(this.#clock, () => this.#flushMs('state'), ring);
   }
 

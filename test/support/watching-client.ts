@@ -1,7 +1,7 @@
 import { formatHex } from '../../src/base/bytes.ts';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import { isWithin, type KeyRange } from '../../src/model/key-range.ts';
-import type { KeyedResult, WatchNews } from '../../src/model/range-request.ts';
+import type { KeyedResult, WatchEvents } from '../../src/model/range-request.ts';
 import { formatVersion } from '../../src/model/version.ts';
 import type { Call } from '../checkers/history.ts';
 import { type SimulatedCluster, textOf } from './simulated-cluster.ts';
@@ -129,7 +129,7 @@ export class WatchingClient {
     });
   }
 
-  #hear({ changes, position, isCurrent, isRestart }: WatchNews): void {
+  #hear({ changes, position, isCurrent, isRestart }: WatchEvents): void {
     if (isRestart) {
       this.restarts++;
       this.seen.clear();

@@ -4,14 +4,14 @@
  */
 import assert from 'node:assert/strict';
 import type { LocalZookeeper } from '../../src/cli/cluster/local-zookeeper.ts';
-import type { ClusterAnswer } from '../../src/client/transport/answers.ts';
 import type { NodeClient } from '../../src/client/transport/node-client.ts';
-import { clientConnections } from '../../src/zookeeper/zookeeper-connection.ts';
-import { ZookeeperSession } from '../../src/zookeeper/zookeeper-session.ts';
+import type { ClusterAnswer } from '../../src/client/transport/responses.ts';
 import type { RepairMode } from '../../src/model/repair-mode.ts';
 import { silentLogger } from '../../src/runtime/logger.ts';
 import { SystemClock } from '../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../src/runtime/system-random.ts';
+import { clientConnections } from '../../src/zookeeper/zookeeper-connection.ts';
+import { ZookeeperSession } from '../../src/zookeeper/zookeeper-session.ts';
 import { freePorts, ProcessCluster, until } from './processes.ts';
 import { RawRpc } from './raw-rpc.ts';
 import { startZookeeper } from './zookeeper.ts';

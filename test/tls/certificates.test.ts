@@ -3,10 +3,10 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, it } from 'node:test';
-import { CertificateFolder } from '../../src/tls/certificate-folder.ts';
-import { parseIdentity } from '../../src/tls/identity.ts';
 import { SystemClock } from '../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../src/runtime/system-random.ts';
+import { CertificateFolder } from '../../src/tls/certificate-folder.ts';
+import { parseIdentity } from '../../src/tls/tls-identity.ts';
 import { temporaryFolder } from '../support/processes.ts';
 
 const hasOpenssl = spawnSync('openssl', ['version']).status === 0;

@@ -11,12 +11,12 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import type { GetAnswer } from '../../src/client/transport/answers.ts';
 import { NodeClient } from '../../src/client/transport/node-client.ts';
-import { parseKey } from '../../src/server/config/key-spelling.ts';
-import { QuorateNode, type QuorateNodeOptions } from '../../src/server/node/quorate-node.ts';
+import type { GetAnswer } from '../../src/client/transport/responses.ts';
 import { silentLogger } from '../../src/runtime/logger.ts';
 import { SystemClock } from '../../src/runtime/system-clock.ts';
+import { parseKey } from '../../src/server/config/key-spelling.ts';
+import { QuorateNode, type QuorateNodeOptions } from '../../src/server/node/quorate-node.ts';
 import { freePorts, temporaryFolder, until } from '../support/processes.ts';
 
 /** What the writing program returned for a key; empty if the key was absent. */

@@ -11,17 +11,17 @@ import {
 import { describe, it } from 'node:test';
 import { encodeText } from '../../src/base/bytes.ts';
 import { clockAtMs } from '../../src/model/version.ts';
+import { SystemRandom } from '../../src/runtime/system-random.ts';
 import {
   type MigrationComponents,
   type MigrationOptions,
   migrate,
 } from '../../src/server/migration/migrate.ts';
-import { SystemRandom } from '../../src/runtime/system-random.ts';
 import { DataDirectory } from '../../src/server/storage/directory/data-directory.ts';
 import { ownRun } from '../../src/server/storage/directory/process-life.ts';
 import { encodeHint, hintRowKey } from '../../src/server/storage/records/hint-row.ts';
 import { LmdbTables } from '../../src/server/storage/tables/lmdb-tables.ts';
-import type { Change } from '../../src/server/storage/tables/tables.ts';
+import type { TableChange } from '../../src/server/storage/tables/tables.ts';
 import { runCli } from '../support/processes.ts';
 import { fixtureNodes, fixtureTimeMs, GoldenFixture, readAll } from './golden-fixture.ts';
 import { migratedReadings } from './migrated-readings.ts';
@@ -45,13 +45,13 @@ function openNode(fixture: GoldenFixture, node: string, rebuild = false) {
   return DataDirectory.open({ clock: fixture.clock, random }, fixture.path('data', node), options);
 }
 
-async function edit(fixture: GoldenFixture, ...changes: readonly Change[]): Promise<void> {
+async function edit(fixture: GoldenFixture, ...changes: readonly TableChange[]): Promise<void> {
   const tables = new LmdbTables(fixture, fixture.path('data', 'replica0', 'data.mdb'));
   tables.writeNow(changes);
   await tables.close();
 }
 
-function hint(key: string, writtenMs: number): Change {
+function hint(key: string, writtenMs: number): TableChange {
   const row = hintRowKey('replica1', writtenMs);
   const version = { clock: clockAtMs(writtenMs), node: 'replica0' };
   const record = { version, value: { kind: 'text', bytes: encodeText('hinted') } } as const;

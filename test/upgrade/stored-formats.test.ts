@@ -2,16 +2,19 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { decodeText, encodeText } from '../../src/base/bytes.ts';
+import { ringOfOrigin } from '../../src/model/ring-origin.ts';
+import { formatRing, parseRing } from '../../src/server/ring/ring-text.ts';
+import {
+  decodeIdentity,
+  encodeIdentity,
+} from '../../src/server/storage/directory/directory-identity.ts';
+import { tableNames } from '../../src/server/storage/tables/tables.ts';
 import {
   decodeMember,
   decodeStatus,
   encodeMember,
   encodeStatus,
 } from '../../src/zookeeper/znode-data.ts';
-import { ringOfOrigin } from '../../src/model/ring-origin.ts';
-import { formatRing, parseRing } from '../../src/server/ring/ring-text.ts';
-import { decodeIdentity, encodeIdentity } from '../../src/server/storage/directory/identity.ts';
-import { tableNames } from '../../src/server/storage/tables/tables.ts';
 
 const origin = 'epoch=1 partitioner=hash replication-factor=1 owners=0-127:a,128-255:b';
 

@@ -1,5 +1,8 @@
 import fc from 'fast-check';
 import { encodeText, formatHex } from '../../src/base/bytes.ts';
+import { RecordPacker } from '../../src/model/packed-records.ts';
+import { layOutRecord } from '../../src/model/record-layout.ts';
+import { clockMax } from '../../src/model/version.ts';
 import type {
   Hello,
   LinkReply,
@@ -7,10 +10,7 @@ import type {
   RequestFrame,
   ResponseFrame,
 } from '../../src/server/peers/codecs/frames.ts';
-import { RecordPacker } from '../../src/model/packed-records.ts';
-import { layOutRecord } from '../../src/model/record-layout.ts';
 import type { ReplicaReply, ReplicaRequest } from '../../src/server/protocol/replica-messages.ts';
-import { clockMax } from '../../src/model/version.ts';
 import { arbitraryKey, arbitraryRecord, arbitraryVersion } from '../model/samples.ts';
 import { ringOf } from '../support/node-context.ts';
 

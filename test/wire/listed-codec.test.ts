@@ -6,10 +6,10 @@ import { asBuffer, encodeText, formatHex } from '../../src/base/bytes.ts';
 import { PackedRecord } from '../../src/model/packed-records.ts';
 import { formatVersion } from '../../src/model/version.ts';
 import { expiringValue } from '../../src/model/versioned-value.ts';
-import { keyToWire } from '../../src/wire/key-form.ts';
+import { keyToWire } from '../../src/wire/key-proto.ts';
 import { encodeListed } from '../../src/wire/listed-codec.ts';
-import { valueToWire } from '../../src/wire/value-form.ts';
-import { timestampToWire, writeTimeToWire } from '../../src/wire/version-form.ts';
+import { valueToWire } from '../../src/wire/value-proto.ts';
+import { timestampToWire, writeTimeToWire } from '../../src/wire/version-proto.ts';
 import { arbitraryKey, arbitraryRecord } from '../model/samples.ts';
 
 const listed: fc.Arbitrary<PackedRecord> = fc

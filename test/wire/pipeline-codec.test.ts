@@ -14,17 +14,17 @@ import {
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import { consistencyLevels } from '../../src/model/consistency-level.ts';
 import { errorToWire } from '../../src/wire/error-status.ts';
-import type { KeyForm } from '../../src/wire/key-form.ts';
-import { levelToWire } from '../../src/wire/level-form.ts';
-import {
-  encodeAnswers,
-  type PipelineAnswer,
-  PipelineAnswerReader,
-} from '../../src/wire/pipeline-answer-codec.ts';
+import type { KeyForm } from '../../src/wire/key-proto.ts';
+import { levelToWire } from '../../src/wire/level-proto.ts';
 import { PipelineCallReader, writeCall } from '../../src/wire/pipeline-call-codec.ts';
-import { decodeByContract, type RequestKind } from '../../src/wire/request-codec.ts';
+import {
+  encodeResponses,
+  type PipelineAnswer,
+  PipelineResponseReader,
+} from '../../src/wire/pipeline-response-codec.ts';
+import { decodeByContract, type KeyRequestKind } from '../../src/wire/request-codec.ts';
 import { readResultToWire, writeResultToWire } from '../../src/wire/result-codec.ts';
-import { outgoingValue, type ValueForm } from '../../src/wire/value-form.ts';
+import { outgoingValue, type ValueForm } from '../../src/wire/value-proto.ts';
 
 const text = fc.string({ unit: 'grapheme', maxLength: 40 });
 const buffer = fc.uint8Array({ maxLength: 300 }).map((bytes) => Buffer.from(bytes));
@@ -79,7 +79,7 @@ const body = fc.oneof(
 );
 
 /** What the generated code makes of these bytes, or why it refuses them. */
-function byContract(kind: RequestKind, encoded: Uint8Array): unknown {
+function byContract(kind: KeyRequestKind, encoded: Uint8Array): unknown {
   return outcome(() => decodeByContract(kind, Buffer.from(encoded)));
 }
 
@@ -251,8 +251,8 @@ describe('the answers of a pipeline', () => {
   it('are what the generated code writes', () => {
     fc.assert(
       fc.property(fc.array(answer, { maxLength: 5 }), (answers) => {
-        const decoded = PipelineResponse.decode(encodeAnswers(answers)).answers;
-        const reader = new PipelineAnswerReader(encodeAnswers(answers));
+        const decoded = PipelineResponse.decode(encodeResponses(answers)).answers;
+        const reader = new PipelineResponseReader(encodeResponses(answers));
         assert.equal(decoded.length, answers.length);
         for (const [index, given] of answers.entries()) {
           const got = decoded[index];

@@ -140,7 +140,7 @@ describe('half a frame (Z3)', () => {
   it('does not spoil the next connection', async () => {
     const { session } = await fixture.open();
     const { sessionId } = session;
-    fixture.zookeeper.plant('children', 'cut');
+    fixture.zookeeper.mutant('children', 'cut');
     assert.equal(await fixture.codeOf(session.children('/')), 'CONNECTION_LOST');
     await fixture.time.until(() => session.state === 'connected', 1_000);
     assert.equal(session.sessionId, sessionId);
@@ -153,7 +153,7 @@ describe('what the client does not know (Z4)', () => {
     it(`does not end the process: error code ${number}`, async () => {
       const { session, changes } = await fixture.open();
       const { sessionId } = session;
-      fixture.zookeeper.plant('get', number);
+      fixture.zookeeper.mutant('get', number);
       const codes = Promise.all([session.get('/'), session.children('/')].map(codeOf));
       assert.deepEqual(await fixture.settle(codes), ['CONNECTION_LOST', 'CONNECTION_LOST']);
       await fixture.time.until(() => session.state === 'connected', 1_000);
@@ -275,7 +275,7 @@ describe('an expired session (Z6)', () => {
 
   it('is noticed also when a call is what says so', async () => {
     const { session, changes } = await fixture.open();
-    fixture.zookeeper.plant('get', -112);
+    fixture.zookeeper.mutant('get', -112);
     assert.equal(await fixture.codeOf(session.get('/')), 'SESSION_EXPIRED');
     await fixture.time.until(() => session.state === 'connected', 1_000);
     assert.deepEqual(
@@ -355,7 +355,7 @@ describe('the end (Z7)', () => {
 describe('a create whose answer is lost (Z8)', () => {
   it('is recognised as its own, and sent once', async () => {
     const { session } = await fixture.open();
-    fixture.zookeeper.plant('create', 'drop');
+    fixture.zookeeper.mutant('create', 'drop');
     const stat = await fixture.settle(session.createEphemeral('/a', bytes('1')));
     assert.equal(stat.ephemeralOwner, session.sessionId);
     assert.equal(fixture.zookeeper.requests.get('create'), 1);
@@ -363,7 +363,7 @@ describe('a create whose answer is lost (Z8)', () => {
 
   it('is said not to have happened when it has not', async () => {
     const { session } = await fixture.open();
-    fixture.zookeeper.plant('create', 'lose');
+    fixture.zookeeper.mutant('create', 'lose');
     const error = await fixture.settle(
       session.createEphemeral('/a', bytes('1')).catch((thrown: unknown) => thrown),
     );
@@ -375,7 +375,7 @@ describe('a create whose answer is lost (Z8)', () => {
 
   it('stays unknown when the session is lost with it', async () => {
     const { session } = await fixture.open();
-    fixture.zookeeper.plant('create', 'drop');
+    fixture.zookeeper.mutant('create', 'drop');
     const failed = session.createEphemeral('/a', bytes('1')).catch((thrown: unknown) => thrown);
     await fixture.time.until(() => session.state === 'suspended', 100);
     fixture.zookeeper.state = 'down';
@@ -389,7 +389,7 @@ describe('a create whose answer is lost (Z8)', () => {
   it('stays unknown when another session follows', async () => {
     const { session } = await fixture.open();
     const { sessionId = 0n } = session;
-    fixture.zookeeper.plant('create', 'drop');
+    fixture.zookeeper.mutant('create', 'drop');
     const failed = session.createEphemeral('/a', bytes('1')).catch((thrown: unknown) => thrown);
     await fixture.time.until(() => session.state === 'suspended', 100);
     fixture.zookeeper.expire(sessionId);
@@ -414,7 +414,7 @@ describe('a create whose answer is lost (Z8)', () => {
     const { session } = await fixture.open({ root: '/quorate' });
     await fixture.settle(session.ensure('/'));
     const noAuth = -102;
-    fixture.zookeeper.plant('create', noAuth);
+    fixture.zookeeper.mutant('create', noAuth);
     assert.equal(await fixture.codeOf(session.ensure('/')), 'OK');
     assert.equal(await fixture.codeOf(session.ensure('/members')), 'NO_AUTH');
   });
@@ -426,7 +426,7 @@ describe('a create whose answer is lost (Z8)', () => {
     const [theirs] = [
       await fixture.settle(other.session.createSequential('/election/n-', bytes(''))),
     ];
-    fixture.zookeeper.plant('create', 'drop');
+    fixture.zookeeper.mutant('create', 'drop');
     const path = await fixture.settle(session.createSequential('/election/n-', bytes('x')));
     assert.match(path, /^\/election\/n-[0-9a-f]{32}-0000000001$/);
     assert.notEqual(path, theirs);

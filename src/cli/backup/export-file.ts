@@ -10,7 +10,7 @@ import {
   writeSync,
 } from 'node:fs';
 import { QuorateError } from '../../base/quorate-error.ts';
-import type { EntryAnswer, ImportedEntry } from '../../client/transport/answers.ts';
+import type { EntryAnswer, ImportedEntry } from '../../client/transport/responses.ts';
 import type { KeySpelling } from '../../server/config/key-spelling.ts';
 import { entryFromFields, type Fields } from '../framework/entry-line.ts';
 import { usageError } from '../framework/exit-code.ts';

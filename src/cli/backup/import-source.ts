@@ -1,14 +1,10 @@
 import { compareBytes } from '../../base/bytes.ts';
 import { checkEntry } from '../../client/transport/check-entry.ts';
-import { ExportTotals } from './formats/export-format.ts';
 import { readCsv } from './formats/csv.ts';
 import { type ColumnOptions, findLayout } from './formats/csv-layout.ts';
 import { detectFormat } from './formats/detect-format.ts';
 import { readEnv } from './formats/env.ts';
-import { readConsul, readEtcd, readJson } from './formats/json-document.ts';
-import { readJsonLines } from './formats/json-lines.ts';
-import type { LegacyOptions } from './formats/legacy-export.ts';
-import { readListOutput } from './formats/list-output.ts';
+import { ExportTotals } from './formats/export-format.ts';
 import type { ImportFormat } from './formats/import-flags.ts';
 import { ImportInput } from './formats/import-input.ts';
 import {
@@ -18,6 +14,10 @@ import {
   type ReadContext,
   UnreadableInput,
 } from './formats/import-item.ts';
+import { readConsul, readEtcd, readJson } from './formats/json-document.ts';
+import { readJsonLines } from './formats/json-lines.ts';
+import type { LegacyOptions } from './formats/legacy-export.ts';
+import { readListOutput } from './formats/list-output.ts';
 import type { ImportReport } from './import-report.ts';
 
 /** How to read an input; see `import-flags.ts`. */

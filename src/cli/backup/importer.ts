@@ -1,8 +1,8 @@
 import { bytesToMapKey } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { ImportMode, NodeClient } from '../../client/transport/node-client.ts';
-import { formatKey } from '../../server/config/key-spelling.ts';
 import { type Clock, sleep } from '../../runtime/clock.ts';
+import { formatKey } from '../../server/config/key-spelling.ts';
 import { describeError, type ExitCode, exitCodes, usageError } from '../framework/exit-code.ts';
 import { type ImportItem, type ImportRecord, keyBytes, noVersion } from './formats/import-item.ts';
 import type { ImportReport } from './import-report.ts';

@@ -1,6 +1,6 @@
 import { QuorateError } from '../../base/quorate-error.ts';
-import { credentialsOf } from '../../client/transport/credentials.ts';
 import { QuorateClient } from '../../client/index.ts';
+import { credentialsOf } from '../../client/transport/credentials.ts';
 import { parseLevel } from '../../model/choices.ts';
 import { zookeeperScheme } from '../../model/target.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';

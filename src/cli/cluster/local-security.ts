@@ -1,13 +1,13 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { CertificateFolder } from '../../tls/certificate-folder.ts';
-import { hashOf, makeSecret } from '../../tls/secret.ts';
 import type { Credentials } from '../../client/transport/credentials.ts';
-import type { NodeAddress } from '../../server/config/replicas-file.ts';
-import { withUser } from '../../server/config/users-file.ts';
 import { replaceFile } from '../../runtime/replace-file.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { SystemRandom } from '../../runtime/system-random.ts';
+import type { NodeAddress } from '../../server/config/replicas-file.ts';
+import { withUser } from '../../server/config/users-file.ts';
+import { CertificateFolder } from '../../tls/certificate-folder.ts';
+import { hashOf, makeSecret } from '../../tls/secret.ts';
 
 /** What `quorate cluster --secure` has made, or found from the last time. */
 export interface LocalSecurity {

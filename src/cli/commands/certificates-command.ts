@@ -1,7 +1,7 @@
-import { CertificateFolder } from '../../tls/certificate-folder.ts';
-import { invalidUserName, isUserName } from '../../server/config/users-file.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { SystemRandom } from '../../runtime/system-random.ts';
+import { invalidUserName, isUserName } from '../../server/config/users-file.ts';
+import { CertificateFolder } from '../../tls/certificate-folder.ts';
 import { defineCommand } from '../framework/command.ts';
 import { exitCodes, usageError } from '../framework/exit-code.ts';
 import { optional, outputFlag, preset } from '../framework/flags.ts';

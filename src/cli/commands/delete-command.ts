@@ -5,10 +5,10 @@ import { formatKey, type KeySpelling, parseKey } from '../../server/config/key-s
 import { defineCommand, type ValuesOf } from '../framework/command.ts';
 import { type ExitCode, exitCodes, usageError } from '../framework/exit-code.ts';
 import { keyFlags, keysArgument, optional, toggle } from '../framework/flags.ts';
-import { scanKeys } from './key-scan.ts';
 import { printOutcome, printWrite } from '../framework/key-value-output.ts';
 import { countOf } from '../framework/progress-line.ts';
 import { type Session, warnTo } from '../framework/session.ts';
+import { scanKeys } from './key-scan.ts';
 
 const deleteFlags = {
   ...keyFlags,

@@ -1,7 +1,7 @@
-import type { EntryAnswer } from '../../client/transport/answers.ts';
 import type { NodeClient } from '../../client/transport/node-client.ts';
-import { formatKey } from '../../server/config/key-spelling.ts';
+import type { EntryAnswer } from '../../client/transport/responses.ts';
 import { formatTime } from '../../runtime/format-time.ts';
+import { formatKey } from '../../server/config/key-spelling.ts';
 import { defineCommand } from '../framework/command.ts';
 import { formatEntryLine } from '../framework/entry-line.ts';
 import { exitCodes } from '../framework/exit-code.ts';

@@ -1,12 +1,12 @@
 import { QuorateError } from '../../base/quorate-error.ts';
-import { rewriteWithTtl } from './rewrite-with-ttl.ts';
 import { formatDuration, parseDuration } from '../../model/duration.ts';
-import { parseKey } from '../../server/config/key-spelling.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
+import { parseKey } from '../../server/config/key-spelling.ts';
 import { defineCommand } from '../framework/command.ts';
 import { exitCodes } from '../framework/exit-code.ts';
 import { askFlags, keyArgument, required } from '../framework/flags.ts';
 import { printGet } from '../framework/key-value-output.ts';
+import { rewriteWithTtl } from './rewrite-with-ttl.ts';
 
 /** `quorate expire`: sets or removes a TTL. `-o json` prints `{key, version, ttlMs}`. */
 export const expireCommand = defineCommand({

@@ -1,4 +1,4 @@
-import type { GetAnswer } from '../../client/transport/answers.ts';
+import type { GetAnswer } from '../../client/transport/responses.ts';
 import { parseKey } from '../../server/config/key-spelling.ts';
 import { defineCommand } from '../framework/command.ts';
 import { exitCodes } from '../framework/exit-code.ts';

@@ -1,4 +1,4 @@
-import type { HintTargetAnswer } from '../../client/transport/answers.ts';
+import type { HintTargetAnswer } from '../../client/transport/responses.ts';
 import { parseChoice } from '../../model/choices.ts';
 import { formatDuration } from '../../model/duration.ts';
 import { defineCommand } from '../framework/command.ts';

@@ -1,10 +1,10 @@
-import { listedAnswer } from '../../client/transport/answers.ts';
-import type { NodeClient } from '../../client/transport/node-client.ts';
 import { ListCall } from '../../client/keys/list-call.ts';
 import { listRequest } from '../../client/keys/range-requests.ts';
+import type { NodeClient } from '../../client/transport/node-client.ts';
+import { listedAnswer } from '../../client/transport/responses.ts';
 import type { ConsistencyLevel } from '../../model/choices.ts';
-import type { KeySpelling } from '../../server/config/key-spelling.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
+import type { KeySpelling } from '../../server/config/key-spelling.ts';
 import { ProgressLine } from '../framework/progress-line.ts';
 import type { AskArgs, Session } from '../framework/session.ts';
 

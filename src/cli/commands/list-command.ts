@@ -1,7 +1,7 @@
-import { listedAnswer } from '../../client/transport/answers.ts';
-import type { NodeClient } from '../../client/transport/node-client.ts';
 import { ListCall } from '../../client/keys/list-call.ts';
 import { listRequest } from '../../client/keys/range-requests.ts';
+import type { NodeClient } from '../../client/transport/node-client.ts';
+import { listedAnswer } from '../../client/transport/responses.ts';
 import { formatKey } from '../../server/config/key-spelling.ts';
 import { defineCommand } from '../framework/command.ts';
 import { exitCodes } from '../framework/exit-code.ts';
@@ -13,9 +13,9 @@ import {
   toggle,
   warnOfWildcard,
 } from '../framework/flags.ts';
-import { scanKeys } from './key-scan.ts';
 import { entryLineOf } from '../framework/key-value-output.ts';
 import { warnTo } from '../framework/session.ts';
+import { scanKeys } from './key-scan.ts';
 
 /**
  * `quorate list`: the keys of the whole cluster under a prefix, in order, printed as they arrive. `-o json`

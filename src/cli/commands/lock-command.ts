@@ -1,17 +1,17 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import { quote } from '../../base/quote.ts';
-import { credentialsOf } from '../../client/transport/credentials.ts';
-import { leaseMsMin } from '../../client/recipes/lease.ts';
 import { QuorateClient } from '../../client/quorate-client.ts';
+import { leaseMsMin } from '../../client/recipes/lease.ts';
+import { credentialsOf } from '../../client/transport/credentials.ts';
 import { formatDuration, parseDuration } from '../../model/duration.ts';
 import { nodesScheme, zookeeperScheme } from '../../model/target.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { defineCommand, type GivenMany, type ValuesOf } from '../framework/command.ts';
 import { type ExitCode, exitCodes, usageError } from '../framework/exit-code.ts';
 import { optional, preset, required, targetFlags } from '../framework/flags.ts';
-import { exitCodeOfSignal, onStopSignal, runLockedProcess } from './locked-process.ts';
 import type { Session } from '../framework/session.ts';
 import { targetOf } from '../framework/target.ts';
+import { exitCodeOfSignal, onStopSignal, runLockedProcess } from './locked-process.ts';
 
 const lockArguments = {
   name: required('the name of the lock, shared with client.lock()', String),

@@ -1,10 +1,10 @@
 import { decodeText, parseHex } from '../../base/bytes.ts';
 import { valueBytesMax } from '../../base/limits.ts';
-import type { PlainValue } from '../../client/transport/answers.ts';
+import type { PlainValue } from '../../client/transport/responses.ts';
 import { parseDuration } from '../../model/duration.ts';
-import { parseKey } from '../../server/config/key-spelling.ts';
 import { toUtf8 } from '../../runtime/text-encoding.ts';
 import { readFileUpTo } from '../../runtime/text-file.ts';
+import { parseKey } from '../../server/config/key-spelling.ts';
 import { defineCommand } from '../framework/command.ts';
 import { exitCodes, usageError } from '../framework/exit-code.ts';
 import { keyArgument, keyFlags, optional, toggle } from '../framework/flags.ts';

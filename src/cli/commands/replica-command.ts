@@ -1,20 +1,20 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import { everyHost, formatHostPort } from '../../model/node-address.ts';
 import type { Logger } from '../../runtime/logger.ts';
-import { openFilesMax } from '../../server/process/open-files.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
+import { openFilesMax } from '../../server/process/open-files.ts';
 import { defineCommand } from '../framework/command.ts';
 import { directoryOf } from '../framework/data-flags.ts';
 import { defaultReplicas } from '../framework/default-replicas.ts';
 import { type ExitCode, exitCodes, usageError } from '../framework/exit-code.ts';
+import { requireServerPlatform } from '../framework/server-platform.ts';
+import { nodeClock } from '../framework/test-clock.ts';
 import {
   defaultWorkers,
   type ReplicaArgs,
   replicaArguments,
   replicaFlags,
 } from './replica-flags.ts';
-import { requireServerPlatform } from '../framework/server-platform.ts';
-import { nodeClock } from '../framework/test-clock.ts';
 
 /** `quorate replica`: one node, in the foreground, until a signal stops it. */
 export const replicaCommand = defineCommand({

@@ -14,12 +14,12 @@ import {
 import { Socket } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import { isQuorateErrorCode, QuorateError } from '../../base/quorate-error.ts';
-import type { KeySpelling } from '../../server/config/key-spelling.ts';
-import { formatHostPort, parseHost } from '../../model/node-address.ts';
-import type { Clock } from '../../runtime/clock.ts';
-import type { PlainValue } from '../../client/transport/answers.ts';
 import { callMetadata, channelCredentials } from '../../client/transport/credentials.ts';
 import type { NodeClient } from '../../client/transport/node-client.ts';
+import type { PlainValue } from '../../client/transport/responses.ts';
+import { formatHostPort, parseHost } from '../../model/node-address.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import type { KeySpelling } from '../../server/config/key-spelling.ts';
 
 /** A key as it was read, and its new TTL. */
 export interface Rewrite {

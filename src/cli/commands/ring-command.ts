@@ -1,11 +1,11 @@
 import { quote } from '../../base/quote.ts';
-import type { ClusterAnswer, RingPlanAnswer } from '../../client/transport/answers.ts';
 import type { NodeClient } from '../../client/transport/node-client.ts';
-import { changeObstacle, changeSentence } from '../../server/status/change-sentence.ts';
+import type { ClusterAnswer, RingPlanAnswer } from '../../client/transport/responses.ts';
 import { parseChoice } from '../../model/choices.ts';
 import { tokenCount } from '../../model/partitioner.ts';
 import { sleep } from '../../runtime/clock.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
+import { changeObstacle, changeSummary } from '../../server/status/change-summary.ts';
 import { defineCommand, type Flag } from '../framework/command.ts';
 import { type ExitCode, exitCodes, usageError } from '../framework/exit-code.ts';
 import { askFlags, type OutputForm, optional, optionalList, toggle } from '../framework/flags.ts';
@@ -234,5 +234,5 @@ async function showStatus(
 }
 
 function sentenceOf(change: NonNullable<ClusterAnswer['ringChange']>): string {
-  return [changeSentence(change), changeObstacle(change)].filter(Boolean).join('; ');
+  return [changeSummary(change), changeObstacle(change)].filter(Boolean).join('; ');
 }

@@ -1,8 +1,8 @@
 import { QuorateError } from '../../base/quorate-error.ts';
-import type { ClusterSight } from '../../server/status/cluster-sight.ts';
-import { headlineOf } from '../../server/status/headline.ts';
-import { failureLines } from '../../server/status/request-failures.ts';
 import { type Clock, sleep } from '../../runtime/clock.ts';
+import type { ClusterSight } from '../../server/status/cluster-sight.ts';
+import { headlineOf } from '../../server/status/health-summary.ts';
+import { failureLines } from '../../server/status/request-failures.ts';
 import { type ExitCode, exitCodes } from '../framework/exit-code.ts';
 import type { Session } from '../framework/session.ts';
 

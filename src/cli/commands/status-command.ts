@@ -1,18 +1,18 @@
-import type { ClusterAnswer } from '../../client/transport/answers.ts';
+import type { ClusterAnswer } from '../../client/transport/responses.ts';
 import { parseDuration } from '../../model/duration.ts';
-import { headlineOf } from '../../server/status/headline.ts';
-import { formatHostPort } from '../../server/config/replicas-file.ts';
-import { failureLines } from '../../server/status/request-failures.ts';
 import { zoneTolerance } from '../../model/zone-tolerance.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
+import { formatHostPort } from '../../server/config/replicas-file.ts';
+import { headlineOf } from '../../server/status/health-summary.ts';
+import { failureLines } from '../../server/status/request-failures.ts';
 import { defineCommand } from '../framework/command.ts';
-import { copiesSentence } from './copies-sentence.ts';
 import { exitCodes, usageError } from '../framework/exit-code.ts';
 import { askFlags, optional, toggle } from '../framework/flags.ts';
 import { countOf } from '../framework/progress-line.ts';
-import { healthExitCode, waitUntilHealthy } from './status-check.ts';
 import { printRows } from '../framework/table.ts';
 import { paintFor } from '../framework/terminal.ts';
+import { backlogSummary } from './backlog-summary.ts';
+import { healthExitCode, waitUntilHealthy } from './status-check.ts';
 import { versionsSummary } from './versions-summary.ts';
 
 /**
@@ -120,7 +120,7 @@ function summaryOf(cluster: ClusterAnswer): readonly string[] {
     `ring epoch ${ringEpoch}, ${partitioner}, replication factor ${replicationFactor}, mode ${cluster.mode}`,
     `membership ${membershipOf(cluster)}, storage ${cluster.storage}, ${countOf(cluster.entries, 'entry', 'entries')} on this node`,
     versionsSummary(cluster.nodes),
-    copiesSentence(cluster),
+    backlogSummary(cluster),
     ...troubleOf(cluster),
     ...cluster.warnings.map((sentence) => `warning: ${sentence}`),
   ];

@@ -1,7 +1,7 @@
 import { formatDuration } from '../../model/duration.ts';
-import { parseKey } from '../../server/config/key-spelling.ts';
 import { formatTime } from '../../runtime/format-time.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
+import { parseKey } from '../../server/config/key-spelling.ts';
 import { defineCommand } from '../framework/command.ts';
 import { exitCodes } from '../framework/exit-code.ts';
 import { askFlags, consistencyFlag, keyArgument, type OutputForm } from '../framework/flags.ts';

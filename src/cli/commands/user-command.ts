@@ -1,12 +1,12 @@
 import { existsSync } from 'node:fs';
-import { hashOf, makeSecret } from '../../tls/secret.ts';
 import { parseChoice } from '../../model/choices.ts';
-import { formatKey } from '../../server/config/key-spelling.ts';
-import { formatPrefix, type KeyVerb } from '../../server/config/role-line.ts';
-import { parseUsers, type User, withoutUser, withUser } from '../../server/config/users-file.ts';
 import { replaceFile } from '../../runtime/replace-file.ts';
 import { SystemRandom } from '../../runtime/system-random.ts';
 import { readTextFile } from '../../runtime/text-file.ts';
+import { formatKey } from '../../server/config/key-spelling.ts';
+import { formatPrefix, type KeyVerb } from '../../server/config/role-line.ts';
+import { parseUsers, type User, withoutUser, withUser } from '../../server/config/users-file.ts';
+import { hashOf, makeSecret } from '../../tls/secret.ts';
 import { defineCommand } from '../framework/command.ts';
 import { exitCodes, usageError } from '../framework/exit-code.ts';
 import { optional, outputFlag, preset, required, toggle } from '../framework/flags.ts';

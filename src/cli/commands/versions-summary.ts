@@ -1,4 +1,4 @@
-import type { ClusterAnswer } from '../../client/transport/answers.ts';
+import type { ClusterAnswer } from '../../client/transport/responses.ts';
 
 /** The line of `quorate status` that shows how far a rolling upgrade has come. */
 export function versionsSummary(nodes: ClusterAnswer['nodes']): string {

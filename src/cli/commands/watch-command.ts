@@ -1,11 +1,11 @@
 import { QuorateError } from '../../base/quorate-error.ts';
-import { listedAnswer } from '../../client/transport/answers.ts';
-import type { NodeClient } from '../../client/transport/node-client.ts';
-import { pause } from '../../client/routing/backoff.ts';
 import { watchRequest } from '../../client/keys/range-requests.ts';
 import { type Turning, WatchCall } from '../../client/keys/watch-call.ts';
-import { formatKey } from '../../server/config/key-spelling.ts';
+import { pause } from '../../client/routing/backoff.ts';
+import type { NodeClient } from '../../client/transport/node-client.ts';
+import { listedAnswer } from '../../client/transport/responses.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
+import { formatKey } from '../../server/config/key-spelling.ts';
 import { defineCommand } from '../framework/command.ts';
 import { exitCodes } from '../framework/exit-code.ts';
 import {

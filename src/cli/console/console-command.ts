@@ -1,13 +1,19 @@
 import { createInterface } from 'node:readline';
 import { QuorateError } from '../../base/quorate-error.ts';
-import { openCoordinator } from '../framework/coordinator.ts';
 import { type Credentials, credentialsOf } from '../../client/transport/credentials.ts';
 import { parseTarget } from '../../model/target.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { defineCommand } from '../framework/command.ts';
+import { openCoordinator } from '../framework/coordinator-selector.ts';
 import { legacyKeysFlag } from '../framework/deprecated-syntax.ts';
 import { type ExitCode, exitCodes } from '../framework/exit-code.ts';
-import { credentialFlags, nodesOfZookeeperFlag, optional, serverFlag, toggle } from '../framework/flags.ts';
+import {
+  credentialFlags,
+  nodesOfZookeeperFlag,
+  optional,
+  serverFlag,
+  toggle,
+} from '../framework/flags.ts';
 import type { Session } from '../framework/session.ts';
 import { readTarget, targetOf } from '../framework/target.ts';
 import { runLine } from './console-line.ts';

@@ -1,7 +1,7 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import { consistencyLevels, parseChoice, parseLevel } from '../../model/choices.ts';
-import { type Command, defineCommand } from '../framework/command.ts';
 import { entryLines } from '../commands/entries-command.ts';
+import { type Command, defineCommand } from '../framework/command.ts';
 import { exitCodes, usageError } from '../framework/exit-code.ts';
 import { optional, required } from '../framework/flags.ts';
 import { readTarget } from '../framework/target.ts';

@@ -3,7 +3,13 @@ import { consistencyLevels } from '../../model/choices.ts';
 import { clientCommands } from '../commands/client-commands.ts';
 import type { Command, Word } from '../framework/command.ts';
 import { runWords } from '../framework/command-line.ts';
-import { describeError, type ExitCode, exitCodeOf, exitCodes, usageError } from '../framework/exit-code.ts';
+import {
+  describeError,
+  type ExitCode,
+  exitCodeOf,
+  exitCodes,
+  usageError,
+} from '../framework/exit-code.ts';
 import { visible } from '../framework/terminal.ts';
 import { consoleCommands } from './console-commands.ts';
 import type { ConsoleSession } from './console-session.ts';

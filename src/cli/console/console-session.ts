@@ -1,12 +1,16 @@
 import { QuorateError } from '../../base/quorate-error.ts';
-import { type Coordinator, nameOf, type OnMoved } from '../framework/coordinator.ts';
-import { type Credentials, credentialsOf } from '../../client/transport/credentials.ts';
 import type { Seed } from '../../client/routing/seeds.ts';
+import { type Credentials, credentialsOf } from '../../client/transport/credentials.ts';
 import type { ConsistencyLevel } from '../../model/choices.ts';
+import { SystemClock } from '../../runtime/system-clock.ts';
 import { formatHostPort } from '../../server/config/replicas-file.ts';
 import type { Settings } from '../../server/config/settings.ts';
-import { SystemClock } from '../../runtime/system-clock.ts';
-import type { AskArgs, Call, Session } from '../framework/session.ts';
+import {
+  type CoordinatorSelector,
+  nameOf,
+  type OnMoved,
+} from '../framework/coordinator-selector.ts';
+import type { AskArgs, NodeAction, Session } from '../framework/session.ts';
 import { describeMove, givenTarget } from '../framework/target.ts';
 
 /**
@@ -14,7 +18,7 @@ import { describeMove, givenTarget } from '../framework/target.ts';
  * The coordinator changes only by `use`, or when it fails and other nodes were named too.
  */
 export interface ConsoleSessionComponents {
-  readonly open: (target: string, onMoved: OnMoved) => Coordinator;
+  readonly open: (target: string, onMoved: OnMoved) => CoordinatorSelector;
   /** Who types, to other nodes as well. */
   readonly credentials: Credentials;
   /** Receives all output, and the calls of lines that name another target. */
@@ -47,7 +51,7 @@ export class ConsoleSession implements Session {
    */
   makeRoom: (line: string) => Promise<boolean> = async () => true;
   readonly #components: ConsoleSessionComponents;
-  #coordinator: Coordinator;
+  #coordinator: CoordinatorSelector;
   #interruption = new AbortController();
   #address: string;
   #node: string | undefined;
@@ -152,13 +156,13 @@ export class ConsoleSession implements Session {
     this.#coordinator.close();
   }
 
-  ask<Result>(args: AskArgs, call: Call<Result>): Promise<Result> {
+  ask<Result>(args: AskArgs, call: NodeAction<Result>): Promise<Result> {
     if (givenTarget(args) !== undefined) return this.#components.commandLine.ask(args, call);
     const { timeout } = args;
     return this.#coordinator.use(timeout, (client) => call(client.within(timeout)));
   }
 
-  async askOne<Result>(args: AskArgs, call: Call<Result>): Promise<Result> {
+  async askOne<Result>(args: AskArgs, call: NodeAction<Result>): Promise<Result> {
     if (givenTarget(args) !== undefined) return this.#components.commandLine.askOne(args, call);
     return call((await this.#coordinator.connect(args.timeout)).within(args.timeout));
   }

@@ -1,8 +1,8 @@
 import { valueBytesMax } from '../../base/limits.ts';
-import type { EntryAnswer, ImportedEntry, PlainValue } from '../../client/transport/answers.ts';
-import { formatHexKey, formatKey, parseKey } from '../../server/config/key-spelling.ts';
+import type { EntryAnswer, ImportedEntry, PlainValue } from '../../client/transport/responses.ts';
 import { parseVersion } from '../../model/version.ts';
 import { formatTime, parseTime } from '../../runtime/format-time.ts';
+import { formatHexKey, formatKey, parseKey } from '../../server/config/key-spelling.ts';
 import { jsonOf } from './key-value-output.ts';
 
 /**

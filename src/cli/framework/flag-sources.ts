@@ -4,11 +4,11 @@
  */
 import { QuorateError } from '../../base/quorate-error.ts';
 import { quote } from '../../base/quote.ts';
+import { readTextFile } from '../../runtime/text-file.ts';
 import { type ConfigEntry, parseConfig } from '../../server/config/config-file.ts';
 import { environmentName, type Settings } from '../../server/config/settings.ts';
 import { errorAt, messageAt, type Warn } from '../../server/config/source-line.ts';
 import { similarSetting } from '../../server/config/suggestion.ts';
-import { readTextFile } from '../../runtime/text-file.ts';
 import type { Command, Flag, Flags, Given, GivenMany, GivenValues } from './command.ts';
 import { usageError } from './exit-code.ts';
 import { kebab, spellingsOf } from './flags.ts';

@@ -5,7 +5,7 @@ import type {
   PlainValue,
   WriteOutcome,
   Written,
-} from '../../client/transport/answers.ts';
+} from '../../client/transport/responses.ts';
 import { formatTime } from '../../runtime/format-time.ts';
 import { type ExitCode, exitCodes } from './exit-code.ts';
 import type { OutputForm } from './flags.ts';

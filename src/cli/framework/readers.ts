@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { parsePort } from '../../model/node-address.ts';
-import { type NodeAddress, parseReplicas } from '../../server/config/replicas-file.ts';
 import { readTextFile } from '../../runtime/text-file.ts';
+import { type NodeAddress, parseReplicas } from '../../server/config/replicas-file.ts';
 import { usageError } from './exit-code.ts';
 
 /** Readers of what people type. All throw QuorateError CONFIGURATION. */

@@ -1,7 +1,12 @@
-import { type Coordinator, nameOf, type OnMoved, openCoordinator } from './coordinator.ts';
 import type { NodeClient } from '../../client/transport/node-client.ts';
-import type { Warn } from '../../server/config/source-line.ts';
 import { parseTarget } from '../../model/target.ts';
+import type { Warn } from '../../server/config/source-line.ts';
+import {
+  type CoordinatorSelector,
+  nameOf,
+  type OnMoved,
+  openCoordinator,
+} from './coordinator-selector.ts';
 import { describeMove, type TargetArgs, targetOf } from './target.ts';
 import { print, printBytes, say } from './terminal.ts';
 
@@ -24,11 +29,11 @@ export interface Session {
    */
   list(lines: AsyncIterable<string>): Promise<boolean>;
   /** Calls a node, and moves on to another one if the first certainly did nothing. */
-  ask<Result>(args: AskArgs, call: Call<Result>): Promise<Result>;
+  ask<Result>(args: AskArgs, call: NodeAction<Result>): Promise<Result>;
   /**
    * Calls a single node, for its own data or for a stream, and says which one if it had a choice.
    */
-  askOne<Result>(args: AskArgs, call: Call<Result>): Promise<Result>;
+  askOne<Result>(args: AskArgs, call: NodeAction<Result>): Promise<Result>;
 }
 
 /** Starts every warning on stderr. */
@@ -44,7 +49,7 @@ export interface AskArgs extends TargetArgs {
   readonly timeout: number;
 }
 
-export type Call<Result> = (client: NodeClient) => Promise<Result>;
+export type NodeAction<Result> = (client: NodeClient) => Promise<Result>;
 
 /** The command line, on which each command makes its own connection. */
 export const commandLineSession: Session = {
@@ -80,7 +85,7 @@ const sayMove: OnMoved = (left, to) => {
 async function withCoordinator<Result>(
   args: TargetArgs,
   onMoved: OnMoved,
-  use: (coordinator: Coordinator) => Promise<Result>,
+  use: (coordinator: CoordinatorSelector) => Promise<Result>,
 ): Promise<Result> {
   const coordinator = openCoordinator(parseTarget(targetOf(args)), args, onMoved);
   try {

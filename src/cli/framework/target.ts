@@ -1,12 +1,12 @@
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import type { QuorateError } from '../../base/quorate-error.ts';
-import { type LeftNode, nameOf } from './coordinator.ts';
-import type { Credentials } from '../../client/transport/credentials.ts';
 import type { Seed } from '../../client/routing/seeds.ts';
-import { formatHostPort } from '../../server/config/replicas-file.ts';
+import type { Credentials } from '../../client/transport/credentials.ts';
 import { parseTarget, zookeeperScheme } from '../../model/target.ts';
 import { parseZookeeper } from '../../model/zookeeper-address.ts';
+import { formatHostPort } from '../../server/config/replicas-file.ts';
+import { type LeftNode, nameOf } from './coordinator-selector.ts';
 import { usageError } from './exit-code.ts';
 import { readReplicas } from './readers.ts';
 

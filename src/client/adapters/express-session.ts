@@ -1,6 +1,6 @@
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { type OptionalView, prefixView } from './prefix-view.ts';
-import { type Session, type SessionClient, SessionRecords } from './session-records.ts';
+import { type SessionClient, SessionRecords, type WebSession } from './session-records.ts';
 
 /** What `quorate/express-session` exports: a store for the sessions of express-session. */
 
@@ -35,7 +35,7 @@ export function sessionStore<Store extends object>(
     storedAs.set(session, id);
     return session;
   };
-  const set = async (id: string, session: Session): Promise<void> => {
+  const set = async (id: string, session: WebSession): Promise<void> => {
     if (storedAs.get(session) === id) return records.update(prefix + id, session);
     await records.put(prefix + id, session);
     // A login request may save twice. Plain objects passed by the application stay reusable.
@@ -55,7 +55,7 @@ export function sessionStore<Store extends object>(
   const clear = async (): Promise<void> => void (await prefixView(client, prefix).clear());
   const destroy = async (id: string): Promise<void> => void (await client.delete(prefix + id));
   // express-session aborts the response on an error, but a failed touch only shortens the session.
-  const touch = (id: string, session: Session): Promise<void> =>
+  const touch = (id: string, session: WebSession): Promise<void> =>
     records.touch(prefix + id, session).catch(() => undefined);
   // The host's types declare the class abstract.
   const store: Store = Reflect.construct(host.Store, []);
@@ -66,8 +66,8 @@ export function sessionStore<Store extends object>(
   });
   return Object.assign(store, {
     get: (id: string, done: Done) => tell(get(id), done),
-    set: (id: string, session: Session, done?: Done) => tell(set(id, session), done),
-    touch: (id: string, session: Session, done?: Done) => tell(touch(id, session), done),
+    set: (id: string, session: WebSession, done?: Done) => tell(set(id, session), done),
+    touch: (id: string, session: WebSession, done?: Done) => tell(touch(id, session), done),
     destroy: (id: string, done?: Done) => tell(destroy(id), done),
     all: (done: Done) => tell(all(), done),
     length: (done: Done<number>) => tell(length(), done),

@@ -4,7 +4,7 @@ import type { QuorateClient } from '../quorate-client.ts';
 import { ttlOf } from './lifetime.ts';
 
 /** The fields of a session that determine its lifetime. */
-export interface Session {
+export interface WebSession {
   readonly cookie: { readonly originalMaxAge?: number | null; readonly expires?: unknown };
 }
 
@@ -27,14 +27,14 @@ export class SessionRecords {
   }
 
   /** Stores a session unconditionally, or deletes it if its cookie has expired. */
-  async put(key: string, session: Session): Promise<void> {
+  async put(key: string, session: WebSession): Promise<void> {
     const ttlMs = this.#ttlOf(session);
     if (ttlMs === 0) await this.#client.delete(key);
     else await this.#client.put(key, JSON.stringify(session), { ttlMs });
   }
 
   /** Replaces a session unless it has been destroyed, so that a slow request cannot undo a logout. */
-  async update(key: string, session: Session): Promise<void> {
+  async update(key: string, session: WebSession): Promise<void> {
     const ttlMs = this.#ttlOf(session);
     if (ttlMs === 0) return this.put(key, session);
     const value = JSON.stringify(session);
@@ -58,7 +58,7 @@ export class SessionRecords {
   }
 
   /** Replaces the cookie and the TTL, unless another request changes the session first. */
-  async touch(key: string, session: Session): Promise<void> {
+  async touch(key: string, session: WebSession): Promise<void> {
     const { value, version } = await this.#client.getEntry<string>(key, quorum);
     if (value === undefined) return;
     const ttlMs = this.#ttlOf(session);
@@ -70,7 +70,7 @@ export class SessionRecords {
     });
   }
 
-  #ttlOf({ cookie }: Partial<Session>): number | undefined {
+  #ttlOf({ cookie }: Partial<WebSession>): number | undefined {
     const expires = cookie?.expires || undefined;
     // biome-ignore lint/style/noRestrictedGlobals: parsing does not read the clock
     const expiresAtMs = typeof expires === 'string' ? Date.parse(expires) : Number(expires);
@@ -99,7 +99,7 @@ function isSuperseded(
 
 /** Every request moves the expiry time of its cookie. */
 function withoutExpiry(stored: string): string {
-  const { cookie }: Partial<Session> = JSON.parse(stored);
+  const { cookie }: Partial<WebSession> = JSON.parse(stored);
   // express-session recomputes `originalMaxAge`, which drifts by milliseconds.
   const originalMaxAge = Math.round(Number(cookie?.originalMaxAge) / 1_000);
   return withCookie(stored, { ...cookie, originalMaxAge, expires: undefined });

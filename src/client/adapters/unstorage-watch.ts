@@ -1,7 +1,7 @@
 import { decodeText, encodeText } from '../../base/bytes.ts';
-import { callListener } from '../transport/call-listener.ts';
-import type { QuorateClient } from '../quorate-client.ts';
 import type { Change } from '../keys/range-options.ts';
+import type { QuorateClient } from '../quorate-client.ts';
+import { callListener } from '../transport/call-listener.ts';
 
 /** unstorage's watch callback. */
 export type OnChange = (event: 'update' | 'remove', key: string) => unknown;

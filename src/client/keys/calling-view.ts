@@ -1,12 +1,12 @@
 import { encodeText } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { ConsistencyLevel } from '../../model/consistency-level.ts';
-import { plainKey } from '../../wire/key-form.ts';
+import { plainKey } from '../../wire/key-proto.ts';
 import { outgoingRequest } from '../../wire/outgoing-request.ts';
-import { type OutgoingValue, outgoingValue, type PlainValue } from '../../wire/value-form.ts';
-import type { GetAnswer, KeyEntry, WriteOutcome, Written } from '../transport/answers.ts';
-import type { CallAnswer } from '../routing/attempt.ts';
+import { type OutgoingValue, outgoingValue, type PlainValue } from '../../wire/value-proto.ts';
+import type { CallResponse } from '../routing/call-attempt.ts';
 import type { Calls } from '../routing/calls.ts';
+import type { GetAnswer, KeyEntry, WriteOutcome, Written } from '../transport/responses.ts';
 import {
   checkKey,
   checkOptions,
@@ -143,7 +143,7 @@ export class CallingView<T> implements KeyView<T> {
     key: Key,
     given: PutOptions & Conditions,
     rules: OptionRules,
-    take: (answer: CallAnswer) => Result,
+    take: (answer: CallResponse) => Result,
     value?: OutgoingValue,
   ): Promise<Result> {
     try {
@@ -193,17 +193,17 @@ export class CallingView<T> implements KeyView<T> {
     }
   }
 
-  readonly #takeValue = (answer: CallAnswer): T | undefined => this.#decode(answer.value());
+  readonly #takeValue = (answer: CallResponse): T | undefined => this.#decode(answer.value());
 
-  readonly #takeEntry = (answer: CallAnswer): KeyEntry<T> => {
+  readonly #takeEntry = (answer: CallResponse): KeyEntry<T> => {
     return this.#decodeEntry(answer.entry());
   };
 
-  #takerOf(options: Conditions): (answer: CallAnswer) => Written | WriteOutcome<T> {
+  #takerOf(options: Conditions): (answer: CallResponse) => Written | WriteOutcome<T> {
     return isConditional(options) ? this.#takeOutcome : takeWritten;
   }
 
-  readonly #takeOutcome = (answer: CallAnswer): WriteOutcome<T> => {
+  readonly #takeOutcome = (answer: CallResponse): WriteOutcome<T> => {
     const outcome = answer.outcome();
     if (outcome.applied) return outcome;
     return { applied: false, current: this.#decodeEntry(outcome.current) };
@@ -223,7 +223,7 @@ function noVersion(): QuorateError {
   return QuorateError.invalid('ifVersion', sentence);
 }
 
-function takeWritten(answer: CallAnswer): Written {
+function takeWritten(answer: CallResponse): Written {
   return answer.written();
 }
 

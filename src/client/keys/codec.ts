@@ -1,6 +1,6 @@
 import { types } from 'node:util';
 import { QuorateError } from '../../base/quorate-error.ts';
-import { jsonDepthMax, type PlainValue } from '../../wire/value-form.ts';
+import { jsonDepthMax, type PlainValue } from '../../wire/value-proto.ts';
 
 /**
  * Converts a program's values to stored ones and back. A stored value remembers whether it is text,

@@ -1,6 +1,6 @@
 /** Shims that keep programs written against the first release working. */
 import { QuorateError } from '../../base/quorate-error.ts';
-import type { KeySpelling } from '../../wire/key-form.ts';
+import type { WireKeySpelling } from '../../wire/key-proto.ts';
 
 /**
  * The type of a value read without a type argument. The first release returned `string` and the
@@ -40,9 +40,9 @@ export interface DeprecatedConnectOptions {
 
 /** Applies the `numberKeys` option to a key. @throws QuorateError INVALID_KEY */
 export function encodeNumberKey(
-  key: KeySpelling,
+  key: WireKeySpelling,
   { numberKeys }: DeprecatedConnectOptions,
-): KeySpelling {
+): WireKeySpelling {
   if (numberKeys !== 'byte' || typeof key !== 'number') return key;
   if (Number.isInteger(key) && key >= 0 && key <= 255) return Uint8Array.of(key);
   const message = `key is ${key}: with numberKeys 'byte' it must be an integer from 0 to 255`;

@@ -1,9 +1,9 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { ConsistencyLevel } from '../../model/consistency-level.ts';
 import { outgoingRequest } from '../../wire/outgoing-request.ts';
-import type { Sum } from '../transport/answers.ts';
-import type { CallAnswer } from '../routing/attempt.ts';
+import type { CallResponse } from '../routing/call-attempt.ts';
 import type { Calls } from '../routing/calls.ts';
+import type { Sum } from '../transport/responses.ts';
 import { checkKey, checkOptions, incrementOptions } from './checked-arguments.ts';
 import { type DeprecatedConnectOptions, encodeNumberKey } from './deprecated.ts';
 import type { Key, PutOptions } from './key-view.ts';
@@ -38,7 +38,7 @@ export async function increment(
   return calls.make(outgoing, timeoutMs, signal, sumOf);
 }
 
-function sumOf(answer: CallAnswer): Sum {
+function sumOf(answer: CallResponse): Sum {
   const { value, version, expireTimeMs, explanation } = answer.entry();
   const text = value?.kind === 'text' ? value.text : '';
   const sum = Number(text);

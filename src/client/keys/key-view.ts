@@ -1,8 +1,8 @@
 import type { ConsistencyLevel } from '../../model/consistency-level.ts';
-import type { KeySpelling } from '../../wire/key-form.ts';
+import type { WireKeySpelling } from '../../wire/key-proto.ts';
 import type { RequestOptions } from '../../wire/outgoing-request.ts';
-import type { KeyEntry, WriteOutcome, Written } from '../transport/answers.ts';
 import type { Credentials } from '../transport/credentials.ts';
+import type { KeyEntry, WriteOutcome, Written } from '../transport/responses.ts';
 import type { DeprecatedConnectOptions } from './deprecated.ts';
 import type {
   Change,
@@ -16,7 +16,7 @@ import type {
 } from './range-options.ts';
 
 /** Text, which stands for its UTF-8 bytes, or bytes. A whole number is its text: 7 and `'7'` are one key. */
-export type Key = KeySpelling;
+export type Key = WireKeySpelling;
 
 /** Unconditional access to single keys. Depend on this type where tests substitute a fake. */
 export interface BasicKeyView<T> {

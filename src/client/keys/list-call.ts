@@ -4,7 +4,7 @@ import type {
   ListResponse,
 } from '../../../generated/quorate/v1/key_value.ts';
 import type { ConsistencyLevel } from '../../model/consistency-level.ts';
-import { levelFromWire } from '../../wire/level-form.ts';
+import { levelFromWire } from '../../wire/level-proto.ts';
 import type { LongCall, Streams } from '../routing/long-call.ts';
 
 /** A list, and how far it has come. */

@@ -3,8 +3,8 @@ import { decodeText } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Random } from '../../runtime/random.ts';
-import { callListener } from '../transport/call-listener.ts';
 import { pause, restMs } from '../routing/backoff.ts';
+import { callListener } from '../transport/call-listener.ts';
 import type { Change, ListedEntry } from './range-options.ts';
 
 /** What a mirror is made of. */

@@ -1,4 +1,4 @@
-import type { KeyEntry } from '../transport/answers.ts';
+import type { KeyEntry } from '../transport/responses.ts';
 
 /** What a list or a watch is asked for, and what it tells. */
 

@@ -4,8 +4,8 @@ import { asBuffer, compareBytes, encodeText } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { ConsistencyLevel } from '../../model/consistency-level.ts';
 import { rangeOfPrefix } from '../../model/key-range.ts';
-import { plainKey } from '../../wire/key-form.ts';
-import { levelToWire } from '../../wire/level-form.ts';
+import { plainKey } from '../../wire/key-proto.ts';
+import { levelToWire } from '../../wire/level-proto.ts';
 import type { ListRange, Spelling, WatchRange } from './range-options.ts';
 
 /** The request of a list. */

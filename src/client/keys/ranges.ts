@@ -2,9 +2,9 @@
 import type { KeyValue } from '../../../generated/quorate/v1/key_value.ts';
 import type { QuorateError } from '../../base/quorate-error.ts';
 import type { ConsistencyLevel } from '../../model/consistency-level.ts';
-import type { PlainValue } from '../../wire/value-form.ts';
-import { listedAnswer } from '../transport/answers.ts';
+import type { PlainValue } from '../../wire/value-proto.ts';
 import type { Calls } from '../routing/calls.ts';
+import { listedAnswer } from '../transport/responses.ts';
 import {
   checkOptions,
   checkRange,

@@ -1,8 +1,8 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Random } from '../../runtime/random.ts';
-import type { KeyEntry, Written } from '../transport/answers.ts';
 import { pause } from '../routing/backoff.ts';
+import type { KeyEntry, Written } from '../transport/responses.ts';
 import type { Key, KeyView, PutOptions } from './key-view.ts';
 
 /**

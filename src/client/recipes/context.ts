@@ -1,9 +1,9 @@
 import type { Clock } from '../../runtime/clock.ts';
 import type { Random } from '../../runtime/random.ts';
-import type { KeyEntry, WriteOutcome } from '../transport/answers.ts';
 import type { CallOptions, PutCondition } from '../keys/key-view.ts';
 import type { Change, WatchOptions } from '../keys/range-options.ts';
 import type { OpenWork } from '../routing/open-work.ts';
+import type { KeyEntry, WriteOutcome } from '../transport/responses.ts';
 
 /** What the recipes are made of: keys with conditions, time and chance. */
 export interface RecipeContext {

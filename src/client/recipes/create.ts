@@ -1,7 +1,7 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import { drawId } from '../../runtime/random.ts';
-import type { KeyEntry } from '../transport/answers.ts';
 import { pause, restMs } from '../routing/backoff.ts';
+import type { KeyEntry } from '../transport/responses.ts';
 import { type HeldValue, isHeldBy, type RecipeContext } from './context.ts';
 
 /** Whether a key was created, or what is there instead. */

@@ -1,8 +1,8 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { Timer } from '../../runtime/clock.ts';
-import type { WriteOutcome } from '../transport/answers.ts';
-import { abortWith } from '../transport/on-abort.ts';
 import { pause, restMs } from '../routing/backoff.ts';
+import { abortWith } from '../transport/on-abort.ts';
+import type { WriteOutcome } from '../transport/responses.ts';
 import { type HeldValue, isHeldBy, type RecipeContext } from './context.ts';
 import type { Creation } from './create.ts';
 

@@ -1,5 +1,5 @@
 import { QuorateError } from '../../base/quorate-error.ts';
-import type { KeyEntry, WriteOutcome } from '../transport/answers.ts';
+import type { KeyEntry, WriteOutcome } from '../transport/responses.ts';
 import type { RecipeContext } from './context.ts';
 
 interface Ticket {

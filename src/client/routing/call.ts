@@ -4,11 +4,11 @@ import type { Deadline, Deadlines } from '../../runtime/deadlines.ts';
 import type { Random } from '../../runtime/random.ts';
 import type { OutgoingRequest } from '../../wire/outgoing-request.ts';
 import { onAbort } from '../transport/on-abort.ts';
-import type { Attempt, CallAnswer, Failure, OpenCall } from './attempt.ts';
+import type { CallAttempt, CallResponse, Failure, OpenCall } from './call-attempt.ts';
 import type { CallTrace } from './call-trace.ts';
 import type { ClusterLinks } from './cluster-links.ts';
-import type { Latencies } from './latencies.ts';
 import type { NodeLink } from './node-link.ts';
+import type { RecentLatencies } from './recent-latencies.ts';
 import { repeated, withName } from './repeatable-write.ts';
 import { backoffMs, type RetryBudget, speaksAgainstNode, verdictOf } from './retry-policy.ts';
 import type { SlowReads } from './slow-reads.ts';
@@ -21,7 +21,7 @@ export interface CallSurroundings {
   readonly deadlines: Deadlines<OpenCall>;
   /** Tells reads that they are slow; `undefined` without hedging. */
   readonly slowReads: SlowReads | undefined;
-  readonly latencies: Latencies;
+  readonly latencies: RecentLatencies;
   readonly budget: RetryBudget;
   /** Calls that no node can take now. */
   readonly waiting: Set<OpenCall>;
@@ -38,7 +38,7 @@ export interface CallInit<Result> {
   readonly signal: AbortSignal | undefined;
   readonly trace?: CallTrace | undefined;
   /** Takes the result out of the answer. */
-  readonly take: (answer: CallAnswer) => Result;
+  readonly take: (answer: CallResponse) => Result;
   readonly resolve: (result: Result) => void;
   readonly reject: (error: QuorateError) => void;
 }
@@ -49,10 +49,10 @@ export interface CallInit<Result> {
  * read gets a second attempt at another node, a write never does. `repeatable-write.ts` knows the writes
  * that may be sent again although they may have been applied.
  */
-export class Call<Result> implements Attempt, OpenCall {
+export class Call<Result> implements CallAttempt, OpenCall {
   outgoing: OutgoingRequest;
   readonly deadlineMs: number;
-  state: Attempt['state'] = 'queued';
+  state: CallAttempt['state'] = 'queued';
   id = 0;
   queuedAtMs = 0;
   sentAtMs = 0;
@@ -113,7 +113,7 @@ export class Call<Result> implements Attempt, OpenCall {
       id: 0,
       queuedAtMs: 0,
       sentAtMs: 0,
-      onAnswer: (answer) => {
+      onResponse: (answer) => {
         this.#init.trace?.setAddress(link.address);
         this.#done(answer, second.sentAtMs);
       },
@@ -133,7 +133,7 @@ export class Call<Result> implements Attempt, OpenCall {
     this.#fail(this.#tooLate());
   }
 
-  onAnswer(answer: CallAnswer): void {
+  onResponse(answer: CallResponse): void {
     this.#done(answer, this.sentAtMs);
   }
 
@@ -192,7 +192,7 @@ export class Call<Result> implements Attempt, OpenCall {
     link.send(this, nowMs);
   }
 
-  #done(answer: CallAnswer, sentAtMs: number): void {
+  #done(answer: CallResponse, sentAtMs: number): void {
     if (this.#isOver) return;
     const { budget, latencies } = this.#around;
     budget.deposit();
@@ -305,6 +305,6 @@ export class Call<Result> implements Attempt, OpenCall {
 const noLinks: readonly NodeLink[] = [];
 
 /** A second try of a slow read, at another node, while the first is still open. */
-interface SecondAttempt extends Attempt {
+interface SecondAttempt extends CallAttempt {
   readonly link: NodeLink;
 }

@@ -3,13 +3,13 @@ import type { Clock } from '../../runtime/clock.ts';
 import { Deadlines } from '../../runtime/deadlines.ts';
 import type { Random } from '../../runtime/random.ts';
 import type { OutgoingRequest } from '../../wire/outgoing-request.ts';
-import { clientClosed } from './open-work.ts';
-import type { CallAnswer } from './attempt.ts';
 import { Call, type CallSurroundings } from './call.ts';
+import type { CallResponse } from './call-attempt.ts';
 import { CallTrace } from './call-trace.ts';
 import { ClusterLinks, type ClusterLinksComponents } from './cluster-links.ts';
-import { Latencies } from './latencies.ts';
 import { follow, type LongCall, type LongCallSurroundings } from './long-call.ts';
+import { clientClosed } from './open-work.ts';
+import { RecentLatencies } from './recent-latencies.ts';
 import { RetryBudget } from './retry-policy.ts';
 import { SlowReads } from './slow-reads.ts';
 
@@ -49,7 +49,7 @@ export class Calls {
     const { clusterId, coordinator, isPipelining, isHedging } = init;
     this.clock = clock;
     this.random = random;
-    const latencies = new Latencies();
+    const latencies = new RecentLatencies();
     const onUp = () => this.#onUp();
     this.#links = new ClusterLinks(components, { clusterId, coordinator, isPipelining, onUp });
     this.#around = {
@@ -93,7 +93,7 @@ export class Calls {
     outgoing: OutgoingRequest,
     timeoutMs: number,
     signal: AbortSignal | undefined,
-    take: (answer: CallAnswer) => Result,
+    take: (answer: CallResponse) => Result,
   ): Promise<Result> {
     const trace = CallTrace.start(this.clock, outgoing.kind, outgoing.level);
     const result = new Promise<Result>((resolve, reject) => {

@@ -1,8 +1,8 @@
 import { formatHostPort } from '../../model/node-address.ts';
 import type { Ring } from '../../model/ring.ts';
 import type { Timer } from '../../runtime/clock.ts';
-import type { ClusterAnswer } from '../transport/answers.ts';
-import type { Attempt } from './attempt.ts';
+import type { ClusterAnswer } from '../transport/responses.ts';
+import type { CallAttempt } from './call-attempt.ts';
 import { ClusterPin } from './cluster-pin.ts';
 import { cheapestLink } from './link-choice.ts';
 import { NodeLink, type NodeLinkComponents } from './node-link.ts';
@@ -79,7 +79,7 @@ export class ClusterLinks {
    * @returns a node that is too busy only if all are; `undefined` if none is left.
    */
   choose(
-    { outgoing, deadlineMs }: Pick<Attempt, 'outgoing' | 'deadlineMs'>,
+    { outgoing, deadlineMs }: Pick<CallAttempt, 'outgoing' | 'deadlineMs'>,
     avoided: readonly NodeLink[],
     nowMs: number,
   ): NodeLink | undefined {

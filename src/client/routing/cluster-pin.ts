@@ -1,5 +1,5 @@
 import { QuorateError } from '../../base/quorate-error.ts';
-import type { ClusterAnswer } from '../transport/answers.ts';
+import type { ClusterAnswer } from '../transport/responses.ts';
 
 /**
  * Keeps a client on one cluster when an address is reassigned to a node of another. Every

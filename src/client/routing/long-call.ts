@@ -2,8 +2,8 @@ import { QuorateError } from '../../base/quorate-error.ts';
 import type { Clock, Timer } from '../../runtime/clock.ts';
 import type { Random } from '../../runtime/random.ts';
 import { abortWith } from '../transport/on-abort.ts';
-import type { Connection } from './attempt.ts';
 import { pause, restMs } from './backoff.ts';
+import type { Connection } from './call-attempt.ts';
 import { CallTrace, type TracedCall } from './call-trace.ts';
 import type { ClusterLinks } from './cluster-links.ts';
 import type { NodeLink } from './node-link.ts';
@@ -99,7 +99,7 @@ async function* throughOne<Answer, Item>(
   call: LongCall<Answer, Item>,
   node: Streams,
   signal: AbortSignal,
-  onAnswer: () => void,
+  onResponse: () => void,
 ): AsyncGenerator<Item, boolean> {
   const letGo = new AbortController();
   let timer: Timer | undefined;
@@ -110,7 +110,7 @@ async function* throughOne<Answer, Item>(
   signal.addEventListener('abort', end);
   try {
     for await (const answer of call.ask(node, letGo.signal)) {
-      onAnswer();
+      onResponse();
       timer = clock.schedule(heldMsMax, end);
       for (const item of call.take(answer)) {
         yield item;

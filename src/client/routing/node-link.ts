@@ -2,10 +2,10 @@ import { QuorateError } from '../../base/quorate-error.ts';
 import { formatHostPort } from '../../model/node-address.ts';
 import type { Timer } from '../../runtime/clock.ts';
 import type { Random } from '../../runtime/random.ts';
-import type { ClusterAnswer } from '../transport/answers.ts';
-import type { Attempt, Connection, Sender } from './attempt.ts';
+import type { ClusterAnswer } from '../transport/responses.ts';
 import { Backlog } from './backlog.ts';
-import { FreezeWatch } from './freeze-watch.ts';
+import type { CallAttempt, Connection, Sender } from './call-attempt.ts';
+import { FailureDetector } from './failure-detector.ts';
 import { NodeScore } from './node-score.ts';
 import { PipelineSender } from './pipeline-sender.ts';
 import { StreamPool } from './stream-pool.ts';
@@ -50,7 +50,7 @@ export class NodeLink {
   #rebalanceAtMs = Number.POSITIVE_INFINITY;
   #backlog = new Backlog(0);
   #timer: Timer | undefined;
-  #freezeWatch: FreezeWatch | undefined;
+  #freezeWatch: FailureDetector | undefined;
   #failures = 0;
   #problem: QuorateError | undefined;
   #isClosed = false;
@@ -110,7 +110,7 @@ export class NodeLink {
   }
 
   /** Sends a call; only while {@link isUp}. */
-  send(attempt: Attempt, nowMs: number): void {
+  send(attempt: CallAttempt, nowMs: number): void {
     // A frozen node owes answers also when all its callers have given up.
     if (this.#toDo === 0) {
       this.score.heard(nowMs);
@@ -122,7 +122,7 @@ export class NodeLink {
   }
 
   /** The caller has given up. */
-  forget(attempt: Attempt): void {
+  forget(attempt: CallAttempt): void {
     this.#sender?.forget(attempt);
     attempt.state = 'over';
     this.#backlog.givenUp(this.#components.clock.monotonicMs() - attempt.queuedAtMs);
@@ -187,7 +187,7 @@ export class NodeLink {
       clock,
       connection,
       onLatency: (ms: number) => this.score.answered(ms, clock.monotonicMs()),
-      onAnswers: (answers: number, waitedMs: number | undefined) => {
+      onResponses: (answers: number, waitedMs: number | undefined) => {
         this.#freezeWatch?.heard();
         this.score.heard(clock.monotonicMs());
         backlog.answered(answers, waitedMs, this.#toDo, clock.monotonicMs());
@@ -195,7 +195,7 @@ export class NodeLink {
       onEnd: (error: QuorateError) => this.#onFailed(error),
     };
     this.#sender = this.#init.isPipelining ? new PipelineSender(init) : new UnarySender(init);
-    this.#freezeWatch = new FreezeWatch({
+    this.#freezeWatch = new FailureDetector({
       clock,
       patienceMs: () => this.score.patienceMs,
       silentSinceMs: () => (this.#toDo === 0 ? undefined : this.score.silentSinceMs),

@@ -1,11 +1,11 @@
 import { QuorateError } from '../../base/quorate-error.ts';
-import { PipelineAnswerReader } from '../../wire/pipeline-answer-codec.ts';
 import { PipelineMessageWriter } from '../../wire/pipeline-call-codec.ts';
-import type { PlainValue } from '../../wire/value-form.ts';
-import type { GetAnswer, WriteOutcome, Written } from '../transport/answers.ts';
-import { getAnswer, outcomeAnswer, sumAnswer, writeAnswer } from '../transport/answers.ts';
+import { PipelineResponseReader } from '../../wire/pipeline-response-codec.ts';
+import type { PlainValue } from '../../wire/value-proto.ts';
 import type { PipelineStream } from '../transport/pipeline-stream.ts';
-import type { Attempt, CallAnswer, Sender, SenderInit } from './attempt.ts';
+import type { GetAnswer, WriteOutcome, Written } from '../transport/responses.ts';
+import { getAnswer, outcomeAnswer, sumAnswer, writeAnswer } from '../transport/responses.ts';
+import type { CallAttempt, CallResponse, Sender, SenderInit } from './call-attempt.ts';
 import { InFlightWindow } from './in-flight-window.ts';
 
 /** How many calls that were sent may stay in the queue before it is trimmed. */
@@ -26,9 +26,9 @@ export class PipelineSender implements Sender {
   readonly #writer = new PipelineMessageWriter();
   readonly #window = new InFlightWindow();
   /** Calls to send; those before `#next` were sent already. */
-  #queue: Attempt[] = [];
+  #queue: CallAttempt[] = [];
   #next = 0;
-  readonly #open = new Map<number, Attempt>();
+  readonly #open = new Map<number, CallAttempt>();
   #givenUp = 0;
   #lastId = 0;
   #isFlushing = false;
@@ -57,11 +57,11 @@ export class PipelineSender implements Sender {
     return this.#givenUp;
   }
 
-  get unanswered(): Iterable<Attempt> {
+  get unanswered(): Iterable<CallAttempt> {
     return this.#open.values();
   }
 
-  send(attempt: Attempt): void {
+  send(attempt: CallAttempt): void {
     this.#queue.push(attempt);
     if (this.#isFlushing || this.#isBlocked) return;
     this.#isFlushing = true;
@@ -72,7 +72,7 @@ export class PipelineSender implements Sender {
     });
   }
 
-  forget(attempt: Attempt): void {
+  forget(attempt: CallAttempt): void {
     // It takes up room at the node until the node has answered.
     if (attempt.state === 'sent' && this.#open.delete(attempt.id)) this.#givenUp++;
     attempt.state = 'over';
@@ -110,7 +110,7 @@ export class PipelineSender implements Sender {
    * calls wait here until shortly before their deadlines. Sending them then would keep the node busy
    * for nothing. `backlog.ts` refuses others before they get here.
    */
-  #isTooLate(attempt: Attempt, nowMs: number): boolean {
+  #isTooLate(attempt: CallAttempt, nowMs: number): boolean {
     return attempt.deadlineMs <= nowMs + (this.#isBacklogged ? this.#window.answerMs : 0);
   }
 
@@ -120,7 +120,7 @@ export class PipelineSender implements Sender {
     this.#next = 0;
   }
 
-  #write(attempt: Attempt, nowMs: number): void {
+  #write(attempt: CallAttempt, nowMs: number): void {
     do this.#lastId = (this.#lastId + 1) >>> 0;
     while (this.#open.has(this.#lastId));
     attempt.id = this.#lastId;
@@ -132,7 +132,7 @@ export class PipelineSender implements Sender {
 
   #onMessage(message: Buffer): void {
     if (this.#isOver) return;
-    const reader = new PipelineAnswerReader(message);
+    const reader = new PipelineResponseReader(message);
     const answer = new PipelinedAnswer(reader, this.#init.clock.monotonicMs());
     let answers = 0;
     let waitedMs: number | undefined;
@@ -150,7 +150,7 @@ export class PipelineSender implements Sender {
           waitedMs = answer.atMs - attempt.queuedAtMs;
           this.#onLatency(answer.atMs - attempt.sentAtMs, answer.atMs);
         }
-        if (reader.kind !== 'error') attempt.onAnswer(answer);
+        if (reader.kind !== 'error') attempt.onResponse(answer);
         else {
           const error = reader.error(attempt.outgoing.kind !== 'get');
           attempt.onFailure({ fate: 'refused', error });
@@ -159,7 +159,7 @@ export class PipelineSender implements Sender {
     } catch (error: unknown) {
       this.close(QuorateError.from(error));
     }
-    this.#init.onAnswers(answers, waitedMs);
+    this.#init.onResponses(answers, waitedMs);
     this.#flushRest();
   }
 
@@ -208,11 +208,11 @@ function connectionFailed(cause: QuorateError, mayHaveApplied: boolean): Quorate
 }
 
 /** The answer that a reader is at. */
-class PipelinedAnswer implements CallAnswer {
+class PipelinedAnswer implements CallResponse {
   readonly atMs: number;
-  readonly #reader: PipelineAnswerReader;
+  readonly #reader: PipelineResponseReader;
 
-  constructor(reader: PipelineAnswerReader, atMs: number) {
+  constructor(reader: PipelineResponseReader, atMs: number) {
     this.atMs = atMs;
     this.#reader = reader;
   }

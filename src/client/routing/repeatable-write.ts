@@ -11,7 +11,7 @@ import { formatAttempt, unheardAttempt } from '../../model/attempt.ts';
 import { parseVersion } from '../../model/version.ts';
 import type { Random } from '../../runtime/random.ts';
 import type { OutgoingConditional, OutgoingRequest } from '../../wire/outgoing-request.ts';
-import type { Failure } from './attempt.ts';
+import type { Failure } from './call-attempt.ts';
 
 /** The same request, with a name if it may have to be repeated without an `attempt`. */
 export function withName(outgoing: OutgoingRequest, random: Random): OutgoingRequest {

@@ -1,7 +1,7 @@
 import type { QuorateErrorCode } from '../../base/quorate-error.ts';
 import type { ConsistencyLevel } from '../../model/consistency-level.ts';
 import type { Random } from '../../runtime/random.ts';
-import type { Failure } from './attempt.ts';
+import type { Failure } from './call-attempt.ts';
 
 /**
  * What to do with a call whose attempt failed. `final`: fail it. `elsewhere`: the problem is this node,

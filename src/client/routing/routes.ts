@@ -1,7 +1,7 @@
 import { partitionerNamed, partitionerNames, tokenCount } from '../../model/partitioner.ts';
 import { type HeldRange, Ring } from '../../model/ring.ts';
-import type { PlainKey } from '../../wire/key-form.ts';
-import type { ClusterAnswer } from '../transport/answers.ts';
+import type { PlainKey } from '../../wire/key-proto.ts';
+import type { ClusterAnswer } from '../transport/responses.ts';
 import type { NodeLink } from './node-link.ts';
 
 /**

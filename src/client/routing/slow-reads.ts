@@ -1,6 +1,6 @@
 import type { Clock } from '../../runtime/clock.ts';
-import type { OpenCall } from './attempt.ts';
-import type { Latencies } from './latencies.ts';
+import type { OpenCall } from './call-attempt.ts';
+import type { RecentLatencies } from './recent-latencies.ts';
 
 /**
  * Tells a read that it is slow once 95 % of all reads would have been answered. Most reads have their
@@ -9,11 +9,11 @@ import type { Latencies } from './latencies.ts';
  */
 export class SlowReads {
   readonly #clock: Clock;
-  readonly #latencies: Latencies;
+  readonly #latencies: RecentLatencies;
   #list: OpenCall[] = [];
   #untilMs = 0;
 
-  constructor(clock: Clock, latencies: Latencies) {
+  constructor(clock: Clock, latencies: RecentLatencies) {
     this.#clock = clock;
     this.#latencies = latencies;
   }

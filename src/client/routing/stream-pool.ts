@@ -1,6 +1,6 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import { abortWith, onAbort } from '../transport/on-abort.ts';
-import type { Connection } from './attempt.ts';
+import type { Connection } from './call-attempt.ts';
 import { type ConnectionComponents, verifyConnection } from './verify-connection.ts';
 
 /** Below the concurrent stream limits of nodes (256) and nginx (128). */

@@ -1,6 +1,12 @@
 import { QuorateError } from '../../base/quorate-error.ts';
-import type { GetAnswer, KeyAnswer, PlainValue, WriteOutcome, Written } from '../transport/answers.ts';
-import type { Attempt, CallAnswer, Sender, SenderInit } from './attempt.ts';
+import type {
+  GetAnswer,
+  KeyAnswer,
+  PlainValue,
+  WriteOutcome,
+  Written,
+} from '../transport/responses.ts';
+import type { CallAttempt, CallResponse, Sender, SenderInit } from './call-attempt.ts';
 
 /** A node sheds uploads once 64 MiB from all its clients are incomplete; stay well below that. */
 const inFlightBytesMax = 8 * 1024 * 1024;
@@ -8,9 +14,9 @@ const inFlightBytesMax = 8 * 1024 * 1024;
 /** Sends each call by itself, for networks whose proxies do not pass streams. Much slower. */
 export class UnarySender implements Sender {
   readonly #init: SenderInit;
-  readonly #open = new Set<Attempt>();
+  readonly #open = new Set<CallAttempt>();
   /** Puts that wait for earlier uploads, in arrival order. */
-  readonly #queued = new Set<Attempt>();
+  readonly #queued = new Set<CallAttempt>();
   #inFlightBytes = 0;
   #givenUp = 0;
   #isOver = false;
@@ -27,11 +33,11 @@ export class UnarySender implements Sender {
     return this.#givenUp;
   }
 
-  get unanswered(): Iterable<Attempt> {
+  get unanswered(): Iterable<CallAttempt> {
     return this.#open;
   }
 
-  send(attempt: Attempt): void {
+  send(attempt: CallAttempt): void {
     const isFull = this.#inFlightBytes >= inFlightBytesMax;
     if (isFull && attempt.outgoing.value !== undefined) this.#queued.add(attempt);
     else this.#start(attempt);
@@ -46,8 +52,8 @@ export class UnarySender implements Sender {
     }
   }
 
-  #start(attempt: Attempt): void {
-    const { clock, connection, onLatency, onAnswers } = this.#init;
+  #start(attempt: CallAttempt): void {
+    const { clock, connection, onLatency, onResponses } = this.#init;
     const nowMs = clock.monotonicMs();
     attempt.state = 'sent';
     attempt.sentAtMs = nowMs;
@@ -62,8 +68,8 @@ export class UnarySender implements Sender {
           if (!this.#take(attempt)) return this.#onUnwanted();
           const atMs = clock.monotonicMs();
           onLatency(atMs - nowMs);
-          onAnswers(1, atMs - nowMs);
-          attempt.onAnswer(answerOf(answer, atMs));
+          onResponses(1, atMs - nowMs);
+          attempt.onResponse(answerOf(answer, atMs));
         },
         (thrown: unknown) => {
           if (this.#take(attempt)) this.#onError(attempt, QuorateError.from(thrown));
@@ -72,7 +78,7 @@ export class UnarySender implements Sender {
       );
   }
 
-  forget(attempt: Attempt): void {
+  forget(attempt: CallAttempt): void {
     this.#queued.delete(attempt);
     if (this.#take(attempt)) this.#givenUp++;
   }
@@ -88,36 +94,36 @@ export class UnarySender implements Sender {
   }
 
   /** @returns whether its caller still waits. */
-  #take(attempt: Attempt): boolean {
+  #take(attempt: CallAttempt): boolean {
     attempt.state = 'over';
     return this.#open.delete(attempt);
   }
 
   #onUnwanted(): void {
     this.#givenUp--;
-    this.#init.onAnswers(1, undefined);
+    this.#init.onResponses(1, undefined);
   }
 
-  #onError(attempt: Attempt, error: QuorateError): void {
+  #onError(attempt: CallAttempt, error: QuorateError): void {
     const isClosed = this.#isOver && error.code === 'CANCELLED';
     const isLost = isClosed || error.code === 'CONNECTION_FAILED';
     if (isLost && !this.#isOver) {
       this.#isOver = true;
       this.#init.onEnd(error);
     }
-    if (!isLost) this.#init.onAnswers(1, undefined);
+    if (!isLost) this.#init.onResponses(1, undefined);
     const fate = error.details['mayHaveApplied'] === false ? 'unsent' : 'lost';
     attempt.onFailure({ fate: isLost ? fate : 'refused', error });
   }
 }
 
-function valueBytes({ outgoing: { value } }: Attempt): number {
+function valueBytes({ outgoing: { value } }: CallAttempt): number {
   if (value === undefined) return 0;
   return 'text' in value ? Buffer.byteLength(value.text) : value.encoded.length;
 }
 
 /** The answer is of the kind that the call asked for. */
-function answerOf(answer: KeyAnswer, atMs: number): CallAnswer {
+function answerOf(answer: KeyAnswer, atMs: number): CallResponse {
   const entry = () => answer as GetAnswer;
   return {
     atMs,

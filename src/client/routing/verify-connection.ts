@@ -1,7 +1,7 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { Clock } from '../../runtime/clock.ts';
-import type { ClusterAnswer } from '../transport/answers.ts';
-import type { Connection } from './attempt.ts';
+import type { ClusterAnswer } from '../transport/responses.ts';
+import type { Connection } from './call-attempt.ts';
 import type { ClusterPin } from './cluster-pin.ts';
 
 /** Dependencies for opening and verifying connections. */

@@ -1,7 +1,7 @@
 import { QuorateError } from '../../base/quorate-error.ts';
-import { entryFromWire } from '../../wire/entry-form.ts';
+import { entryFromWire } from '../../wire/entry-proto.ts';
 import { checkEncodedJson } from '../../wire/value-size.ts';
-import { type ImportedEntry, importedEntry } from './answers.ts';
+import { type ImportedEntry, importedEntry } from './responses.ts';
 
 /**
  * Applies a node's checks to an entry without a cluster.

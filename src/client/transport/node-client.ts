@@ -13,8 +13,8 @@ import {
   type RingAction,
   type RingWish,
   ringActions,
-} from '../../wire/cluster-form.ts';
-import { type KeySpelling, spellingToWire } from '../../wire/key-form.ts';
+} from '../../wire/cluster-proto.ts';
+import { spellingToWire, type WireKeySpelling } from '../../wire/key-proto.ts';
 import { type Method, methods } from '../../wire/methods.ts';
 import {
   type OutgoingConditional,
@@ -22,7 +22,10 @@ import {
   outgoingRequest,
   type RequestOptions,
 } from '../../wire/outgoing-request.ts';
-import { type OutgoingValue, outgoingValue, type PlainValue } from '../../wire/value-form.ts';
+import { type OutgoingValue, outgoingValue, type PlainValue } from '../../wire/value-proto.ts';
+import { Channel, type ChannelInit } from './channel.ts';
+import { type Credentials, credentialsOf } from './credentials.ts';
+import type { PipelineEvents, PipelineStream } from './pipeline-stream.ts';
 import type {
   ClusterAnswer,
   EntryAnswer,
@@ -34,7 +37,7 @@ import type {
   RingPlanAnswer,
   WriteOutcome,
   Written,
-} from './answers.ts';
+} from './responses.ts';
 import {
   entryAnswer,
   getAnswer,
@@ -43,10 +46,7 @@ import {
   outcomeAnswer,
   sumAnswer,
   writeAnswer,
-} from './answers.ts';
-import { Channel, type ChannelInit } from './channel.ts';
-import { type Credentials, credentialsOf } from './credentials.ts';
-import type { PipelineEvents, PipelineStream } from './pipeline-stream.ts';
+} from './responses.ts';
 
 /**
  * A client of one node. It never sends anything twice; an error says whether a retry is safe.
@@ -58,7 +58,7 @@ export interface NodeClientOptions extends ChannelInit {
   readonly timeoutMs?: number;
 }
 
-export interface CallOptions extends RequestOptions {
+export interface NodeCallOptions extends RequestOptions {
   readonly timeoutMs?: number | undefined;
 }
 
@@ -135,17 +135,17 @@ export class NodeClient {
   }
 
   /** Reads a key. @throws QuorateError */
-  get(key: KeySpelling, options?: CallOptions): Promise<GetAnswer> {
+  get(key: WireKeySpelling, options?: NodeCallOptions): Promise<GetAnswer> {
     return this.#make('get', key, undefined, options);
   }
 
   /** Stores a value. @throws QuorateError; its `mayHaveApplied` tells an uncertain outcome. */
-  async put(key: KeySpelling, value: PlainValue, options?: CallOptions): Promise<Written> {
+  async put(key: WireKeySpelling, value: PlainValue, options?: NodeCallOptions): Promise<Written> {
     return this.#make('put', key, outgoingValue(value), options);
   }
 
   /** Deletes a key. @throws QuorateError; its `mayHaveApplied` tells an uncertain outcome. */
-  delete(key: KeySpelling, options?: CallOptions): Promise<Written> {
+  delete(key: WireKeySpelling, options?: NodeCallOptions): Promise<Written> {
     return this.#make('delete', key, undefined, options);
   }
 
@@ -155,10 +155,10 @@ export class NodeClient {
    * @throws QuorateError as {@link put}
    */
   async putIf(
-    key: KeySpelling,
+    key: WireKeySpelling,
     value: PlainValue,
     version: string | undefined,
-    options?: CallOptions,
+    options?: NodeCallOptions,
   ): Promise<WriteOutcome<PlainValue>> {
     return this.#make('put', key, outgoingValue(value), options, { version });
   }
@@ -169,15 +169,15 @@ export class NodeClient {
    * @throws QuorateError as {@link delete}
    */
   deleteIf(
-    key: KeySpelling,
+    key: WireKeySpelling,
     version: string | undefined,
-    options?: CallOptions,
+    options?: NodeCallOptions,
   ): Promise<WriteOutcome<PlainValue>> {
     return this.#make('delete', key, undefined, options, { version });
   }
 
   /** Adds to a number. @returns the sum. @throws QuorateError as {@link put}, and NOT_A_NUMBER */
-  increment(key: KeySpelling, by: bigint, options?: CallOptions): Promise<GetAnswer> {
+  increment(key: WireKeySpelling, by: bigint, options?: NodeCallOptions): Promise<GetAnswer> {
     return this.#make('increment', key, undefined, options, { by });
   }
 
@@ -209,7 +209,7 @@ export class NodeClient {
   }
 
   /** Says where a key lives. @throws QuorateError */
-  async locate(key: KeySpelling): Promise<LocateAnswer> {
+  async locate(key: WireKeySpelling): Promise<LocateAnswer> {
     const response = await this.#call(methods.locateKey, { keyForm: spellingToWire(key) });
     return { ...response, token: response.token ?? 0 };
   }
@@ -278,7 +278,7 @@ export class NodeClient {
    * @param after starts after this key; with the first one if left out.
    * @throws QuorateError NOT_ENOUGH_REPLICAS and others; the records up to then are good.
    */
-  async *exportEntries(after?: KeySpelling): AsyncIterable<readonly EntryAnswer[]> {
+  async *exportEntries(after?: WireKeySpelling): AsyncIterable<readonly EntryAnswer[]> {
     const keyForm = after === undefined ? undefined : spellingToWire(after);
     const answers = this.#channel.stream(methods.exportEntries, { keyForm });
     for await (const { entries } of answers) yield entries.map(entryAnswer);
@@ -306,9 +306,9 @@ export class NodeClient {
 
   async #make<Answer extends KeyAnswer>(
     kind: OutgoingRequest['kind'],
-    key: KeySpelling,
+    key: WireKeySpelling,
     value: OutgoingValue | undefined,
-    options: CallOptions = {},
+    options: NodeCallOptions = {},
     conditional?: OutgoingConditional,
   ): Promise<Answer> {
     const { consistency } = this.#options;

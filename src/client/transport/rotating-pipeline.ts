@@ -1,7 +1,7 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { Clock, Timer } from '../../runtime/clock.ts';
-import { encodeAnswers, PipelineAnswerReader } from '../../wire/pipeline-answer-codec.ts';
 import { PipelineCallReader, splitCalls } from '../../wire/pipeline-call-codec.ts';
+import { encodeResponses, PipelineResponseReader } from '../../wire/pipeline-response-codec.ts';
 import type { HalfClosableStream, PipelineEvents, PipelineStream } from './pipeline-stream.ts';
 
 interface Segment {
@@ -78,7 +78,7 @@ export class RotatingPipeline implements PipelineStream {
     const onEnd = (error: QuorateError | undefined): void => {
       const isTooLarge = oversizedId !== undefined && /\b413\b/.test(error?.message ?? '');
       if (isTooLarge)
-        onMessage(encodeAnswers([{ id: oversizedId, kind: 'error', error: tooLarge() }]));
+        onMessage(encodeResponses([{ id: oversizedId, kind: 'error', error: tooLarge() }]));
       this.#onEnd(segment, error);
     };
     const segment: Segment = {
@@ -116,7 +116,7 @@ export class RotatingPipeline implements PipelineStream {
 function countResponses(message: Buffer): number {
   let count = 0;
   try {
-    for (const reader = new PipelineAnswerReader(message); reader.next(); ) count++;
+    for (const reader = new PipelineResponseReader(message); reader.next(); ) count++;
   } catch {
     // The sender parses the same message and reports the error.
   }

@@ -1,11 +1,11 @@
 import { QuorateError } from '../../base/quorate-error.ts';
-import { ClusterDirectory, type ClusterListing } from '../../zookeeper/cluster-directory.ts';
-import type { OpenConnection } from '../../zookeeper/connection.ts';
-import { ZookeeperError } from '../../zookeeper/zookeeper-error.ts';
 import { formatHostPort, type NodeAddress } from '../../model/node-address.ts';
 import type { ZookeeperAddress } from '../../model/zookeeper-address.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Random } from '../../runtime/random.ts';
+import { ClusterDirectory, type ClusterListing } from '../../zookeeper/cluster-directory.ts';
+import type { OpenConnection } from '../../zookeeper/connection.ts';
+import { ZookeeperError } from '../../zookeeper/zookeeper-error.ts';
 
 /** Finds the nodes that are registered in ZooKeeper, or says in one sentence why there are none. */
 export interface ZookeeperNodesComponents {

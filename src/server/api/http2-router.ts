@@ -11,11 +11,11 @@ import type { Server } from '@grpc/grpc-js';
 import type { Clock } from '../../runtime/clock.ts';
 import { methods } from '../../wire/methods.ts';
 import type { DirectCalls } from './grpc/direct-calls.ts';
-import type { Passages } from './workers/passages.ts';
 import { normalizeTimeout } from './grpc/grpc-timeout.ts';
 import { Http2Keepalive } from './http2-keepalive.ts';
-import type { Inbox } from './request/inbox.ts';
+import type { RequestQuota } from './request/request-quota.ts';
 import { type PortTls, refuseWithoutTls } from './request/tls-sockets.ts';
+import type { Tunnels } from './workers/tunnels.ts';
 
 export interface Http2RouterComponents {
   readonly clock: Clock;
@@ -25,9 +25,9 @@ export interface Http2RouterComponents {
   /** Handles plain HTTP requests of either version, including those that expect `100-continue`. */
   readonly onRequest: RequestListener;
   /** In a worker process: tunnels to the engine every request that `direct` does not handle. */
-  readonly passages?: Passages;
+  readonly tunnels?: Tunnels;
   /** Memory quota for partly received gRPC messages; unlimited by default. */
-  readonly inbox?: Inbox;
+  readonly requestQuota?: RequestQuota;
   /** Without it, the port accepts only plaintext. */
   readonly tls?: PortTls | undefined;
 }
@@ -49,7 +49,7 @@ const headerBytesMax = 64 * 1024;
  * 415. That server is private to the library; a test fails if an update moves it.
  */
 export function routeHttp2Streams(components: Http2RouterComponents): void {
-  const { clock, direct, onRequest, inbox, tls, passages } = components;
+  const { clock, direct, onRequest, requestQuota, tls, tunnels } = components;
   const { http2Servers } = components.server as unknown as {
     http2Servers: Map<Http2Server, unknown>;
   };
@@ -63,12 +63,14 @@ export function routeHttp2Streams(components: Http2RouterComponents): void {
   const [serveGrpc, servePlain] = server?.listeners('stream') ?? [];
   server?.removeAllListeners('stream');
   const serveOther: StreamListener = (stream, headers, ...rest) => {
-    if (passages !== undefined) return passages.takeStream(stream, headers);
+    if (tunnels !== undefined) return tunnels.takeStream(stream, headers);
     if (!isGrpc(headers)) return void servePlain?.call(server, stream, headers, ...rest);
     serveGrpc?.call(server, stream, headers, ...rest);
     const isStreamed = requestStreamPaths.includes(headers[':path'] ?? '');
     // gRPC clients report this code as RESOURCE_EXHAUSTED.
-    inbox?.watch(stream, isStreamed, () => stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM));
+    requestQuota?.watch(stream, isStreamed, () =>
+      stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM),
+    );
   };
   server?.on('stream', (stream, headers, ...rest) => {
     const { session } = stream;

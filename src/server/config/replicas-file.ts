@@ -9,9 +9,9 @@ import {
   portMax,
 } from '../../model/node-address.ts';
 import { tokenCount } from '../../model/partitioner.ts';
+import { zoneNameProblem } from '../../model/zones.ts';
 import { type ReplicaRow, replicaRows } from './replica-rows.ts';
 import { errorAt, type SourceLine } from './source-line.ts';
-import { zoneNameProblem } from '../../model/zones.ts';
 
 /**
  * The file that lists the nodes, one `name host port [peer-port] [zone=NAME]` per line. Its order is the order of

@@ -1,16 +1,15 @@
-import { JoinedCalls } from '../../base/joined-calls.ts';
 import {
   readBytesInFlightMax,
   requestBytesInFlightMax,
   requestsInFlightMax,
 } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
-import { Turns } from '../../base/turns.ts';
+import { RequestCoalescer } from '../../base/request-coalescer.ts';
+import { Semaphore } from '../../base/semaphore.ts';
 import { type Attempt, formatAttempt } from '../../model/attempt.ts';
 import type { KeyRange } from '../../model/key-range.ts';
 import type { PackedRecord } from '../../model/packed-records.ts';
 import { tokenCount } from '../../model/partitioner.ts';
-import { isMet } from '../protocol/quorum-tally.ts';
 import type { ListQuery } from '../../model/range-request.ts';
 import type {
   ConditionalRequest,
@@ -22,18 +21,19 @@ import type {
 } from '../../model/request.ts';
 import type { Version } from '../../model/version.ts';
 import { unmatchedVersion } from '../../model/version.ts';
-import { raiseAttempt } from '../protocol/version-baseline.ts';
 import { recordBytes } from '../../model/versioned-value.ts';
 import { readClock, sleep } from '../../runtime/clock.ts';
 import { Deadlines } from '../../runtime/deadlines.ts';
+import { isMet } from '../protocol/quorum-tally.ts';
+import { raiseAttempt } from '../protocol/version-baseline.ts';
+import { acceptorsOf } from './cas/acceptor-group.ts';
 import { CasScheduler } from './cas/cas-scheduler.ts';
+import { type ListContext, ListOperation } from './list/list-operation.ts';
 import type { CoordinatorContext, Operation, OperationContext } from './plan/context.ts';
 import { hadExpired, unjudged } from './plan/expiry.ts';
-import { type ListContext, ListOperation } from './list/list-operation.ts';
+import { HedgingDelay } from './plan/hedging-delay.ts';
+import { askingFirst, haveCapacity, planReplicas, type ReplicaPlan } from './plan/replica-plan.ts';
 import { ReadOperation } from './quorum/read-operation.ts';
-import { ReadPatience } from './plan/read-patience.ts';
-import { askingFirst, haveRoom, planReplicas, type ReplicaPlan } from './plan/replica-plan.ts';
-import { votersOf } from './cas/voters.ts';
 import { WriteOperation } from './quorum/write-operation.ts';
 
 const finishTimeoutMs = 5_000;
@@ -71,7 +71,7 @@ export class Coordinator {
     this.#context = {
       ...context,
       deadlines,
-      readPatience: new ReadPatience(),
+      hedgingDelay: new HedgingDelay(),
       counts: { writeBacks: 0, readBytes: 0 },
     };
     this.#cas = new CasScheduler(this.#context, {
@@ -86,8 +86,8 @@ export class Coordinator {
       refusal: () => this.#refusal(),
       openLists: {
         count: 0,
-        reads: new Turns(listsReadingMax),
-        joined: new JoinedCalls(() => sleep(context.clock, joinMsMax)),
+        reads: new Semaphore(listsReadingMax),
+        joined: new RequestCoalescer(() => sleep(context.clock, joinMsMax)),
       },
     };
   }
@@ -124,7 +124,7 @@ export class Coordinator {
     return this.#run(bytes, (resolve, reject) => {
       const plan = askingFirst(this.#plan(request), request.asked);
       requireReplicas(plan, plan.readable);
-      this.#requireRoom(plan, plan.readable, bytes);
+      this.#requireCapacity(plan, plan.readable, bytes);
       const operation = new ReadOperation(this.#context, request, plan, resolve, reject);
       request.onCancel?.(operation.canceller());
       operation.start();
@@ -180,7 +180,7 @@ export class Coordinator {
       const isAsking = plan.isLinearizable && request.version === undefined;
       if (isAsking) requireReplicas(plan, plan.readable);
       requireWritable(plan);
-      this.#requireRoom(plan, plan.writable, bytes);
+      this.#requireCapacity(plan, plan.writable, bytes);
       this.#judgeClock(plan);
       this.#openWrites++;
       const listener = { onResult: resolve, onError: reject, onEnd: this.#onWriteEnd };
@@ -209,7 +209,7 @@ export class Coordinator {
   }
 
   /** Has what was begun for a key, and may be chosen, stored. @returns the version that everybody sees then. */
-  async finishVotes(key: Uint8Array): Promise<Version | undefined> {
+  async completePaxosRound(key: Uint8Array): Promise<Version | undefined> {
     const change = {
       kind: 'write',
       condition: { kind: 'version', version: unmatchedVersion },
@@ -227,10 +227,10 @@ export class Coordinator {
   #planConditional(request: ConditionalRequest): ReplicaPlan {
     const { change } = request;
     const plan = this.#plan(request, change.kind === 'write' && change.value === undefined);
-    const voters = votersOf(plan);
+    const voters = acceptorsOf(plan);
     requireWritable(plan);
     requireReplicas(plan, voters);
-    this.#requireRoom(plan, voters, conditionalBytes(request));
+    this.#requireCapacity(plan, voters, conditionalBytes(request));
     this.#judgeClock(plan);
     return plan;
   }
@@ -299,10 +299,10 @@ export class Coordinator {
     return plan;
   }
 
-  #requireRoom(plan: ReplicaPlan, asked: readonly string[], bytes: number): void {
-    if (haveRoom(this.#context.replicas, plan, asked, bytes)) return;
+  #requireCapacity(plan: ReplicaPlan, asked: readonly string[], bytes: number): void {
+    if (haveCapacity(this.#context.replicas, plan, asked, bytes)) return;
     const { replicas } = this.#context;
-    const withRoom = asked.filter((node) => replicas.clientOf(node).hasRoom(bytes)).length;
+    const withRoom = asked.filter((node) => replicas.clientOf(node).hasCapacity(bytes)).length;
     // `roomy` is the deprecated name of `withRoom`.
     throw QuorateError.overloaded({ required: plan.required, withRoom, roomy: withRoom });
   }

@@ -10,11 +10,12 @@
  * the highest ballot, or "abort" if there is none. An acceptor that has no state for a round
  * abstains, so state can be deleted at any time without affecting safety.
  */
+
+import { askReplica } from '../protocol/ask-replica.ts';
+import type { NodeContext } from '../protocol/node-context.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
 import { type GcVoteRequest, type ReplicaReply, refused } from '../protocol/replica-messages.ts';
-import type { NodeContext } from '../protocol/node-context.ts';
 import type { GcVote, GcVotes } from '../storage/state/gc-votes.ts';
-import { askReplica } from '../protocol/ask-replica.ts';
 
 interface ProposerContext extends NodeContext {
   readonly replicas: ReplicaDirectory;

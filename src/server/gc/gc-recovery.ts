@@ -1,20 +1,20 @@
-import type { ReplicaDirectory } from '../protocol/ports.ts';
-import { FloorClocks } from '../protocol/floor-clocks.ts';
 import type { Token } from '../../model/partitioner.ts';
 import type { RingKeeper } from '../../model/ring.ts';
 import { TokenSet } from '../../model/token-set.ts';
+import { Pause } from '../process/pause.ts';
+import { askReplica } from '../protocol/ask-replica.ts';
+import { GcThresholds } from '../protocol/gc-thresholds.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
+import type { ReplicaDirectory } from '../protocol/ports.ts';
+import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
 import type { GcVote, GcVotes } from '../storage/state/gc-votes.ts';
 import { StorageError } from '../storage/tables/storage-error.ts';
-import type { TokenFloors } from '../storage/state/token-floors.ts';
-import { askReplica } from '../protocol/ask-replica.ts';
 import { recoverOutcome } from './gc-consensus.ts';
-import { Pause } from '../process/pause.ts';
 
 /** Dependencies of {@link GcRecovery}. */
 export interface GcRecoveryContext extends NodeContext {
   readonly ring: RingKeeper;
-  readonly floors: TokenFloors;
+  readonly floors: GcThresholdStore;
   readonly gcVotes: GcVotes;
   readonly replicas: ReplicaDirectory;
   readonly arrivals: { isWhole(token: Token): boolean };
@@ -116,11 +116,13 @@ export class GcRecovery {
     )
       return;
     const theirTokens = TokenSet.fromBytes(complete.tokens);
-    const theirClosed = FloorClocks.fromBytes(closed.floors);
-    const theirThresholds = FloorClocks.fromBytes(raised.floors);
+    const theirClosed = GcThresholds.fromBytes(closed.floors);
+    const theirThresholds = GcThresholds.fromBytes(raised.floors);
     const tokens = shared.filter(
       (token) =>
-        theirTokens.has(token) && this.#isClosed(token) && floors.sealOf(token) === seals.of(token),
+        theirTokens.has(token) &&
+        this.#isClosed(token) &&
+        floors.closedTimestampOf(token) === seals.of(token),
     );
     await Promise.all([
       this.#apply(
@@ -129,7 +131,7 @@ export class GcRecovery {
       ),
       this.#apply(
         'abort',
-        tokens.filter((token) => theirClosed.of(token) === floors.floorOf(token)),
+        tokens.filter((token) => theirClosed.of(token) === floors.gcThresholdOf(token)),
       ),
     ]);
   }
@@ -152,19 +154,22 @@ export class GcRecovery {
   async #apply(outcome: 'commit' | 'abort', tokens: readonly Token[]): Promise<void> {
     const { floors, logger } = this.#context;
     if (tokens.length === 0) return;
-    if (outcome === 'commit') await floors.raise(tokens, (token) => floors.sealOf(token));
+    if (outcome === 'commit')
+      await floors.raise(tokens, (token) => floors.closedTimestampOf(token));
     else await floors.seal(tokens, (token) => floors.newest.of(token));
     logger.info('interrupted tombstone GC round resolved', { outcome, tokens: tokens.length });
   }
 
   #undecided({ tokens, threshold }: GcVote): readonly Token[] {
     const { floors } = this.#context;
-    return tokens.filter((token) => this.#isClosed(token) && floors.sealOf(token) === threshold);
+    return tokens.filter(
+      (token) => this.#isClosed(token) && floors.closedTimestampOf(token) === threshold,
+    );
   }
 
   #isClosed(token: Token): boolean {
     const { arrivals, floors } = this.#context;
-    return floors.sealOf(token) > floors.floorOf(token) && arrivals.isWhole(token);
+    return floors.closedTimestampOf(token) > floors.gcThresholdOf(token) && arrivals.isWhole(token);
   }
 
   #held(): readonly Token[] {

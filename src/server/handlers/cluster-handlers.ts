@@ -15,32 +15,32 @@ import {
   type RebuildProgress,
   type RingChange,
 } from '../../../generated/quorate/v1/cluster.ts';
-import type { Handlers } from '../api/request/engine.ts';
 import { keyAfter } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
-import type { LinkSet } from '../peers/link-set.ts';
-import type { Membership, MembershipView } from '../membership/membership.ts';
-import type { Coordinator } from '../coordinator/coordinator.ts';
-import type { Watches } from '../watch/watches.ts';
-import type { DailyComparison } from '../repair/daily-comparison.ts';
-import type { Rebuild } from '../repair/rebuild.ts';
-import type { Scrubber } from '../repair/scrubber.ts';
-import type { ClockMonitor } from '../protocol/clock-monitor.ts';
 import type { NodeAddress } from '../../model/node-address.ts';
 import type { RepairMode } from '../../model/repair-mode.ts';
-import { isTurnedBack, tokensLeft, tokensMoving } from '../ring/ring-change.ts';
 import { zoneTolerance } from '../../model/zone-tolerance.ts';
-import type { DebtLedger } from '../hinted-handoff/debt-ledger.ts';
-import type { Storage } from '../storage/records/storage.ts';
-import { entryToWire, firstMessageOf } from '../../wire/entry-form.ts';
+import { entryToWire, firstMessageOf } from '../../wire/entry-proto.ts';
 import { enumWords } from '../../wire/enum-words.ts';
-import { roundMs } from '../../wire/explanation-form.ts';
-import { keyFromWire, withNumberKey } from '../../wire/key-form.ts';
-import { durationToWire, timestampToWire } from '../../wire/version-form.ts';
+import { roundMs } from '../../wire/explanation-proto.ts';
+import { keyFromWire, withNumberKey } from '../../wire/key-proto.ts';
+import { durationToWire, timestampToWire } from '../../wire/version-proto.ts';
+import type { Handlers } from '../api/request/engine.ts';
+import type { Coordinator } from '../coordinator/coordinator.ts';
+import type { RepairBacklog } from '../hinted-handoff/repair-backlog.ts';
+import type { Membership, MembershipView } from '../membership/membership.ts';
+import type { LinkSet } from '../peers/link-set.ts';
+import type { ClockMonitor } from '../protocol/clock-monitor.ts';
+import type { AntiEntropy } from '../repair/anti-entropy.ts';
+import type { Rebuild } from '../repair/rebuild.ts';
+import type { Scrubber } from '../repair/scrubber.ts';
+import { isTurnedBack, tokensLeft, tokensMoving } from '../ring/ring-change.ts';
+import type { Storage } from '../storage/records/storage.ts';
+import type { Watches } from '../watch/watches.ts';
 import type { AddressBook } from './address-book.ts';
-import type { HealthMonitor } from './health-monitor.ts';
-import { knownDebt } from './debts.ts';
+import { knownBacklog } from './backlogs.ts';
 import { exportEntries } from './export-handler.ts';
+import type { HealthMonitor } from './health-monitor.ts';
 import { type ImportComponents, importEntries } from './import-handler.ts';
 import { obstaclesOf, type RingComponents, ringHandlers } from './ring-handlers.ts';
 import { type SnapshotWriter, snapshot } from './snapshot-handler.ts';
@@ -52,11 +52,11 @@ export interface ClusterComponents extends RingComponents {
   readonly coordinator: Coordinator;
   readonly healthMonitor: HealthMonitor;
   readonly hybridClock: ImportComponents['hybridClock'];
-  readonly ledger: DebtLedger;
+  readonly ledger: RepairBacklog;
   readonly membership: Membership;
   readonly rebuild: Pick<Rebuild, 'status'> | undefined;
   readonly scrubber: Pick<Scrubber, 'lastPassMs'>;
-  readonly dailyComparison: Pick<DailyComparison, 'lastMs'>;
+  readonly antiEntropy: Pick<AntiEntropy, 'lastMs'>;
   readonly snapshots: SnapshotWriter | undefined;
   readonly storage: Storage;
   readonly watches: Watches;
@@ -137,7 +137,7 @@ function describe(components: ClusterComponents, options: ClusterOptions): Descr
     rebuild: rebuildToWire(components.rebuild),
     damagedKeys: BigInt(storage.damagedKeys().length),
     lastScrubTime: timestampToWire(components.scrubber.lastPassMs),
-    lastComparisonTime: timestampToWire(components.dailyComparison.lastMs),
+    lastComparisonTime: timestampToWire(components.antiEntropy.lastMs),
     warnings: [...options.warnings(), ...components.healthMonitor.warnings()],
     ringChange: ringChangeToWire(components),
   };
@@ -176,7 +176,7 @@ function describeNode(
   const link = links.linkTo(name);
   const entries = name === node ? storage.entryCount() : link?.news?.entries;
   const incarnation = view.incarnations.get(name);
-  const debt = knownDebt({ ledger, links, ring }, name, entries ?? storage.entryCount());
+  const debt = knownBacklog({ ledger, links, ring }, name, entries ?? storage.entryCount());
   return {
     name,
     host,
@@ -192,7 +192,7 @@ function describeNode(
     clockAheadMilliseconds: roundMs(clockMonitor.aheadMs(name)),
     problem: link?.problem ?? '',
     registered: view.registered?.has(name),
-    ...links.standingOf(name),
+    ...links.replicaStatusOf(name),
     entries: entries === undefined ? undefined : BigInt(entries),
     missedWrites: BigInt(debt.missedWrites),
     mayLack: BigInt(debt.mayLack),

@@ -3,10 +3,10 @@ import type {
   ExportEntriesResponse,
 } from '../../../generated/quorate/v1/cluster.ts';
 import { keyAfter } from '../../base/bytes.ts';
-import type { Coordinator } from '../coordinator/coordinator.ts';
 import type { RingView } from '../../model/ring.ts';
-import { entryToWire, firstMessageOf } from '../../wire/entry-form.ts';
-import { keyFromWire } from '../../wire/key-form.ts';
+import { entryToWire, firstMessageOf } from '../../wire/entry-proto.ts';
+import { keyFromWire } from '../../wire/key-proto.ts';
+import type { Coordinator } from '../coordinator/coordinator.ts';
 
 interface ExportComponents {
   readonly coordinator: Coordinator;

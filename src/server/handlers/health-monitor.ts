@@ -1,21 +1,21 @@
 import { QuorateError, type QuorateErrorCode } from '../../base/quorate-error.ts';
-import type { LinkSet } from '../peers/link-set.ts';
-import { quorumsOf } from '../coordinator/plan/replica-plan.ts';
-import type { ClockMonitor } from '../protocol/clock-monitor.ts';
 import { type ConsistencyLevel, isLinearizable } from '../../model/consistency-level.ts';
-import type { DiskNumbers } from '../protocol/disk-numbers.ts';
 import { type NodeHealth, type RequestKind, requestKinds } from '../../model/node-health.ts';
-import { isMet, type Quorum } from '../protocol/quorum-tally.ts';
-import { canStore } from '../protocol/replica-messages.ts';
 import type { Ring } from '../../model/ring.ts';
 import { readClock, type Timer } from '../../runtime/clock.ts';
+import { quorumsOf } from '../coordinator/plan/replica-plan.ts';
+import type { LinkSet } from '../peers/link-set.ts';
+import type { ClockMonitor } from '../protocol/clock-monitor.ts';
+import type { DiskStats } from '../protocol/disk-stats.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
+import { isMet, type Quorum } from '../protocol/quorum-tally.ts';
+import { canStore } from '../protocol/replica-messages.ts';
 import { RecentFailures } from '../status/recent-failures.ts';
 
 interface HealthContext extends NodeContext {
   readonly clocks: { readonly monitor: ClockMonitor; readonly versionLeadMs: number };
-  readonly disk: { measure(): Promise<DiskNumbers | undefined> };
-  readonly links: Pick<LinkSet, 'isLive' | 'linkTo' | 'standingOf'>;
+  readonly disk: { measure(): Promise<DiskStats | undefined> };
+  readonly links: Pick<LinkSet, 'isLive' | 'linkTo' | 'replicaStatusOf'>;
 }
 
 const checkEveryMs = 1_000;
@@ -119,11 +119,11 @@ export class HealthMonitor {
     const { clock, clocks, links } = this.#context;
     const quorums = this.#quorumsAt(level);
     if (!isMet(quorums, () => true)) return () => 'LEVEL_UNREACHABLE';
-    if (!isMet(quorums, (node) => links.standingOf(node).servesReads)) {
+    if (!isMet(quorums, (node) => links.replicaStatusOf(node).servesReads)) {
       return () => 'NOT_ENOUGH_REPLICAS';
     }
-    const hasSpace = isMet(quorums, (node) => links.standingOf(node).takesWrites);
-    const mayDelete = isMet(quorums, (node) => canStore(links.standingOf(node), true));
+    const hasSpace = isMet(quorums, (node) => links.replicaStatusOf(node).takesWrites);
+    const mayDelete = isMet(quorums, (node) => canStore(links.replicaStatusOf(node), true));
     const now = readClock(clock);
     const verdict = clocks.monitor.verdict(now);
     const isTrusted = clocks.monitor.isTrusted(now);

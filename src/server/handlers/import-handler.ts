@@ -9,17 +9,17 @@ import {
 } from '../../../generated/quorate/v1/cluster.ts';
 import { bytesToMapKey } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
-import type { Coordinator } from '../coordinator/coordinator.ts';
-import { aheadOfClocks, olderThanForgotten } from '../coordinator/quorum/write-operation.ts';
-import { type HybridClock, isTooFarAhead } from '../protocol/hybrid-clock.ts';
-import { asPlainRecord, decideImport, type ImportDecision } from '../protocol/import-decision.ts';
-import { formatKey } from '../config/key-spelling.ts';
 import type { CallContext, ReadRequest } from '../../model/request.ts';
 import type { RingView } from '../../model/ring.ts';
 import { formatVersion, laterClock } from '../../model/version.ts';
 import { type KeyedRecord, madeAt, type VersionedValue } from '../../model/versioned-value.ts';
 import type { Clock } from '../../runtime/clock.ts';
-import { entryFromWire } from '../../wire/entry-form.ts';
+import { entryFromWire } from '../../wire/entry-proto.ts';
+import { formatKey } from '../config/key-spelling.ts';
+import type { Coordinator } from '../coordinator/coordinator.ts';
+import { aheadOfClocks, olderThanForgotten } from '../coordinator/quorum/write-operation.ts';
+import { type HybridClock, isTooFarAhead } from '../protocol/hybrid-clock.ts';
+import { asPlainRecord, decideImport, type ImportDecision } from '../protocol/import-decision.ts';
 import type { BaselineKeeper } from '../topology/baseline-keeper.ts';
 
 export interface ImportComponents {

@@ -1,4 +1,3 @@
-import type { Handlers } from '../api/request/engine.ts';
 import { assert } from '../../base/assert.ts';
 import type {
   CallContext,
@@ -11,6 +10,7 @@ import type {
   WriteResult,
 } from '../../model/request.ts';
 import type { KeyResult } from '../../wire/result-codec.ts';
+import type { Handlers } from '../api/request/engine.ts';
 
 interface KeyCoordinator {
   get(request: ReadRequest): Promise<ReadResult>;

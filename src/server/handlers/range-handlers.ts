@@ -1,10 +1,10 @@
+import type { PackedRecord } from '../../model/packed-records.ts';
+import type { ListPart, ListQuery, WatchEvents } from '../../model/range-request.ts';
+import { firstMessageOf } from '../../wire/entry-proto.ts';
 import type { Handlers } from '../api/request/engine.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';
 import { decodePosition } from '../watch/watch-position.ts';
 import type { Watches } from '../watch/watches.ts';
-import type { PackedRecord } from '../../model/packed-records.ts';
-import type { ListPart, ListQuery, WatchNews } from '../../model/range-request.ts';
-import { firstMessageOf } from '../../wire/entry-form.ts';
 
 interface RangeComponents {
   readonly coordinator: Pick<Coordinator, 'list'>;
@@ -41,9 +41,9 @@ async function* inParts(
 
 /** Takes news apart that is too much for one message. Its position is that of the last part. */
 async function* inMessages(
-  watch: AsyncIterable<WatchNews>,
+  watch: AsyncIterable<WatchEvents>,
   start: Uint8Array | undefined,
-): AsyncIterable<WatchNews> {
+): AsyncIterable<WatchEvents> {
   let position: Uint8Array = start ?? new Uint8Array();
   for await (const news of watch) {
     if (news.isRestart) position = new Uint8Array();

@@ -1,7 +1,7 @@
-import type { Handlers, StreamHandler, UnaryHandler } from '../api/request/engine.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { RequestKind } from '../../model/node-health.ts';
 import type { KeyRequest } from '../../model/request.ts';
+import type { Handlers, StreamHandler, UnaryHandler } from '../api/request/engine.ts';
 import type { HealthMonitor } from './health-monitor.ts';
 
 /** A timeout under a shorter deadline says more about the caller than about the node. */

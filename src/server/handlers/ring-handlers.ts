@@ -2,11 +2,13 @@ import {
   ChangeRingRequest_Action,
   type ChangeRingResponse,
 } from '../../../generated/quorate/v1/cluster.ts';
-import type { Handlers } from '../api/request/engine.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
-import type { LinkSet } from '../peers/link-set.ts';
-import type { RingChanges } from '../topology/ring-changes.ts';
 import type { Ring } from '../../model/ring.ts';
+import { parseZones } from '../../model/zones.ts';
+import { enumWords } from '../../wire/enum-words.ts';
+import type { Handlers } from '../api/request/engine.ts';
+import type { LinkSet } from '../peers/link-set.ts';
+import type { NodeContext } from '../protocol/node-context.ts';
 import {
   abortChange,
   areTokensSettled,
@@ -25,12 +27,10 @@ import {
   type RingPlan,
   requireNode,
 } from '../ring/ring-plan.ts';
-import { type Load, mergeLoads, unpackLoads } from '../ring/token-loads.ts';
+import { mergeLoads, type TokenLoad, unpackLoads } from '../ring/token-loads.ts';
 import { planZones, requireZoneSupport, zoneWarning } from '../ring/zone-plan.ts';
-import { parseZones } from '../../model/zones.ts';
-import type { NodeContext } from '../protocol/node-context.ts';
-import { enumWords } from '../../wire/enum-words.ts';
 import type { LoadMeter } from '../topology/load-meter.ts';
+import type { RingChanges } from '../topology/ring-changes.ts';
 
 /** What operators do to the ring: they see a plan first, and the nodes carry it out. */
 export interface RingComponents extends NodeContext {
@@ -81,7 +81,7 @@ export function ringHandlers(
 }
 
 /** What there is of each token and how often it is called, as far as the nodes have told. */
-function loadsOf({ links, loadMeter, ring }: RingComponents): readonly Load[] {
+function loadsOf({ links, loadMeter, ring }: RingComponents): readonly TokenLoad[] {
   const others = ring.current.nodes.flatMap((node) => links.linkTo(node)?.news?.loads ?? []);
   return mergeLoads([loadMeter.packed, ...others].map(unpackLoads));
 }

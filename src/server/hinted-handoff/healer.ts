@@ -1,11 +1,11 @@
-import type { ReplicaDirectory } from '../protocol/ports.ts';
 import type { Token } from '../../model/partitioner.ts';
 import { noTokens, TokenSet } from '../../model/token-set.ts';
 import { recordBytes } from '../../model/versioned-value.ts';
-import type { NodeContext } from '../protocol/node-context.ts';
-import type { DebtLedger, Hint } from './debt-ledger.ts';
-import { askReplica } from '../protocol/ask-replica.ts';
 import { Pause } from '../process/pause.ts';
+import { askReplica } from '../protocol/ask-replica.ts';
+import type { NodeContext } from '../protocol/node-context.ts';
+import type { ReplicaDirectory } from '../protocol/ports.ts';
+import type { Hint, RepairBacklog } from './repair-backlog.ts';
 
 /**
  * Brings one target what it lacks according to the ledger of this node, without any client traffic:
@@ -27,7 +27,7 @@ import { Pause } from '../process/pause.ts';
  * get a round of their own.
  */
 export interface HealerContext extends NodeContext {
-  readonly ledger: DebtLedger;
+  readonly ledger: RepairBacklog;
   readonly replicas: ReplicaDirectory;
 }
 

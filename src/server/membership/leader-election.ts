@@ -1,8 +1,8 @@
 import { decodeText, encodeText } from '../../base/bytes.ts';
 import type { Logger } from '../../runtime/logger.ts';
-import type { NodeContext } from '../protocol/node-context.ts';
 import { decodeStatus, encodeStatus, statusPath } from '../../zookeeper/znode-data.ts';
 import type { ZookeeperSession } from '../../zookeeper/zookeeper-session.ts';
+import type { NodeContext } from '../protocol/node-context.ts';
 
 /** Who leads, as of the last reading. */
 export interface Leadership {

@@ -1,10 +1,10 @@
 import { formatHostPort } from '../../model/node-address.ts';
 import type { Logger } from '../../runtime/logger.ts';
-import type { NodeContext } from '../protocol/node-context.ts';
 import { memberPath } from '../../zookeeper/paths.ts';
 import { decodeMember, encodeMember, type MemberRecord } from '../../zookeeper/znode-data.ts';
 import { ZookeeperError } from '../../zookeeper/zookeeper-error.ts';
 import type { ZnodeValue, ZookeeperSession } from '../../zookeeper/zookeeper-session.ts';
+import type { NodeContext } from '../protocol/node-context.ts';
 
 /**
  * Keeps a node registered: an ephemeral znode of its session, checked at each reading.

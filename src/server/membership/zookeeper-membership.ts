@@ -1,16 +1,16 @@
 import { decodeText, encodeText } from '../../base/bytes.ts';
 import type { Timer } from '../../runtime/clock.ts';
-import type { NodeContext } from '../protocol/node-context.ts';
 import { shortId } from '../../runtime/random.ts';
-import { MemberList, type Registration } from './member-list.ts';
-import { Incarnations, type Membership, type MembershipView } from './membership.ts';
-import { LeaderElection } from './leader-election.ts';
 import { memberPath, membersPath } from '../../zookeeper/paths.ts';
-import { RegistrationKeeper } from './registration-keeper.ts';
 import type { SessionState } from '../../zookeeper/session-keeper.ts';
 import { decodeMember, type MemberRecord, ringPath } from '../../zookeeper/znode-data.ts';
 import { ZookeeperError } from '../../zookeeper/zookeeper-error.ts';
 import type { ZookeeperSession } from '../../zookeeper/zookeeper-session.ts';
+import type { NodeContext } from '../protocol/node-context.ts';
+import { LeaderElection } from './leader-election.ts';
+import { MemberList, type Registration } from './member-list.ts';
+import { Incarnations, type Membership, type MembershipView } from './membership.ts';
+import { RegistrationKeeper } from './registration-keeper.ts';
 
 /**
  * Membership in ZooKeeper: this node registers itself and reads who else is registered.

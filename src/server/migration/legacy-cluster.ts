@@ -1,12 +1,12 @@
 import type { Ring } from '../../model/ring.ts';
-import type { Identity } from '../storage/directory/identity.ts';
+import type { DirectoryIdentity } from '../storage/directory/directory-identity.ts';
 import type { LegacyDatabase } from '../storage/directory/legacy-database.ts';
 import { migrationError, untrustedSource } from './migration-error.ts';
 
 /** The format 1 data of one node. */
 export interface LegacyNode {
   readonly path: string;
-  readonly identity: Identity;
+  readonly identity: DirectoryIdentity;
   readonly database: LegacyDatabase;
 }
 

@@ -1,10 +1,10 @@
 import { bytesToMapKey, mapKeyToBytes } from '../../base/bytes.ts';
-import { type FloorClocks, noFloors } from '../protocol/floor-clocks.ts';
-import { formatKey } from '../config/key-spelling.ts';
 import { murmur3 } from '../../model/murmur3.ts';
 import type { Ring } from '../../model/ring.ts';
-import { compareVersions, floorVersion } from '../../model/version.ts';
+import { compareVersions, thresholdVersion } from '../../model/version.ts';
 import { reconcile, type VersionedValue } from '../../model/versioned-value.ts';
+import { formatKey } from '../config/key-spelling.ts';
+import { type GcThresholds, noThresholds } from '../protocol/gc-thresholds.ts';
 import { decodeHint } from '../storage/records/hint-row.ts';
 import { decodeRecord } from '../storage/records/record-format.ts';
 import type { LegacyNode } from './legacy-cluster.ts';
@@ -15,7 +15,7 @@ import { untrustedSource } from './migration-error.ts';
  * Values stay on disk; only the locations of hints are held in memory.
  */
 export class LegacyRecords {
-  readonly #nodes: readonly (LegacyNode & { readonly thresholds: FloorClocks })[];
+  readonly #nodes: readonly (LegacyNode & { readonly thresholds: GcThresholds })[];
   readonly #ring: Ring;
   readonly #hints = new Map<string, (readonly [LegacyNode, rowKey: Uint8Array])[]>();
 
@@ -23,7 +23,7 @@ export class LegacyRecords {
     this.#ring = ring;
     this.#nodes = nodes.map((node) => ({
       ...node,
-      thresholds: node.database.gcThresholds ?? noFloors,
+      thresholds: node.database.gcThresholds ?? noThresholds,
     }));
     for (const node of nodes) {
       for (const rowKey of checkedKeys(node, 'hints')) {
@@ -58,7 +58,7 @@ export class LegacyRecords {
       ({ identity, thresholds }, index) =>
         records[index] === undefined &&
         this.#ring.holds(identity.node, token) &&
-        compareVersions(newest?.version, floorVersion(thresholds.of(token))) <= 0,
+        compareVersions(newest?.version, thresholdVersion(thresholds.of(token))) <= 0,
     );
     return isCollected ? undefined : newest;
   }

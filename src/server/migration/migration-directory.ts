@@ -12,6 +12,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import type { Clock } from '../../runtime/clock.ts';
+import { type DirectoryIdentity, dataFormat } from '../storage/directory/directory-identity.ts';
 import { DirectoryLock } from '../storage/directory/directory-lock.ts';
 import {
   dataFileName,
@@ -19,7 +20,6 @@ import {
   makeFolder,
   stateFileName,
 } from '../storage/directory/files.ts';
-import { dataFormat, type Identity } from '../storage/directory/identity.ts';
 import { type Finding, probe } from '../storage/directory/probe.ts';
 import { isAlive } from '../storage/directory/process-life.ts';
 import { later, stagingFolderName } from '../storage/directory/refusal.ts';
@@ -97,7 +97,7 @@ export class MigrationDirectory {
     return format > 1;
   }
 
-  async identify(clock: Clock, file = this.sourceFile): Promise<Identity> {
+  async identify(clock: Clock, file = this.sourceFile): Promise<DirectoryIdentity> {
     const finding = this.#findings.get(file) ?? (await probe(file, clock));
     this.#findings.set(file, finding);
     const { fault = 'has no identity', identity } = finding;

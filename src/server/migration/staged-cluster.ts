@@ -1,15 +1,19 @@
-import { formatKey } from '../config/key-spelling.ts';
 import type { Ring } from '../../model/ring.ts';
 import { compareVersions, laterClock } from '../../model/version.ts';
 import { recordBytes } from '../../model/versioned-value.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { drawId, type Random } from '../../runtime/random.ts';
+import { formatKey } from '../config/key-spelling.ts';
 import { DataDirectory } from '../storage/directory/data-directory.ts';
-import { encodeIdentity, type Identity, metaKeys } from '../storage/directory/identity.ts';
+import {
+  type DirectoryIdentity,
+  encodeIdentity,
+  metaKeys,
+} from '../storage/directory/directory-identity.ts';
 import { DurableStorage } from '../storage/records/durable-storage.ts';
-import { metaChanges } from '../storage/tables/meta-rows.ts';
-import { initialNodeState, noProvenance } from '../storage/state/node-state.ts';
 import { decodeVersion, encodeRecord } from '../storage/records/record-format.ts';
+import { initialNodeState, noProvenance } from '../storage/state/node-state.ts';
+import { metaChanges } from '../storage/tables/meta-rows.ts';
 import type { MigratedRecord } from './migrated-records.ts';
 import { migrationError } from './migration-error.ts';
 
@@ -21,7 +25,7 @@ interface StagingComponents {
 interface StagedNode {
   readonly stagingPath: string;
   /** The identity of the format 1 directory. */
-  readonly identity: Identity;
+  readonly identity: DirectoryIdentity;
 }
 
 interface OpenNode extends StagedNode {

@@ -1,9 +1,9 @@
+import { clockToMs, laterClock } from '../../model/version.ts';
+import { readClock, sleep, type Timer } from '../../runtime/clock.ts';
 import type { LinkSet } from '../peers/link-set.ts';
 import { ClockMonitor, type ClockVerdict } from '../protocol/clock-monitor.ts';
 import { ForwardClockSteps } from '../protocol/forward-clock-steps.ts';
 import { clockDriftMsMax, HybridClock } from '../protocol/hybrid-clock.ts';
-import { clockToMs, laterClock } from '../../model/version.ts';
-import { readClock, sleep, type Timer } from '../../runtime/clock.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { Disk } from './disk.ts';
 

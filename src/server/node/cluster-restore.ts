@@ -8,14 +8,14 @@
  */
 import { QuorateError } from '../../base/quorate-error.ts';
 import { everyHost, formatHostPort } from '../../model/node-address.ts';
-import { nextEpoch } from '../ring/ring-change.ts';
 import { readClock, sleep } from '../../runtime/clock.ts';
-import type { NodeContext } from '../protocol/node-context.ts';
-import type { RestoreMarker } from '../storage/state/restore-marker.ts';
 import type { AddressBook } from '../handlers/address-book.ts';
+import type { NodeContext } from '../protocol/node-context.ts';
+import { nextEpoch } from '../ring/ring-change.ts';
+import type { RestoreMarker } from '../storage/state/restore-marker.ts';
 import type { Engine } from './engine.ts';
-import type { HomeOptions } from './home.ts';
 import { type JoinWish, joinCluster } from './joining.ts';
+import type { HomeOptions } from './open-node-storage.ts';
 import type { PeerIdentity } from './peer-identity.ts';
 
 interface RestoreContext extends NodeContext {

@@ -1,30 +1,30 @@
-import type { OwnData, PeerDataBook } from '../peers/data-history.ts';
-import type { WriteGuard } from '../protocol/ports.ts';
-import { RebuildProgress } from '../repair/rebuild-progress.ts';
-import type { DiskNumbers } from '../protocol/disk-numbers.ts';
-import { clockDriftMsMax } from '../protocol/hybrid-clock.ts';
 import type { Ring } from '../../model/ring.ts';
 import { clockAtMs } from '../../model/version.ts';
-import type { NodeContext } from '../protocol/node-context.ts';
-import { DebtLedger, type HintLimits } from '../hinted-handoff/debt-ledger.ts';
-import { type SnapshotState, snapshotBytes } from '../storage/directory/snapshot.ts';
-import { DurableRing, type KeptRing } from '../storage/state/durable-ring.ts';
-import { DurableState } from '../storage/state/durable-state.ts';
-import { DurableStorage } from '../storage/records/durable-storage.ts';
-import { GcVotes } from '../storage/state/gc-votes.ts';
-import { KeptTimes } from '../storage/state/kept-times.ts';
-import type { NodeState } from '../storage/state/node-state.ts';
-import { Outcomes } from '../storage/records/outcomes.ts';
-import { Promises } from '../storage/records/promises.ts';
-import { RestoreMarker } from '../storage/state/restore-marker.ts';
-import { SharedDigests } from '../storage/records/shared-digests.ts';
-import type { StateFile } from '../storage/state/state-file.ts';
-import type { Storage } from '../storage/records/storage.ts';
-import type { Tables } from '../storage/tables/tables.ts';
-import { Tenures } from '../topology/tenures.ts';
-import { TokenFloors } from '../storage/state/token-floors.ts';
+import { type HintLimits, RepairBacklog } from '../hinted-handoff/repair-backlog.ts';
+import type { OwnData, PeerDataBook } from '../peers/data-history.ts';
 import { DurableOwnData } from '../peers/durable-own-data.ts';
 import { DurablePeerData } from '../peers/durable-peer-data.ts';
+import type { DiskStats } from '../protocol/disk-stats.ts';
+import { clockDriftMsMax } from '../protocol/hybrid-clock.ts';
+import type { NodeContext } from '../protocol/node-context.ts';
+import type { WriteGuard } from '../protocol/ports.ts';
+import { RebuildProgress } from '../repair/rebuild-progress.ts';
+import { type SnapshotState, snapshotBytes } from '../storage/directory/snapshot.ts';
+import { DurableStorage } from '../storage/records/durable-storage.ts';
+import { Outcomes } from '../storage/records/outcomes.ts';
+import { Promises } from '../storage/records/promises.ts';
+import { SharedDigests } from '../storage/records/shared-digests.ts';
+import type { Storage } from '../storage/records/storage.ts';
+import { DurableRing, type StoredRing } from '../storage/state/durable-ring.ts';
+import { DurableState } from '../storage/state/durable-state.ts';
+import { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
+import { GcVotes } from '../storage/state/gc-votes.ts';
+import type { NodeState } from '../storage/state/node-state.ts';
+import { RestoreMarker } from '../storage/state/restore-marker.ts';
+import type { StateFile } from '../storage/state/state-file.ts';
+import { StoredTimestamps } from '../storage/state/stored-timestamps.ts';
+import type { Tables } from '../storage/tables/tables.ts';
+import { BootstrapStates } from '../topology/bootstrap-states.ts';
 import { DurableWriteGuard } from './durable-write-guard.ts';
 
 /**
@@ -38,15 +38,15 @@ export interface Disk {
   /** No version made before this run has a greater clock; `undefined` if nothing remembers. */
   readonly clockCeiling: bigint | undefined;
   readonly storage: Storage;
-  readonly ledger: DebtLedger;
-  readonly floors: TokenFloors;
+  readonly ledger: RepairBacklog;
+  readonly floors: GcThresholdStore;
   readonly gcVotes: GcVotes;
   readonly sharedDigests: SharedDigests;
-  readonly tenures: Tenures;
+  readonly bootstrapStates: BootstrapStates;
   readonly promises: Promises;
   readonly outcomes: Outcomes;
-  /** See DailyComparison. */
-  readonly comparedAt: KeptTimes;
+  /** See AntiEntropy. */
+  readonly comparedAt: StoredTimestamps;
   readonly restoreMarker: RestoreMarker;
   readonly ownData: OwnData;
   readonly peerData: PeerDataBook;
@@ -56,7 +56,7 @@ export interface Disk {
   /** Makes copies of all that while the node serves. */
   readonly snapshots?: Snapshots;
   /** Measures it; `undefined` for one in memory. */
-  measure(): Promise<DiskNumbers | undefined>;
+  measure(): Promise<DiskStats | undefined>;
   /** Reports each change of the disk space, and the current state at once unless space is available. */
   onSpace(listener: (space: DiskSpace) => void): void;
   /**
@@ -85,11 +85,11 @@ export interface OpenDirectory {
   readonly identity?: { readonly lineage?: string };
   readonly tables: Tables;
   readonly stateFile: StateFile<NodeState>;
-  readonly ringFile: StateFile<KeptRing>;
+  readonly ringFile: StateFile<StoredRing>;
   /** Whether it does not yet hold what a lost one held. */
   readonly isRebuilding: boolean;
   finishRebuild(): Promise<void>;
-  measure?(): Promise<DiskNumbers>;
+  measure?(): Promise<DiskStats>;
   writeSnapshot?(path: string, kept: () => SnapshotState): Promise<void>;
   close(): Promise<void>;
 }
@@ -112,11 +112,11 @@ export async function openDisk(
   const ring = new DurableRing(directory.ringFile, firstRing, onFailure);
   const context = { ...runtime, ring };
   const state = new DurableState(directory.stateFile, onFailure);
-  const ledger = new DebtLedger({ ...context, state, tables, limits });
+  const ledger = new RepairBacklog({ ...context, state, tables, limits });
   await ledger.markUncleanStop();
   const storage = new DurableStorage(tables);
-  const floors = new TokenFloors(tables);
-  const tenures = new Tenures(runtime.node, tables, firstRing);
+  const floors = new GcThresholdStore(tables);
+  const bootstrapStates = new BootstrapStates(runtime.node, tables, firstRing);
   const writeGuard = new DurableWriteGuard(context.clock, state);
   const latestMs = context.clock.realtimeMs() + clockDriftMsMax;
   const promises = new Promises(tables, clockAtMs(latestMs));
@@ -134,10 +134,10 @@ export async function openDisk(
     floors,
     gcVotes: new GcVotes(tables),
     sharedDigests: new SharedDigests({ ring, storage, floors }),
-    tenures,
+    bootstrapStates,
     promises,
     outcomes: new Outcomes(promises.all),
-    comparedAt: new KeptTimes(tables, 'compared-at'),
+    comparedAt: new StoredTimestamps(tables, 'compared-at'),
     restoreMarker: new RestoreMarker(tables),
     ownData: new DurableOwnData(
       state,

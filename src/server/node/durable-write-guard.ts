@@ -1,9 +1,9 @@
 import { requestLifeMsMax } from '../../base/limits.ts';
-import type { WriteGuard } from '../protocol/ports.ts';
 import type { Token } from '../../model/partitioner.ts';
 import { noTokens, TokenSet } from '../../model/token-set.ts';
 import { clockAtMs, clockToMs, laterClock } from '../../model/version.ts';
 import type { Clock, Timer } from '../../runtime/clock.ts';
+import type { WriteGuard } from '../protocol/ports.ts';
 import type { DurableState } from '../storage/state/durable-state.ts';
 import type { NodeState } from '../storage/state/node-state.ts';
 

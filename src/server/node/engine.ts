@@ -1,44 +1,44 @@
-import type { EngineNumbers, PeerActivity } from '../api/request/engine.ts';
+import type { RepairMode } from '../../model/repair-mode.ts';
+import type { RingKeeper } from '../../model/ring.ts';
+import type { Timer } from '../../runtime/clock.ts';
+import type { EngineStats, PeerActivity } from '../api/request/engine.ts';
+import { Coordinator } from '../coordinator/coordinator.ts';
+import { ReadRepair } from '../coordinator/read-repair/read-repair.ts';
+import { GcParticipant } from '../gc/gc-participant.ts';
+import { TombstoneGc, tombstoneAgeMsDefault } from '../gc/tombstone-gc.ts';
+import { HealthMonitor } from '../handlers/health-monitor.ts';
+import { Healer } from '../hinted-handoff/healer.ts';
+import type { RepairBacklog } from '../hinted-handoff/repair-backlog.ts';
+import type { Membership } from '../membership/membership.ts';
 import type { ClusterRegister } from '../peers/cluster-joining.ts';
 import type { FrameDialer } from '../peers/codecs/frames.ts';
 import { LinkSet } from '../peers/link-set.ts';
-import type { Membership } from '../membership/membership.ts';
-import { Coordinator } from '../coordinator/coordinator.ts';
-import type { ReplicaDirectory } from '../protocol/ports.ts';
-import { ReadRepair } from '../coordinator/read-repair/read-repair.ts';
-import { Watches } from '../watch/watches.ts';
-import { Arrivals } from '../topology/arrivals.ts';
-import { DailyComparison } from '../repair/daily-comparison.ts';
-import { DamageHealer } from '../repair/damage-healer.ts';
-import { Departure } from '../topology/departure.ts';
-import { FloorExchange } from '../repair/floor-exchange.ts';
-import { Healer } from '../hinted-handoff/healer.ts';
-import { Rebuild } from '../repair/rebuild.ts';
-import { ReclaimMember } from '../gc/reclaim-member.ts';
-import { RingChanges } from '../topology/ring-changes.ts';
-import { Scrubber } from '../repair/scrubber.ts';
-import { SplitDetector } from '../repair/split-detector.ts';
-import { TokenCopier } from '../repair/token-copier.ts';
-import { TombstoneReclaim, tombstoneAgeMsDefault } from '../gc/tombstone-reclaim.ts';
-import { UnfinishedVotes } from '../repair/unfinished-votes.ts';
 import type { Activity } from '../protocol/activity.ts';
 import type { ClockMonitor, ClockVerdict } from '../protocol/clock-monitor.ts';
+import type { HeartbeatStats } from '../protocol/heartbeat-stats.ts';
 import type { HybridClock } from '../protocol/hybrid-clock.ts';
-import type { NodeNews } from '../protocol/node-news.ts';
-import type { RepairMode } from '../../model/repair-mode.ts';
-import type { RingKeeper } from '../../model/ring.ts';
-import { RecentChanges } from '../replica/recent-changes.ts';
-import { type CopyRounds, type ReclaimRounds, Replica } from '../replica/replica.ts';
-import type { Timer } from '../../runtime/clock.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
-import type { DebtLedger } from '../hinted-handoff/debt-ledger.ts';
+import type { ReplicaDirectory } from '../protocol/ports.ts';
+import { AntiEntropy } from '../repair/anti-entropy.ts';
+import { CorruptionRepair } from '../repair/corruption-repair.ts';
+import { PaxosRepair } from '../repair/paxos-repair.ts';
+import { RangeStreamer } from '../repair/range-streamer.ts';
+import { Rebuild } from '../repair/rebuild.ts';
+import { Scrubber } from '../repair/scrubber.ts';
+import { SplitDetector } from '../repair/split-detector.ts';
+import { ThresholdExchange } from '../repair/threshold-exchange.ts';
+import { RecentChanges } from '../replica/recent-changes.ts';
+import { type CopyRoundService, type GcRounds, Replica } from '../replica/replica.ts';
 import type { Storage } from '../storage/records/storage.ts';
-import type { TokenFloors } from '../storage/state/token-floors.ts';
+import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
 import { BaselineKeeper } from '../topology/baseline-keeper.ts';
+import { Bootstrap } from '../topology/bootstrap.ts';
+import { Decommission } from '../topology/decommission.ts';
+import { LoadMeter } from '../topology/load-meter.ts';
+import { RingChanges } from '../topology/ring-changes.ts';
+import { Watches } from '../watch/watches.ts';
 import { ClockSupervisor } from './clock-supervisor.ts';
 import type { Disk, DiskSpace } from './disk.ts';
-import { HealthMonitor } from '../handlers/health-monitor.ts';
-import { LoadMeter } from '../topology/load-meter.ts';
 import { NodeReplicaDirectory } from './replica-directory.ts';
 
 /**
@@ -83,8 +83,8 @@ export class Engine {
   readonly healthMonitor: HealthMonitor;
   readonly #clocks: ClockSupervisor;
   readonly coordinator: Coordinator;
-  readonly floors: TokenFloors;
-  readonly ledger: DebtLedger;
+  readonly floors: GcThresholdStore;
+  readonly ledger: RepairBacklog;
   readonly links: LinkSet;
   readonly membership: Membership;
   readonly ring: RingKeeper;
@@ -96,26 +96,26 @@ export class Engine {
   readonly #healers = new Map<string, Healer>();
   readonly #newHealer: (target: string) => Healer;
   readonly #disk: Disk;
-  readonly copier: TokenCopier;
+  readonly copier: RangeStreamer;
   /** Set if the node started on a lost disk, even after the rebuild is over. */
   readonly rebuild: Rebuild | undefined;
-  readonly damageHealer: DamageHealer;
-  readonly dailyComparison: DailyComparison;
+  readonly corruptionRepair: CorruptionRepair;
+  readonly antiEntropy: AntiEntropy;
   readonly splits: SplitDetector;
   readonly watches: Watches;
   readonly loadMeter: LoadMeter;
   readonly scrubber: Scrubber;
-  readonly reclaim: TombstoneReclaim;
+  readonly reclaim: TombstoneGc;
   readonly #replica: Replica;
   readonly #changes: RecentChanges;
-  readonly #arrivals: Arrivals;
+  readonly #arrivals: Bootstrap;
   readonly ringChanges: RingChanges;
   readonly baseline: BaselineKeeper;
-  readonly #departure: Departure;
+  readonly #decommission: Decommission;
   readonly #replicas: ReplicaDirectory;
-  readonly #floorExchange: FloorExchange;
+  readonly #thresholdExchange: ThresholdExchange;
   #activity: readonly Activity[] = [];
-  readonly #unfinished: UnfinishedVotes;
+  readonly #unfinished: PaxosRepair;
   #isOutdated = false;
   #markTimer: Timer | undefined;
   #isStopped = false;
@@ -136,7 +136,7 @@ export class Engine {
     this.ledger = disk.ledger;
     this.floors = disk.floors;
     this.#changes = new RecentChanges({ ...context, ...disk, ...options });
-    this.#arrivals = new Arrivals({ ...context, ...disk });
+    this.#arrivals = new Bootstrap({ ...context, ...disk });
     const shared = {
       ...context,
       ...disk,
@@ -145,10 +145,11 @@ export class Engine {
       changes: this.#changes,
       arrivals: this.#arrivals,
       hybridClock: this.hybridClock,
-      onNews: (news: NodeNews) => this.#clocks.advanceVersionClock(news.versionTimeMsMin ?? 0),
+      onNews: (news: HeartbeatStats) =>
+        this.#clocks.advanceVersionClock(news.versionTimeMsMin ?? 0),
       onOutdated: () => this.#onOutdated(),
-      knowsFloors: () => this.#floorExchange.knowsAll,
-      hasHandedOver: () => this.#departure.isOver,
+      knowsThresholds: () => this.#thresholdExchange.knowsAll,
+      hasHandedOver: () => this.#decommission.isOver,
     };
     const reclaim = roundsOf(() => member);
     const replica = new Replica({ ...shared, copies: copiesOf(() => this.copier), reclaim });
@@ -159,19 +160,23 @@ export class Engine {
     this.healthMonitor = new HealthMonitor({ ...healing, clocks: this.#clocks, links: this.links });
     this.ringChanges = new RingChanges(healing);
     this.baseline = new BaselineKeeper(healing, this.links, this.ringChanges);
-    this.#floorExchange = new FloorExchange({
+    this.#thresholdExchange = new ThresholdExchange({
       ...healing,
       isAdopting: () => disk.kind === 'memory' || this.rebuild?.status().isOver === false,
     });
-    this.copier = new TokenCopier({ ...healing, floorsOf: this.#floorExchange, own: replica });
+    this.copier = new RangeStreamer({
+      ...healing,
+      floorsOf: this.#thresholdExchange,
+      own: replica,
+    });
     const copying = { ...healing, copier: this.copier, replica };
-    const member = new ReclaimMember({
+    const member = new GcParticipant({
       ...copying,
       isDurable: disk.kind === 'durable',
       onRaised: () => this.reclaim.lookSoon(),
-      compareFloors: () => this.#floorExchange.verify(),
+      compareFloors: () => this.#thresholdExchange.verify(),
     });
-    this.reclaim = new TombstoneReclaim({ ...healing, recovery: member.recovery });
+    this.reclaim = new TombstoneGc({ ...healing, recovery: member.recovery });
     this.rebuild =
       disk.rebuild &&
       new Rebuild({
@@ -179,9 +184,9 @@ export class Engine {
         progress: disk.rebuild,
         hasShownRing: (peer) => this.links.hasShownRing(peer),
       });
-    this.damageHealer = new DamageHealer(healing);
+    this.corruptionRepair = new CorruptionRepair(healing);
     this.splits = new SplitDetector(healing);
-    this.dailyComparison = new DailyComparison({ ...copying, splits: this.splits });
+    this.antiEntropy = new AntiEntropy({ ...copying, splits: this.splits });
     this.scrubber = new Scrubber(shared);
     this.#newHealer = (target) => new Healer(healing, target);
     disk.onSpace((space) => this.#onSpace(space));
@@ -189,11 +194,11 @@ export class Engine {
     const helpers = { hints: disk.ledger, capabilities: this.links.capabilities };
     this.coordinator = new Coordinator({ ...healing, ...helpers, readRepair: this.#readRepair });
     const parts = { ...healing, coordinator: this.coordinator };
-    this.#departure = new Departure(parts, () => this.#onDeparting());
+    this.#decommission = new Decommission(parts, () => this.#onDeparting());
     this.watches = new Watches(parts);
     this.loadMeter = new LoadMeter(parts);
-    const finish = (key: Uint8Array) => this.coordinator.finishVotes(key);
-    this.#unfinished = new UnfinishedVotes({ ...shared, finish });
+    const finish = (key: Uint8Array) => this.coordinator.completePaxosRound(key);
+    this.#unfinished = new PaxosRepair({ ...shared, finish });
   }
 
   /** Starts everything; settles when the node is able to take requests, within about 2 s. */
@@ -208,18 +213,18 @@ export class Engine {
     this.links.onLive((node) => {
       this.#readRepair.forget(node);
       this.#heal();
-      void this.#floorExchange.ask(node);
+      void this.#thresholdExchange.ask(node);
     });
     this.#followNodes(this.ring.current.nodes);
     this.#arrivals.start({ replicas: this.#replicas, copier: this.copier });
     this.ringChanges.start();
     this.baseline.start();
-    this.#departure.start();
+    this.#decommission.start();
     this.#clocks.start(this.links, this.#options.onClockVerdict);
     this.healthMonitor.start();
     this.rebuild?.start();
-    this.damageHealer.start();
-    this.dailyComparison.start();
+    this.corruptionRepair.start();
+    this.antiEntropy.start();
     this.loadMeter.start();
     this.#unfinished.start();
     if (this.#disk.kind === 'durable') {
@@ -252,7 +257,7 @@ export class Engine {
   }
 
   /** What is counted and measured here and nowhere else. */
-  async numbers(): Promise<EngineNumbers> {
+  async numbers(): Promise<EngineStats> {
     const { inFlight, writeBacks } = this.coordinator;
     return {
       requestsInFlight: inFlight,
@@ -296,7 +301,7 @@ export class Engine {
     const healed = [...this.#healers.values()].map((healer) => healer.stop());
     this.links.stop();
     // What waits for tokens that this node was entering gets an answer now.
-    this.#replica.setStanding({ servesReads: false, takesWrites: false, takesOnlyDeletes: false });
+    this.#replica.setStatus({ servesReads: false, takesWrites: false, takesOnlyDeletes: false });
     this.#readRepair.stop();
     this.scrubber.stop();
     await Promise.all([
@@ -306,8 +311,8 @@ export class Engine {
       this.ringChanges.stop(),
       this.baseline.stop(),
       this.rebuild?.stop(),
-      this.damageHealer.stop(),
-      this.dailyComparison.stop(),
+      this.corruptionRepair.stop(),
+      this.antiEntropy.stop(),
       this.loadMeter.stop(),
       this.#unfinished.stop(),
       this.reclaim.stop(),
@@ -315,10 +320,10 @@ export class Engine {
     await this.#disk.close(!isKilled && this.coordinator.isIdle);
   }
 
-  #news(): NodeNews {
+  #news(): HeartbeatStats {
     return {
       entries: this.storage.entryCount(),
-      debts: this.context.ring.current.nodes.flatMap((node) => this.ledger.debtOf(node) ?? []),
+      debts: this.context.ring.current.nodes.flatMap((node) => this.ledger.backlogOf(node) ?? []),
       activity: this.#activity,
       loads: this.loadMeter.packed,
       versionTimeMsMin: this.#clocks.versionTimeMsMin,
@@ -335,7 +340,7 @@ export class Engine {
       logger.error(
         `the disk is full: this node answers reads${takesOnlyDeletes ? ' and deletes' : ''} only`,
       );
-    this.#replica.setStanding({ takesWrites, takesOnlyDeletes });
+    this.#replica.setStatus({ takesWrites, takesOnlyDeletes });
     if (takesWrites) this.#heal();
   }
 
@@ -362,7 +367,7 @@ export class Engine {
   }
 
   #onOutdated(): void {
-    this.#replica.setStanding({ servesReads: false });
+    this.#replica.setStatus({ servesReads: false });
     if (this.#isOutdated) return;
     this.#isOutdated = true;
     const { node, logger } = this.context;
@@ -379,7 +384,7 @@ export class Engine {
 }
 
 /** Those of a copier that is made later, since it needs the replica that asks for them. */
-function copiesOf(copier: () => TokenCopier): CopyRounds {
+function copiesOf(copier: () => RangeStreamer): CopyRoundService {
   return {
     want: (round, tokens) => copier().want(round, tokens),
     fetch: (key) => copier().fetch(key),
@@ -387,12 +392,12 @@ function copiesOf(copier: () => TokenCopier): CopyRounds {
 }
 
 /** The rounds of a member that is made later, since it needs the replica that takes part in them. */
-function roundsOf(member: () => ReclaimMember): ReclaimRounds {
+function roundsOf(member: () => GcParticipant): GcRounds {
   return {
     answer: (request) => member().answer(request),
     watchedBelow: (token) => member().watchedBelow(token),
     noteStored: (token, key) => member().noteStored(token, key),
-    endOfSeal: (token) => member().endOfSeal(token),
+    untilReopened: (token) => member().untilReopened(token),
     raiseTo: (token, floor) => member().raiseTo(token, floor),
   };
 }

@@ -1,8 +1,6 @@
 import { connect, createServer, isIP, type Server, type Socket } from 'node:net';
 import type { JoinRequest } from '../../../generated/quorate/internal/v1/peer.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
-import type { SecureCredentials } from '../../tls/secure-credentials.ts';
-import { protocolVersion } from '../peers/handshake.ts';
 import { capabilities } from '../../model/capabilities.ts';
 import {
   everyHost,
@@ -13,10 +11,12 @@ import {
   peerPortOf,
 } from '../../model/node-address.ts';
 import type { Ring } from '../../model/ring.ts';
-import { parseRing } from '../ring/ring-text.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { drawId, type Random } from '../../runtime/random.ts';
+import type { SecureCredentials } from '../../tls/secure-credentials.ts';
 import { connectionProblem } from '../../wire/transport-failure.ts';
+import { protocolVersion } from '../peers/handshake.ts';
+import { parseRing } from '../ring/ring-text.ts';
 import { askToJoin } from './peer-stream.ts';
 
 /**

@@ -1,8 +1,8 @@
 import type { Clock } from '../../runtime/clock.ts';
-import { noKeptRing } from '../storage/state/durable-ring.ts';
-import { MemoryTables } from '../storage/tables/memory-tables.ts';
+import { noStoredRing } from '../storage/state/durable-ring.ts';
 import { initialNodeState, type NodeState, noProvenance } from '../storage/state/node-state.ts';
 import { MemoryStateFile } from '../storage/state/state-file.ts';
+import { MemoryTables } from '../storage/tables/memory-tables.ts';
 import type { OpenDirectory } from './disk.ts';
 
 /**
@@ -12,7 +12,7 @@ import type { OpenDirectory } from './disk.ts';
 export class MemoryDirectory {
   readonly #dataId: string;
   readonly #stateFile: MemoryStateFile<NodeState>;
-  readonly #ringFile = new MemoryStateFile(noKeptRing);
+  readonly #ringFile = new MemoryStateFile(noStoredRing);
   #tables: MemoryTables | undefined;
 
   /**

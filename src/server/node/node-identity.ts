@@ -1,10 +1,10 @@
 import { type CertificateName, formatCertificateName } from '../../model/certificate-name.ts';
 import { FollowedFile } from '../../runtime/followed-file.ts';
-import type { NodeContext } from '../protocol/node-context.ts';
 import { checkReplacement, defectsOf } from '../../tls/defects.ts';
-import type { Identity } from '../../tls/identity.ts';
 import { type IdentityFiles, readIdentity } from '../../tls/identity-files.ts';
 import { unusableFile } from '../../tls/pem.ts';
+import type { TlsIdentity } from '../../tls/tls-identity.ts';
+import type { NodeContext } from '../protocol/node-context.ts';
 
 /**
  * Loads a node's TLS files and follows their replacements.
@@ -15,10 +15,10 @@ export function followNodeIdentity(
   { clock, logger }: Pick<NodeContext, 'clock' | 'logger'>,
   name: CertificateName,
   files: IdentityFiles & { readonly certificate: string },
-): FollowedFile<Identity> {
+): FollowedFile<TlsIdentity> {
   const path = files.certificate;
   const paths = [path, files.tlsKey, files.tlsCa].filter((each) => each !== undefined);
-  return new FollowedFile<Identity>({ clock, logger }, paths, (previous) => {
+  return new FollowedFile<TlsIdentity>({ clock, logger }, paths, (previous) => {
     const identity = readIdentity(files);
     requireName(identity, formatCertificateName(name), path);
     if (previous !== undefined) checkReplacement(previous, identity, path, clock.realtimeMs());
@@ -29,7 +29,7 @@ export function followNodeIdentity(
   });
 }
 
-function requireName({ own }: Identity, expected: string, path: string): void {
+function requireName({ own }: TlsIdentity, expected: string, path: string): void {
   if (own === undefined)
     throw unusableFile(path, 'found no private key; pass its file with --tls-key');
   if (own.name === undefined) {

@@ -15,7 +15,7 @@ export class OwnReplica implements ReplicaClient {
     this.#service = service;
   }
 
-  hasRoom(): boolean {
+  hasCapacity(): boolean {
     return true;
   }
 

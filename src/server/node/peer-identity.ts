@@ -1,9 +1,9 @@
 import type { Socket } from 'node:net';
 import { connect } from 'node:net';
-import type { PortTls } from '../api/request/tls-sockets.ts';
+import { formatCertificateName } from '../../model/certificate-name.ts';
 import { NoTls, type Proof, secured } from '../../tls/proof.ts';
 import { SecureCredentials } from '../../tls/secure-credentials.ts';
-import { formatCertificateName } from '../../model/certificate-name.ts';
+import type { PortTls } from '../api/request/tls-sockets.ts';
 
 /**
  * How nodes prove to each other who they are: each shows a certificate with its name, the one that calls

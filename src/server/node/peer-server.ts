@@ -1,19 +1,19 @@
 import type { RequestListener } from 'node:http';
-import { Audit } from '../api/auth/audit.ts';
-import { createServer } from '../api/grpc/create-server.ts';
-import type { Door } from '../api/door.ts';
-import { Front } from '../api/front.ts';
-import type { Proof } from '../../tls/proof.ts';
-import type { LinkSet } from '../peers/link-set.ts';
 import { formatCertificateName } from '../../model/certificate-name.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Logger } from '../../runtime/logger.ts';
-import type { Admission } from './admission.ts';
+import type { Proof } from '../../tls/proof.ts';
+import type { ApiServer } from '../api/api-server.ts';
+import { Audit } from '../api/auth/audit.ts';
+import { ClientListener } from '../api/client-listener.ts';
+import { createServer } from '../api/grpc/create-server.ts';
+import type { LinkSet } from '../peers/link-set.ts';
+import type { JoinAdmission } from './join-admission.ts';
 import type { PeerIdentity } from './peer-identity.ts';
 import { peerHandlers, peerService } from './peer-stream.ts';
 
 interface PeerComponents {
-  readonly admission: Admission;
+  readonly admission: JoinAdmission;
   readonly links: LinkSet;
   readonly logger: Logger;
   readonly transportClock: Clock;
@@ -24,7 +24,7 @@ interface PeerComponents {
 /** Serves peers on the client port, where each call must be authorized instead of each connection. */
 export function servePeersOnClientPort(
   components: PeerComponents,
-  api: Pick<Door, 'addService' | 'proofOf'>,
+  api: Pick<ApiServer, 'addService' | 'proofOf'>,
 ): void {
   const { identity } = components;
   const isNode = nodeCheck(components);
@@ -54,14 +54,14 @@ function nodeCheck({
 
 /** The dedicated peer port, which serves nothing to clients. */
 export class PeerServer {
-  readonly #front: Front;
+  readonly #front: ClientListener;
 
   constructor(components: PeerComponents) {
     const server = createServer({});
     const { logger, transportClock: clock, identity } = components;
     const provenNode = (peer: string) => identity?.nodeIn(this.#front.proofOf(peer));
     server.addService(peerService, peerHandlers({ ...components, provenNode }));
-    this.#front = new Front({
+    this.#front = new ClientListener({
       clock,
       logger,
       server,

@@ -15,19 +15,24 @@ import {
   type JoinResponse,
   PeerServiceService,
 } from '../../../generated/quorate/internal/v1/peer.ts';
-import { messageLimits } from '../api/grpc/create-server.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
-import type { FrameChannel, FrameDialer, RequestFrame, ResponseFrame } from '../peers/codecs/frames.ts';
-import type { LinkSet } from '../peers/link-set.ts';
 import { resolvedTarget } from '../../runtime/grpc-resolver.ts';
 import type { Logger } from '../../runtime/logger.ts';
+import { connectionProblem } from '../../wire/transport-failure.ts';
+import { messageLimits } from '../api/grpc/create-server.ts';
 import {
   decodeRequestFrame,
   decodeResponseFrame,
   encodeRequestFrame,
   encodeResponseFrame,
 } from '../peers/codecs/frame-codec.ts';
-import { connectionProblem } from '../../wire/transport-failure.ts';
+import type {
+  FrameChannel,
+  FrameDialer,
+  RequestFrame,
+  ResponseFrame,
+} from '../peers/codecs/frames.ts';
+import type { LinkSet } from '../peers/link-set.ts';
 
 /** PeerService over gRPC: frames in and out of a bidirectional stream, and nothing more. */
 
@@ -109,7 +114,7 @@ export function askToJoin(
   const { join } = PeerServiceService;
   const client = new Client(address, credentials, connectionOptions);
   return new Promise((resolve, reject) => {
-    const onAnswer = (error: ServiceError | null, answer?: JoinResponse) => {
+    const onResponse = (error: ServiceError | null, answer?: JoinResponse) => {
       client.close();
       if (answer !== undefined) return resolve(answer);
       const reason = connectionProblem(error?.details ?? '');
@@ -123,7 +128,7 @@ export function askToJoin(
       responseDeserialize,
       request,
       { deadline },
-      onAnswer,
+      onResponse,
     );
   });
 }

@@ -1,29 +1,29 @@
-import { Door } from '../api/door.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
-import type { IdentityFiles } from '../../tls/identity-files.ts';
-import { followNodeIdentity } from './node-identity.ts';
-import type { Refusal } from '../peers/codecs/frames.ts';
-import { StaticMembership } from '../membership/membership.ts';
-import { liveSilenceMsMax } from '../peers/peer-link.ts';
-import { clientConnections } from '../../zookeeper/zookeeper-connection.ts';
-import { ZookeeperMembership } from '../membership/zookeeper-membership.ts';
-import { ZookeeperSession } from '../../zookeeper/zookeeper-session.ts';
 import { formatHostPort, type NodeAddress, peerPortOf } from '../../model/node-address.ts';
 import type { RepairMode } from '../../model/repair-mode.ts';
 import { type Clock, sleep } from '../../runtime/clock.ts';
 import type { Logger } from '../../runtime/logger.ts';
-import type { NodeContext } from '../protocol/node-context.ts';
 import { resourceLimits } from '../../runtime/resource-limits.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { SystemRandom } from '../../runtime/system-random.ts';
+import type { IdentityFiles } from '../../tls/identity-files.ts';
+import { clientConnections } from '../../zookeeper/zookeeper-connection.ts';
+import { ZookeeperSession } from '../../zookeeper/zookeeper-session.ts';
+import { ApiServer } from '../api/api-server.ts';
 import { AddressBook } from '../handlers/address-book.ts';
-import { Admission } from './admission.ts';
+import type { NodeStatus } from '../handlers/cluster-handlers.ts';
+import { NodeEngineService } from '../handlers/engine-service.ts';
+import { StaticMembership } from '../membership/membership.ts';
+import { ZookeeperMembership } from '../membership/zookeeper-membership.ts';
+import type { Refusal } from '../peers/codecs/frames.ts';
+import { liveSilenceMsMax } from '../peers/peer-link.ts';
+import type { NodeContext } from '../protocol/node-context.ts';
 import { ClusterRestore } from './cluster-restore.ts';
 import type { Disk, OpenDirectory } from './disk.ts';
 import { Engine } from './engine.ts';
-import { NodeEngineService } from '../handlers/engine-service.ts';
-import type { NodeStatus } from '../handlers/cluster-handlers.ts';
-import { type HomeOptions, openHome } from './home.ts';
+import { JoinAdmission } from './join-admission.ts';
+import { followNodeIdentity } from './node-identity.ts';
+import { type HomeOptions, openHome } from './open-node-storage.ts';
 import { PeerIdentity } from './peer-identity.ts';
 import { PeerServer, servePeersOnClientPort } from './peer-server.ts';
 import { GrpcDialer } from './peer-stream.ts';
@@ -119,7 +119,7 @@ export class QuorateNode {
   readonly #engine: Engine;
   readonly #restore: ClusterRestore;
   readonly #service: NodeEngineService;
-  readonly #door: Door;
+  readonly #door: ApiServer;
   /** `undefined` if peers use the client port. */
   readonly #peerServer: PeerServer | undefined;
   readonly #zookeeper: ZookeeperMembership | undefined;
@@ -233,12 +233,12 @@ export class QuorateNode {
     const hosts = [...addresses.all.map(({ host }) => host), ...(options.allowedHosts ?? [])];
     // Heartbeats must not queue behind client traffic in a worker process.
     const sharesPort = this.#own.port !== 0 && this.#own.port === this.#own.peerPort;
-    this.#door = new Door(
+    this.#door = new ApiServer(
       { ...transport, engine: this.#service },
       { hosts, tls: identity?.tls, users, processes: sharesPort ? 0 : options.doors },
     );
     const { links, ringChanges } = this.#engine;
-    const admission = new Admission({
+    const admission = new JoinAdmission({
       ...context,
       addresses,
       clusterName,

@@ -22,11 +22,11 @@ export class NodeReplicaDirectory implements ReplicaDirectory {
   }
 
   servesReads(node: string): boolean {
-    return this.#links.standingOf(node).servesReads;
+    return this.#links.replicaStatusOf(node).servesReads;
   }
 
   takesWrites(node: string, isDelete = false): boolean {
-    return canStore(this.#links.standingOf(node), isDelete);
+    return canStore(this.#links.replicaStatusOf(node), isDelete);
   }
 
   distanceMs(node: string): number {
@@ -38,5 +38,5 @@ export class NodeReplicaDirectory implements ReplicaDirectory {
 /** A node that has left the ring since a request was planned. */
 const goneReplica: ReplicaClient = {
   send: (_request, _deadlineMs, onReply) => onReply(refused('not-sent')),
-  hasRoom: () => true,
+  hasCapacity: () => true,
 };

@@ -1,8 +1,8 @@
 import { isIP } from 'node:net';
-import { expiryWarning } from '../../tls/expiry.ts';
-import type { Identity } from '../../tls/identity.ts';
 import { formatHostPort } from '../../model/node-address.ts';
 import type { Timer } from '../../runtime/clock.ts';
+import { expiryWarning } from '../../tls/expiry.ts';
+import type { TlsIdentity } from '../../tls/tls-identity.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 
 /** What warnings depend on. */
@@ -10,7 +10,7 @@ interface Sight {
   /** Where clients reach the node. */
   readonly address: { readonly host: string; readonly port: number };
   /** The node's certificate, if it has one. */
-  readonly identity: { readonly current: Identity } | undefined;
+  readonly identity: { readonly current: TlsIdentity } | undefined;
   /** Whether everybody may do everything. */
   readonly isOpen: boolean;
 }

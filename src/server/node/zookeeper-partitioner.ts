@@ -1,10 +1,10 @@
+import type { PartitionerName } from '../../model/partitioner.ts';
 import {
   ClusterDirectory,
   type ClusterDirectoryOptions,
 } from '../../zookeeper/cluster-directory.ts';
 import { clientConnections } from '../../zookeeper/zookeeper-connection.ts';
 import { ZookeeperError } from '../../zookeeper/zookeeper-error.ts';
-import type { PartitionerName } from '../../model/partitioner.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 
 export interface ZookeeperRoot extends ClusterDirectoryOptions {

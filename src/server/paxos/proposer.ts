@@ -1,5 +1,5 @@
-import { type Quorum, type QuorumOutcome, QuorumTally } from '../protocol/quorum-tally.ts';
 import { newerVersion, type Version } from '../../model/version.ts';
+import { type Quorum, type QuorumOutcome, QuorumTally } from '../protocol/quorum-tally.ts';
 import { type Accepted, isSucceededBy, type ValueOrder } from './acceptor.ts';
 
 /** One ballot of a proposer: counts promises, then acceptances. Pure: a shell sends and waits. */

@@ -1,7 +1,7 @@
-import { withLineage } from '../protocol/cluster-lineage.ts';
 import type { Timer } from '../../runtime/clock.ts';
-import type { NodeContext } from '../protocol/node-context.ts';
 import { drawId, shortId } from '../../runtime/random.ts';
+import { withLineage } from '../protocol/cluster-lineage.ts';
+import type { NodeContext } from '../protocol/node-context.ts';
 import { type FoundingStep, nextFoundingStep } from './cluster-founding.ts';
 import type { OwnData } from './data-history.ts';
 

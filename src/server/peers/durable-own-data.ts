@@ -1,6 +1,11 @@
-import { nextMark, type OwnData } from './data-history.ts';
 import type { DurableState } from '../storage/state/durable-state.ts';
-import { marksMax, type NodeState, type Provenance, replacedMax } from '../storage/state/node-state.ts';
+import {
+  marksMax,
+  type NodeState,
+  type Provenance,
+  replacedMax,
+} from '../storage/state/node-state.ts';
+import { nextMark, type OwnData } from './data-history.ts';
 
 /**
  * The provenance of this node's data, in the state file, which can be written even when the disk is

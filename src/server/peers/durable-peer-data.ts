@@ -1,9 +1,9 @@
 import { decodeText, encodeText } from '../../base/bytes.ts';
-import type { KnownData, PeerDataBook } from './data-history.ts';
-import { metaKeys } from '../storage/directory/identity.ts';
+import { metaKeys } from '../storage/directory/directory-identity.ts';
 import { metaChanges, readMeta } from '../storage/tables/meta-rows.ts';
 import { StorageError } from '../storage/tables/storage-error.ts';
 import type { Tables } from '../storage/tables/tables.ts';
+import type { KnownData, PeerDataBook } from './data-history.ts';
 
 /**
  * What this node knows about its peers' data, in the table `meta`. While the disk is full it stays

@@ -1,9 +1,9 @@
 import { capabilities, type Release } from '../../model/capabilities.ts';
 import type { Ring } from '../../model/ring.ts';
-import { programVersion } from '../process/program-version.ts';
 import { shortId } from '../../runtime/random.ts';
-import type { DataFault } from './data-history.ts';
+import { programVersion } from '../process/program-version.ts';
 import type { Hello, Refusal } from './codecs/frames.ts';
+import type { DataFault } from './data-history.ts';
 
 /**
  * Who may talk to whom. A stream opens in three steps:

@@ -1,10 +1,12 @@
 import { assert } from '../../base/assert.ts';
 import { CapabilityGate, type Release } from '../../model/capabilities.ts';
-import type { ClockMonitor } from '../protocol/clock-monitor.ts';
-import type { NodeNews } from '../protocol/node-news.ts';
-import type { ReplicaStanding } from '../protocol/replica-messages.ts';
 import type { Timer } from '../../runtime/clock.ts';
+import type { Membership } from '../membership/membership.ts';
+import type { ClockMonitor } from '../protocol/clock-monitor.ts';
+import type { HeartbeatStats } from '../protocol/heartbeat-stats.ts';
+import type { ReplicaStatus } from '../protocol/replica-messages.ts';
 import { ClusterJoining, type ClusterRegister } from './cluster-joining.ts';
+import type { FrameChannel, FrameDialer, Hello, Refusal, ResponseFrame } from './codecs/frames.ts';
 import {
   formerIds,
   judgeData,
@@ -12,7 +14,6 @@ import {
   type OwnData,
   type PeerDataBook,
 } from './data-history.ts';
-import type { FrameChannel, FrameDialer, Hello, Refusal, ResponseFrame } from './codecs/frames.ts';
 import {
   judgeHello,
   ownRelease,
@@ -22,7 +23,6 @@ import {
   refuseUnconfirmed,
   refuseWithoutZones,
 } from './handshake.ts';
-import type { Membership } from '../membership/membership.ts';
 import { PeerLink, type PeerLinkContext } from './peer-link.ts';
 import { PeerSession, type ReplicaService } from './peer-session.ts';
 
@@ -38,9 +38,9 @@ export interface LinkSetContext extends PeerLinkContext {
   readonly clockMonitor: ClockMonitor;
   readonly service: ReplicaService;
   /** What this node tells the others of itself. */
-  readonly news: () => NodeNews;
+  readonly news: () => HeartbeatStats;
   /** Called with each heartbeat of a live peer. */
-  readonly onNews?: (news: NodeNews) => void;
+  readonly onNews?: (news: HeartbeatStats) => void;
   readonly ownData: OwnData;
   readonly peerData: PeerDataBook;
   /** Where a new cluster gets its id, if not from its first node. */
@@ -55,7 +55,7 @@ export interface LinkSetContext extends PeerLinkContext {
 const firstAnswerMsMax = 2_000;
 /** A caller that cannot be called back by then is told so, before it gives up by itself. */
 const confirmMsMax = 1_500;
-const noStanding: ReplicaStanding = { servesReads: false, takesWrites: false };
+const noStanding: ReplicaStatus = { servesReads: false, takesWrites: false };
 
 export class LinkSet {
   readonly capabilities: CapabilityGate;
@@ -161,7 +161,7 @@ export class LinkSet {
   }
 
   /** What a node can do for others now; nothing while it is unreachable. */
-  standingOf(node: string): ReplicaStanding {
+  replicaStatusOf(node: string): ReplicaStatus {
     if (node === this.#context.node) return this.#context.service.standing;
     const link = this.#links.get(node);
     return link?.isLive() === true ? link.standing : noStanding;

@@ -1,7 +1,7 @@
 import { frameBytesMax, linkBytesMax, linkRequestsMax } from '../../base/limits.ts';
 import { SequenceMap } from '../../base/sequence-map.ts';
-import { type ReplicaReply, type ReplicaRequest, refused } from '../protocol/replica-messages.ts';
 import { recordBytes } from '../../model/versioned-value.ts';
+import { type ReplicaReply, type ReplicaRequest, refused } from '../protocol/replica-messages.ts';
 import type { LinkRequest } from './codecs/frames.ts';
 
 type OnReply = (reply: ReplicaReply) => void;
@@ -35,7 +35,7 @@ export class OpenRequests {
     return this.#open.size;
   }
 
-  hasRoom(bytes: number): boolean {
+  hasCapacity(bytes: number): boolean {
     return this.#open.size < linkRequestsMax && this.#bytes + bytes <= linkBytesMax;
   }
 
@@ -50,7 +50,7 @@ export class OpenRequests {
       return true;
     }
     const bytes = requestBytes(request);
-    if (!this.hasRoom(bytes)) {
+    if (!this.hasCapacity(bytes)) {
       onReply(notSent);
       return false;
     }

@@ -1,16 +1,16 @@
 import type { ClockReading } from '../../model/clock-reading.ts';
-import type { NodeNews } from '../protocol/node-news.ts';
+import type { RingKeeper } from '../../model/ring.ts';
+import { readClock, type Timer } from '../../runtime/clock.ts';
+import { ConnectFailureLog } from '../../runtime/connect-failure-log.ts';
+import { RepeatedWarnings } from '../../runtime/repeated-warnings.ts';
+import type { HeartbeatStats } from '../protocol/heartbeat-stats.ts';
+import type { NodeContext } from '../protocol/node-context.ts';
 import {
   type ReplicaReply,
   type ReplicaRequest,
-  type ReplicaStanding,
+  type ReplicaStatus,
   refused,
 } from '../protocol/replica-messages.ts';
-import type { RingKeeper } from '../../model/ring.ts';
-import { readClock, type Timer } from '../../runtime/clock.ts';
-import type { NodeContext } from '../protocol/node-context.ts';
-import { RepeatedWarnings } from '../../runtime/repeated-warnings.ts';
-import { ConnectFailureLog } from '../../runtime/connect-failure-log.ts';
 import type {
   FrameChannel,
   FrameDialer,
@@ -113,8 +113,8 @@ export class PeerLink {
   #roundTripMs: number | undefined;
   #refusal: Refusal | undefined;
   #isPeerAtFault = false;
-  #standing: ReplicaStanding = { servesReads: true, takesWrites: true };
-  #news: NodeNews | undefined;
+  #standing: ReplicaStatus = { servesReads: true, takesWrites: true };
+  #news: HeartbeatStats | undefined;
   #problem = 'not connected yet';
   #isStopping = false;
 
@@ -178,12 +178,12 @@ export class PeerLink {
   }
 
   /** What the peer can do, as it said last. */
-  get standing(): ReplicaStanding {
+  get standing(): ReplicaStatus {
     return this.#standing;
   }
 
   /** What the peer said last of itself; `undefined` if it never did. */
-  get news(): NodeNews | undefined {
+  get news(): HeartbeatStats | undefined {
     return this.#news;
   }
 
@@ -215,8 +215,8 @@ export class PeerLink {
     return this.#requests.count;
   }
 
-  hasRoom(bytes: number): boolean {
-    return this.#requests.hasRoom(bytes);
+  hasCapacity(bytes: number): boolean {
+    return this.#requests.hasCapacity(bytes);
   }
 
   /** See ReplicaClient. Calls `onReply` exactly once, even while the link is down. */

@@ -1,9 +1,9 @@
 import { linkBytesMax, valueBytesMax } from '../../base/limits.ts';
-import type { NodeNews } from '../protocol/node-news.ts';
-import type { ReplicaReply, ReplicaRequest, ReplicaStanding } from '../protocol/replica-messages.ts';
 import type { RingKeeper } from '../../model/ring.ts';
 import { recordBytes, type VersionedValue } from '../../model/versioned-value.ts';
 import type { Clock, Timer } from '../../runtime/clock.ts';
+import type { HeartbeatStats } from '../protocol/heartbeat-stats.ts';
+import type { ReplicaReply, ReplicaRequest, ReplicaStatus } from '../protocol/replica-messages.ts';
 import {
   type FrameChannel,
   type FrameHandlers,
@@ -25,7 +25,7 @@ const replyBytesMax = valueBytesMax + 64;
 /** The node's own replica, which answers the peers' requests. */
 export interface ReplicaService {
   /** What the replica can do for others now. */
-  readonly standing: ReplicaStanding;
+  readonly standing: ReplicaStatus;
   /** Answers requests that arrived together; calls `respond` once for each, with its index. */
   handle(
     requests: readonly ReplicaRequest[],
@@ -42,7 +42,7 @@ export interface PeerSessionOptions {
   readonly isOwnStream: (node: string, stream: bigint) => boolean;
   /** The latest mark of this node's data. */
   readonly mark: () => bigint;
-  readonly news: () => NodeNews;
+  readonly news: () => HeartbeatStats;
   readonly onEnded: (session: PeerSession) => void;
 }
 

@@ -1,6 +1,6 @@
+import type { NodeContext } from './node-context.ts';
 import type { ReplicaDirectory } from './ports.ts';
 import type { ReplicaReply, ReplicaRequest } from './replica-messages.ts';
-import type { NodeContext } from './node-context.ts';
 
 const requestTimeoutMs = 10_000;
 

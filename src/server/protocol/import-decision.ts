@@ -1,7 +1,7 @@
 /** Decides what an import does with an exported record, given the record that the cluster holds. */
 import { compareBytes, encodeText } from '../../base/bytes.ts';
 import { murmur3 } from '../../model/murmur3.ts';
-import { clockToMs, compareVersions, isFloorVersion, laterClock } from '../../model/version.ts';
+import { clockToMs, compareVersions, isThresholdVersion, laterClock } from '../../model/version.ts';
 import { madeAt, type Value, type VersionedValue } from '../../model/versioned-value.ts';
 
 export type ImportDecision =
@@ -31,7 +31,7 @@ export function decideImport(
   // A conditional version has the clock of the start of its chain, so its write time decides.
   if (order > 0 && (current.origin === undefined || version.clock > madeAt(current)))
     return 'write';
-  return isFloorVersion(current.version) ? 'collected' : 'superseded';
+  return isThresholdVersion(current.version) ? 'collected' : 'superseded';
 }
 
 /**

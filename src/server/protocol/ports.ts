@@ -1,7 +1,7 @@
 import type { Token } from '../../model/partitioner.ts';
-import type { ReplicaReply, ReplicaRequest } from './replica-messages.ts';
 import type { TokenSet } from '../../model/token-set.ts';
 import type { VersionedValue } from '../../model/versioned-value.ts';
+import type { ReplicaReply, ReplicaRequest } from './replica-messages.ts';
 
 /** What the coordinator needs of the rest of the node. */
 
@@ -19,7 +19,7 @@ export interface ReplicaClient {
     urgency?: 'urgent' | 'patient',
   ): void;
   /** Whether there is room to queue a request of this size now. */
-  hasRoom(bytes: number): boolean;
+  hasCapacity(bytes: number): boolean;
 }
 
 /** All replicas, and what they can do now. */

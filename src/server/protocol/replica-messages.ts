@@ -1,8 +1,8 @@
 import type { Condition } from '../../model/condition.ts';
 import type { Ring } from '../../model/ring.ts';
-import type { SliceReply, SliceRequest } from './slice-messages.ts';
 import { compareVersions, type Version } from '../../model/version.ts';
 import type { VersionedValue } from '../../model/versioned-value.ts';
+import type { SliceReply, SliceRequest } from './slice-messages.ts';
 
 /**
  * What a coordinator asks of one replica, and the possible answers: the same for its own replica
@@ -85,7 +85,7 @@ type Question =
       /** Identifies this request for a copy across its repetitions; random. */
       readonly round: bigint;
     }
-  | WatchQuestion
+  | WatchPoll
   | SliceRequest
   | {
       /** Asks for the tokens of which the replica holds everything. */
@@ -111,7 +111,7 @@ type Question =
       readonly round: bigint;
     }
   | VoteRequest
-  | ReclaimRequest
+  | GcRequest
   | {
       /** Stands for a request that could not be read, or not be written: it is refused with `unreadable`. */
       readonly operation: 'unreadable';
@@ -136,7 +136,7 @@ export interface RingVote {
 }
 
 /** Asks what has been stored in a range of keys since a moment. */
-export interface WatchQuestion {
+export interface WatchPoll {
   readonly operation: 'watch';
   /** The first key of the range. */
   readonly key: Uint8Array;
@@ -274,8 +274,8 @@ export interface GcVoteRequest {
   readonly clock: bigint;
 }
 
-/** The steps of a round that raises the floors of tokens; see TombstoneReclaim. */
-export type ReclaimRequest =
+/** The steps of a round that raises the floors of tokens; see TombstoneGc. */
+export type GcRequest =
   | GcVoteRequest
   | {
       /** Asks for the floors of all tokens. */
@@ -315,7 +315,7 @@ export type ReclaimRequest =
     };
 
 /** What a replica can do for others now. */
-export interface ReplicaStanding {
+export interface ReplicaStatus {
   /** Whether it answers reads: not while it rebuilds a lost disk. */
   readonly servesReads: boolean;
   /** Whether it accepts writes: not while its disk is full. */
@@ -344,7 +344,7 @@ export interface VersionDifference {
   readonly version: Version | undefined;
 }
 
-/** The answer to a {@link WatchQuestion}. */
+/** The answer to a {@link WatchPoll}. */
 export interface ChangesReply {
   readonly outcome: 'changes';
   /**
@@ -398,7 +398,7 @@ export type ReplicaReply =
     }
   | {
       readonly outcome: 'floors';
-      /** The floor or the seal of each token; see FloorClocks. */
+      /** The floor or the seal of each token; see GcThresholds. */
       readonly floors: Uint8Array;
     }
   | {
@@ -487,6 +487,6 @@ export function isStale(reply: ReplicaReply): boolean {
 }
 
 /** Whether a replica can store a write. Deletes may use the disk reserve. */
-export function canStore(status: ReplicaStanding, isDelete: boolean): boolean {
+export function canStore(status: ReplicaStatus, isDelete: boolean): boolean {
   return status.takesWrites || (isDelete && status.takesOnlyDeletes === true);
 }

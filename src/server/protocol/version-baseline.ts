@@ -11,7 +11,7 @@
  * put falls between a version and its successor, because hybrid clocks observe the baseline.
  */
 import type { Attempt } from '../../model/attempt.ts';
-import type { Change } from '../../model/request.ts';
+import type { ConditionalChange } from '../../model/request.ts';
 import { baselineNode, compareVersions, laterClock, type Version } from '../../model/version.ts';
 import type { VersionedValue } from '../../model/versioned-value.ts';
 
@@ -36,7 +36,10 @@ export function raiseAttempt(attempt: Attempt | undefined, baseline: bigint): At
  * Whether a CAS expects an older version than the current one. All versions below the baseline
  * share one successor, so a retry that finds its version unused must still check this.
  */
-export function expectsOlderVersion(change: Change, current: Version | undefined): boolean {
+export function expectsOlderVersion(
+  change: ConditionalChange,
+  current: Version | undefined,
+): boolean {
   if (change.kind !== 'write' || change.condition.kind !== 'version') return false;
   return compareVersions(change.condition.version, current) < 0;
 }

@@ -1,13 +1,13 @@
 import { compareBytes } from '../../base/bytes.ts';
 import type { Ring } from '../../model/ring.ts';
 import { allTokens, noTokens, type TokenSet } from '../../model/token-set.ts';
-import type { KeptTimes } from '../storage/state/kept-times.ts';
+import { restAfter } from '../process/pause.ts';
+import type { StoredTimestamps } from '../storage/state/stored-timestamps.ts';
 import {
   GroupComparison,
   type GroupComparisonContext,
   type GroupSlice,
 } from './group-comparison.ts';
-import { restAfter } from '../process/pause.ts';
 
 /**
  * Copies tokens from all their other replicas for whoever asks: those that know of an unclean stop, and those
@@ -19,8 +19,8 @@ import { restAfter } from '../process/pause.ts';
  * costs little more than one copy.
  */
 export interface CopyRoundsContext extends GroupComparisonContext {
-  /** See DailyComparison. */
-  readonly comparedAt: Pick<KeptTimes, 'set'>;
+  /** See AntiEntropy. */
+  readonly comparedAt: Pick<StoredTimestamps, 'set'>;
 }
 
 interface Copier {

@@ -1,9 +1,13 @@
 import { earlierEnd, isSameEnd, type KeyRange } from '../../model/key-range.ts';
-import type { RangeDigest } from '../protocol/replica-messages.ts';
 import type { TokenSet } from '../../model/token-set.ts';
-import { digestedAtOnce } from '../storage/records/range-digests.ts';
-import { madeNow, type NumberedDigest, type SharedDigests } from '../storage/records/shared-digests.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
+import type { RangeDigest } from '../protocol/replica-messages.ts';
+import { digestedAtOnce } from '../storage/records/range-digests.ts';
+import {
+  madeNow,
+  type NumberedDigest,
+  type SharedDigests,
+} from '../storage/records/shared-digests.ts';
 import type { RangeComparisonContext } from './range-comparison.ts';
 
 /**

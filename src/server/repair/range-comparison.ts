@@ -1,14 +1,14 @@
-import type { ReplicaDirectory } from '../protocol/ports.ts';
 import { isSameEnd, type KeyRange } from '../../model/key-range.ts';
-import type { RangeDigest } from '../protocol/replica-messages.ts';
 import type { TokenSet } from '../../model/token-set.ts';
+import { askReplica } from '../protocol/ask-replica.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
+import type { ReplicaDirectory } from '../protocol/ports.ts';
+import type { RangeDigest } from '../protocol/replica-messages.ts';
 import {
   digestedAtOnce,
   RangeDigests,
   type RangeDigestsContext,
 } from '../storage/records/range-digests.ts';
-import { askReplica } from '../protocol/ask-replica.ts';
 
 /**
  * Finds the key ranges in which this node and another replica hold different versions of some tokens'

@@ -1,5 +1,5 @@
 import { decodeText, encodeText, formatHex, parseHex } from '../../base/bytes.ts';
-import { metaKeys } from '../storage/directory/identity.ts';
+import { metaKeys } from '../storage/directory/directory-identity.ts';
 import { metaChanges, readMeta } from '../storage/tables/meta-rows.ts';
 import type { Tables } from '../storage/tables/tables.ts';
 

@@ -1,21 +1,21 @@
 import { requestLifeMsMax } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
-import type { ClockMonitor } from '../protocol/clock-monitor.ts';
 import { requiredAcks } from '../../model/consistency-level.ts';
-import { clockDriftMsMax, type HybridClock } from '../protocol/hybrid-clock.ts';
-import type { ReplicaStanding } from '../protocol/replica-messages.ts';
 import type { RingKeeper } from '../../model/ring.ts';
 import { noTokens, type TokenSet } from '../../model/token-set.ts';
 import { clockAtMs, laterClock } from '../../model/version.ts';
 import { readClock } from '../../runtime/clock.ts';
+import type { RepairBacklog } from '../hinted-handoff/repair-backlog.ts';
+import { Pause } from '../process/pause.ts';
+import type { ClockMonitor } from '../protocol/clock-monitor.ts';
+import { clockDriftMsMax, type HybridClock } from '../protocol/hybrid-clock.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
-import type { DebtLedger } from '../hinted-handoff/debt-ledger.ts';
+import type { ReplicaStatus } from '../protocol/replica-messages.ts';
 import type { Outcomes } from '../storage/records/outcomes.ts';
 import type { Promises } from '../storage/records/promises.ts';
 import type { Storage } from '../storage/records/storage.ts';
-import { Pause } from '../process/pause.ts';
+import type { CopyProgress, RangeStreamer } from './range-streamer.ts';
 import type { RebuildProgress, SourceProgress } from './rebuild-progress.ts';
-import type { CopyProgress, TokenCopier } from './token-copier.ts';
 
 /**
  * Fills the disk of a node that lost its data. What the lost disk acknowledged may be on only one
@@ -40,13 +40,13 @@ import type { CopyProgress, TokenCopier } from './token-copier.ts';
  * The hints for other nodes are lost with the disk, so all tokens of those nodes become DIRTY.
  */
 export interface RebuildContext extends NodeContext {
-  readonly copier: Pick<TokenCopier, 'copyFrom' | 'copyProposals' | 'sourcesOf'>;
+  readonly copier: Pick<RangeStreamer, 'copyFrom' | 'copyProposals' | 'sourcesOf'>;
   readonly promises: Pick<Promises, 'raiseAll'>;
   readonly outcomes: Pick<Outcomes, 'forget'>;
-  readonly replica: { setStanding(change: Partial<ReplicaStanding>): void };
-  readonly storage: Pick<Storage, 'markDamaged'>;
+  readonly replica: { setStatus(change: Partial<ReplicaStatus>): void };
+  readonly storage: Pick<Storage, 'markCorrupt'>;
   readonly progress: RebuildProgress;
-  readonly ledger: Pick<DebtLedger, 'mark'>;
+  readonly ledger: Pick<RepairBacklog, 'mark'>;
   readonly ring: RingKeeper & { readonly isUncertain: boolean; confirm(): Promise<void> };
   /** Whether another node has shown its ring, and this node knows no older one. */
   readonly hasShownRing: (node: string) => boolean;
@@ -90,7 +90,7 @@ export class Rebuild {
     const { clock, replica, ring } = context;
     this.#pause = new Pause(clock);
     this.#toldAtMs = clock.monotonicMs();
-    replica.setStanding({ servesReads: false });
+    replica.setStatus({ servesReads: false });
     this.#findSources();
     ring.onChange(() => {
       if (!this.#isOver) this.#findSources();
@@ -196,7 +196,7 @@ export class Rebuild {
       if (promised === undefined || ring !== this.#context.ring.current) continue;
       this.#promised = laterClock(this.#promised, promised);
       const onProgress = async (made: CopyProgress) => {
-        if (made.damaged.length > 0) await storage.markDamaged(made.damaged);
+        if (made.damaged.length > 0) await storage.markCorrupt(made.damaged);
         // Otherwise the ring has changed, and the copy begins anew.
         if (ring === this.#context.ring.current) await this.#onProgress(source, made);
       };
@@ -209,7 +209,7 @@ export class Rebuild {
     await this.#joinVotes();
     await progress.finish();
     this.#isOver = true;
-    replica.setStanding({ servesReads: true });
+    replica.setStatus({ servesReads: true });
     logger.info('rebuilt: answers reads again', { keysCopied: this.#keysCopied });
     return true;
   }

@@ -1,14 +1,14 @@
 import { bytesToMapKey, keyAfter } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
-import { isSameValue } from '../protocol/import-decision.ts';
 import type { KeyRange } from '../../model/key-range.ts';
-import { formatKey } from '../config/key-spelling.ts';
 import type { TokenSet } from '../../model/token-set.ts';
 import { compareVersions, formatVersion, type Version } from '../../model/version.ts';
 import type { KeyedRecord, VersionedValue } from '../../model/versioned-value.ts';
-import type { Storage } from '../storage/records/storage.ts';
-import { askReplica } from '../protocol/ask-replica.ts';
+import { formatKey } from '../config/key-spelling.ts';
 import { restAfter } from '../process/pause.ts';
+import { askReplica } from '../protocol/ask-replica.ts';
+import { isSameValue } from '../protocol/import-decision.ts';
+import type { Storage } from '../storage/records/storage.ts';
 import { RangeComparison, type RangeComparisonContext } from './range-comparison.ts';
 
 /** What a SplitDetector needs from its node. */

@@ -1,15 +1,15 @@
 import { bytesToMapKey, mapKeyToBytes } from '../../base/bytes.ts';
+import type { Ring } from '../../model/ring.ts';
+import { compareVersions, type Version } from '../../model/version.ts';
+import type { Clock } from '../../runtime/clock.ts';
 import type {
   ChangePosition,
   ChangesReply,
   KeyedVersion,
-  WatchQuestion,
+  WatchPoll,
 } from '../protocol/replica-messages.ts';
-import type { Ring } from '../../model/ring.ts';
-import { compareVersions, type Version } from '../../model/version.ts';
-import type { Clock } from '../../runtime/clock.ts';
 import type { Storage } from '../storage/records/storage.ts';
-import { isDamage } from './replica-reads.ts';
+import { isCorruptionError } from './replica-reads.ts';
 
 /**
  * What a replica has stored lately, in the order in which that became durable, from wherever it came. Who
@@ -110,7 +110,7 @@ export class RecentChanges {
    * Answers a question, at once unless it may wait and nothing has changed. Who does not wait has all keys read
    * that have changed, also those whose newest version is shown and will be noted in a moment.
    */
-  answer({ key, end, since, isPatient }: WatchQuestion): ChangesReply | Promise<ChangesReply> {
+  answer({ key, end, since, isPatient }: WatchPoll): ChangesReply | Promise<ChangesReply> {
     const range = { start: bytesToMapKey(key), end: end && bytesToMapKey(end) };
     const told = this.#changesSince(range, since, isPatient);
     const isAnswer = !told.isComplete || told.hasMore || told.changes.length > 0;
@@ -168,7 +168,7 @@ export class RecentChanges {
       // The newest may be on its way to the disk, and not get there.
       return compareVersions(storage.versionOf(key), version) === 0;
     } catch (error: unknown) {
-      if (!isDamage(error)) throw error;
+      if (!isCorruptionError(error)) throw error;
       return false;
     }
   }

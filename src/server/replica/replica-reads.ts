@@ -1,29 +1,29 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { Token } from '../../model/partitioner.ts';
+import type { RingView } from '../../model/ring.ts';
+import { clockAtMs, compareVersions, newerVersion, thresholdVersion } from '../../model/version.ts';
+import { isAbsentBefore, madeAt, type VersionedValue } from '../../model/versioned-value.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import type { NodeContext } from '../protocol/node-context.ts';
 import {
   type ReplicaReply,
   type ReplicaRequest,
   refused,
   type VersionDifference,
 } from '../protocol/replica-messages.ts';
-import type { RingView } from '../../model/ring.ts';
-import { clockAtMs, compareVersions, floorVersion, newerVersion } from '../../model/version.ts';
-import { isAbsentBefore, madeAt, type VersionedValue } from '../../model/versioned-value.ts';
-import type { Clock } from '../../runtime/clock.ts';
-import type { NodeContext } from '../protocol/node-context.ts';
 import type { Storage } from '../storage/records/storage.ts';
-import type { TokenFloors } from '../storage/state/token-floors.ts';
 import { visibleVersion } from '../storage/records/visible-version.ts';
+import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
 
 /** The read side of a replica. For absent keys it answers with the floor of their token. */
 export interface ReplicaReadsContext extends NodeContext {
   readonly storage: Storage;
-  readonly floors: TokenFloors;
+  readonly floors: GcThresholdStore;
 }
 
 type CompareRequest = Extract<ReplicaRequest, { readonly operation: 'compare' }>;
 /** A read of one key. */
-export type ReadRequest = Extract<
+export type ReplicaReadRequest = Extract<
   ReplicaRequest,
   { readonly operation: 'read-value' | 'read-version' | 'query-version' }
 >;
@@ -41,7 +41,7 @@ export class ReplicaReads {
   readonly #clock: Clock;
   readonly #ring: RingView;
   readonly #storage: Storage;
-  readonly #floors: TokenFloors;
+  readonly #floors: GcThresholdStore;
   readonly #node: string;
 
   constructor(context: ReplicaReadsContext) {
@@ -59,7 +59,7 @@ export class ReplicaReads {
     if (clock === undefined || clock > clockAtMs(clockMs + namedAheadMsMax)) {
       return refused('not-now');
     }
-    return { outcome: 'ok', version: floorVersion(clock), record: undefined, clockMs };
+    return { outcome: 'ok', version: thresholdVersion(clock), record: undefined, clockMs };
   }
 
   /**
@@ -67,9 +67,9 @@ export class ReplicaReads {
    *
    * @throws QuorateError RECORD_DAMAGED.
    */
-  read(token: Token, { operation, key }: ReadRequest): ReadReply {
+  read(token: Token, { operation, key }: ReplicaReadRequest): ReadReply {
     const clockMs = this.#clock.realtimeMs();
-    const floor = floorVersion(this.#floors.floorOf(token));
+    const floor = thresholdVersion(this.#floors.gcThresholdOf(token));
     if (operation === 'read-value') {
       const record = this.#visible(token, this.#storage.get(key));
       return { outcome: 'ok', version: record?.version ?? floor, record, clockMs };
@@ -79,11 +79,11 @@ export class ReplicaReads {
       // The version of a conditional write has the clock of the first of its chain, and a put has to be made
       // after all that it replaces: restored snapshots go by that.
       const record = newest?.number === undefined ? undefined : this.#storage.get(key);
-      const made = record && floorVersion(madeAt(record));
+      const made = record && thresholdVersion(madeAt(record));
       const version = newerVersion(newerVersion(newest, made), floor);
       return { outcome: 'ok', version, record: undefined, clockMs };
     }
-    const version = visibleVersion(this.#storage, key, this.#floors.floorOf(token));
+    const version = visibleVersion(this.#storage, key, this.#floors.gcThresholdOf(token));
     return { outcome: 'ok', version, record: undefined, clockMs };
   }
 
@@ -107,7 +107,7 @@ export class ReplicaReads {
           differences.push({ index, version: held });
         }
       } catch (error: unknown) {
-        if (!isDamage(error)) throw error;
+        if (!isCorruptionError(error)) throw error;
       }
     }
     return { outcome: 'compared', differences };
@@ -118,11 +118,11 @@ export class ReplicaReads {
   }
 
   #isGone(token: Token, record: VersionedValue): boolean {
-    return isAbsentBefore(record, this.#floors.floorOf(token));
+    return isAbsentBefore(record, this.#floors.gcThresholdOf(token));
   }
 }
 
 /** Whether a record could not be read because it is corrupt. */
-export function isDamage(error: unknown): boolean {
+export function isCorruptionError(error: unknown): boolean {
   return error instanceof QuorateError && error.code === 'RECORD_DAMAGED';
 }

@@ -3,20 +3,20 @@ import { isWithin } from '../../model/key-range.ts';
 import { RecordPacker } from '../../model/packed-records.ts';
 import { partsOf, type Token } from '../../model/partitioner.ts';
 import { isLasting, recordIn, versionIn } from '../../model/record-layout.ts';
+import type { RingView } from '../../model/ring.ts';
+import { TokenSet } from '../../model/token-set.ts';
+import { isAbsentBefore } from '../../model/versioned-value.ts';
+import { type Clock, sleep } from '../../runtime/clock.ts';
+import type { Logger } from '../../runtime/logger.ts';
 import {
   type KeyedVersion,
   type ReplicaReply,
   type ReplicaRequest,
   refused,
 } from '../protocol/replica-messages.ts';
-import type { RingView } from '../../model/ring.ts';
 import type { SliceRequest } from '../protocol/slice-messages.ts';
-import { TokenSet } from '../../model/token-set.ts';
-import { isAbsentBefore } from '../../model/versioned-value.ts';
-import { type Clock, sleep } from '../../runtime/clock.ts';
-import type { Logger } from '../../runtime/logger.ts';
 import type { Storage } from '../storage/records/storage.ts';
-import type { TokenFloors } from '../storage/state/token-floors.ts';
+import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
 import type { ReplicaReadsContext } from './replica-reads.ts';
 import { isFencedOff } from './ring-fence.ts';
 import { SliceDigest } from './slice-digest.ts';
@@ -38,7 +38,7 @@ export class ReplicaSlices {
   readonly #logger: Logger;
   readonly #ring: RingView;
   readonly #storage: Storage;
-  readonly #floors: TokenFloors;
+  readonly #floors: GcThresholdStore;
   readonly #node: string;
   #lastRead: Promise<unknown> = Promise.resolve();
 
@@ -154,7 +154,9 @@ export class ReplicaSlices {
 
   /** Whether a read would answer with the floor of the token instead. */
   #isAbsent(token: Token, record: Uint8Array): boolean {
-    return !isLasting(record) && isAbsentBefore(recordIn(record), this.#floors.floorOf(token));
+    return (
+      !isLasting(record) && isAbsentBefore(recordIn(record), this.#floors.gcThresholdOf(token))
+    );
   }
 
   #tokenOf(key: Uint8Array): Token {

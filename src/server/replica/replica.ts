@@ -1,41 +1,46 @@
-import { type HybridClock, isFromTheFuture, isTooFarAhead } from '../protocol/hybrid-clock.ts';
 import type { Token } from '../../model/partitioner.ts';
-import {
-  canStore,
-  type ReclaimRequest,
-  type ReplicaReply,
-  type ReplicaRequest,
-  type ReplicaStanding,
-  type RingRequest,
-  refused,
-  type VoteRequest,
-} from '../protocol/replica-messages.ts';
 import type { RingKeeper } from '../../model/ring.ts';
-import type { SliceRequest } from '../protocol/slice-messages.ts';
 import { TokenSet } from '../../model/token-set.ts';
-import { clockToMs, compareVersions, isFloorVersion, type Version } from '../../model/version.ts';
+import {
+  clockToMs,
+  compareVersions,
+  isThresholdVersion,
+  type Version,
+} from '../../model/version.ts';
 import { type KeyedRecord, madeAt, type VersionedValue } from '../../model/versioned-value.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { formatTime } from '../../runtime/format-time.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import { RepeatedWarnings } from '../../runtime/repeated-warnings.ts';
+import { type HybridClock, isFromTheFuture, isTooFarAhead } from '../protocol/hybrid-clock.ts';
+import {
+  canStore,
+  type GcRequest,
+  type ReplicaReply,
+  type ReplicaRequest,
+  type ReplicaStatus,
+  type RingRequest,
+  refused,
+  type VoteRequest,
+} from '../protocol/replica-messages.ts';
+import type { SliceRequest } from '../protocol/slice-messages.ts';
 import type { Outcomes } from '../storage/records/outcomes.ts';
 import type { SharedDigests } from '../storage/records/shared-digests.ts';
 import type { Storage } from '../storage/records/storage.ts';
+import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
 import { StorageError } from '../storage/tables/storage-error.ts';
-import type { TokenFloors } from '../storage/state/token-floors.ts';
-import { Admission, type WatchedRounds } from './admission.ts';
+import { type AdvisoryLeaseRequest, AdvisoryLeaseTable } from './advisory-lease-table.ts';
+import { KeyAcceptor, type KeyAcceptorContext, type StoreRequest } from './key-acceptor.ts';
 import type { RecentChanges } from './recent-changes.ts';
 import {
-  isDamage,
-  type ReadRequest,
+  isCorruptionError,
+  type ReplicaReadRequest,
   ReplicaReads,
   type ReplicaReadsContext,
 } from './replica-reads.ts';
 import { ReplicaSlices } from './replica-slices.ts';
 import { isFencedOff, tokensOf } from './ring-fence.ts';
-import { type TurnRequest, Turns } from './turns.ts';
-import { type StoreRequest, Voter, type VoterContext } from './voter.ts';
+import { type WatchedRounds, WriteAdmission } from './write-admission.ts';
 
 /**
  * One node's copy of the data: it answers reads and applies writes, and knows nothing about
@@ -45,43 +50,43 @@ import { type StoreRequest, Voter, type VoterContext } from './voter.ts';
  * replica already holds something newer.
  *
  * For absent keys the replica answers with the floor of their token, and it accepts no new write
- * below the token's seal; see TokenFloors.
+ * below the token's seal; see GcThresholdStore.
  *
  * A version from the future would block all writes to its key until the clocks have passed it. So
  * it is only accepted if another replica turns out to hold it.
  */
-export interface ReplicaContext extends ReplicaReadsContext, VoterContext {
+export interface ReplicaContext extends ReplicaReadsContext, KeyAcceptorContext {
   readonly hybridClock: HybridClock;
-  readonly copies: CopyRounds;
-  readonly reclaim: ReclaimRounds;
+  readonly copies: CopyRoundService;
+  readonly reclaim: GcRounds;
   readonly changes: RecentChanges;
   /** Whether the floors of all other replicas are known: not at the start of a rebuild. */
-  readonly knowsFloors: () => boolean;
-  readonly arrivals: ArrivalRounds;
+  readonly knowsThresholds: () => boolean;
+  readonly arrivals: BootstrapProgress;
   /** Whether nobody needs this node any more, which leaves the ring. */
   readonly hasHandedOver: () => boolean;
   readonly sharedDigests: Pick<SharedDigests, 'answer'>;
-  readonly ring: RingKeeper & RingVoter;
+  readonly ring: RingKeeper & RingAcceptor;
 }
 
 /** Takes part in deciding on the next ring. */
-interface RingVoter {
+interface RingAcceptor {
   vote(request: Extract<ReplicaRequest, RingRequest>): Promise<ReplicaReply>;
   /** Whether it is not known yet which ring the current one is, after the loss of a disk. */
   readonly isUncertain: boolean;
 }
 
-/** This node's part in the rounds that raise floors; see ReclaimMember. */
-export interface ReclaimRounds extends WatchedRounds {
-  answer(request: ReclaimRequest): Promise<ReplicaReply>;
-  /** See ReclaimMember. */
-  endOfSeal(token: Token): Promise<void> | undefined;
+/** This node's part in the rounds that raise floors; see GcParticipant. */
+export interface GcRounds extends WatchedRounds {
+  answer(request: GcRequest): Promise<ReplicaReply>;
+  /** See GcParticipant. */
+  untilReopened(token: Token): Promise<void> | undefined;
   /** Raises a token's floor to that of another replica; `false` if this node never agreed. */
   raiseTo(token: Token, clock: bigint): Promise<boolean>;
 }
 
 /** How far this node has become a replica of the tokens that it enters; see Arrivals. */
-export interface ArrivalRounds {
+export interface BootstrapProgress {
   readonly areOpening: boolean;
   opening(tokens: readonly Token[]): Promise<void> | undefined;
   isWhole(token: Token): boolean;
@@ -89,7 +94,7 @@ export interface ArrivalRounds {
 }
 
 /** Copies tokens from their other replicas on request. */
-export interface CopyRounds {
+export interface CopyRoundService {
   /** @returns whether a copy that started after the first request of this round has succeeded. */
   want(round: bigint, tokens: TokenSet): boolean;
   /** Fetches the newest record of a key from its other replicas. */
@@ -98,7 +103,7 @@ export interface CopyRounds {
 
 type PlainRequest = Exclude<
   ReplicaRequest,
-  SliceRequest | ReclaimRequest | VoteRequest | RingRequest | TurnRequest
+  SliceRequest | GcRequest | VoteRequest | RingRequest | AdvisoryLeaseRequest
 >;
 
 export class Replica {
@@ -106,26 +111,26 @@ export class Replica {
   readonly #hybridClock: HybridClock;
   readonly #logger: Logger;
   readonly #ring: ReplicaContext['ring'];
-  readonly #arrivals: ArrivalRounds;
+  readonly #arrivals: BootstrapProgress;
   readonly #storage: Storage;
-  readonly #copies: CopyRounds;
+  readonly #copies: CopyRoundService;
   readonly #outcomes: Outcomes;
-  readonly #admission: Admission;
-  readonly #voter: Voter;
-  readonly #reclaim: ReclaimRounds;
+  readonly #admission: WriteAdmission;
+  readonly #voter: KeyAcceptor;
+  readonly #reclaim: GcRounds;
   readonly #changes: RecentChanges;
   readonly #reads: ReplicaReads;
   readonly #slices: ReplicaSlices;
   readonly #digests: Pick<SharedDigests, 'answer'>;
-  readonly #turns: Turns;
-  readonly #knowsFloors: () => boolean;
+  readonly #turns: AdvisoryLeaseTable;
+  readonly #knowsThresholds: () => boolean;
   readonly #hasHandedOver: () => boolean;
-  readonly #floors: TokenFloors;
+  readonly #floors: GcThresholdStore;
   readonly #node: string;
   readonly #warnings: RepeatedWarnings;
   /** Settles when all is durable that was being stored when tokens changed their replicas. */
   #settling: Promise<void> | undefined;
-  #standing: ReplicaStanding = { servesReads: true, takesWrites: true };
+  #standing: ReplicaStatus = { servesReads: true, takesWrites: true };
 
   constructor(context: ReplicaContext) {
     this.#clock = context.clock;
@@ -136,17 +141,17 @@ export class Replica {
     this.#storage = context.storage;
     this.#copies = context.copies;
     this.#outcomes = context.outcomes;
-    this.#admission = new Admission(context);
+    this.#admission = new WriteAdmission(context);
     this.#reclaim = context.reclaim;
     this.#changes = context.changes;
     this.#reads = new ReplicaReads(context);
     this.#slices = new ReplicaSlices(context);
     this.#digests = context.sharedDigests;
-    this.#voter = new Voter(context, this.#reads, this.#admission, (store) =>
+    this.#voter = new KeyAcceptor(context, this.#reads, this.#admission, (store) =>
       this.#answerLater(store),
     );
-    this.#turns = new Turns(context.clock);
-    this.#knowsFloors = context.knowsFloors;
+    this.#turns = new AdvisoryLeaseTable(context.clock);
+    this.#knowsThresholds = context.knowsThresholds;
     this.#hasHandedOver = context.hasHandedOver;
     this.#floors = context.floors;
     this.#node = context.node;
@@ -156,12 +161,12 @@ export class Replica {
     });
   }
 
-  get standing(): ReplicaStanding {
+  get standing(): ReplicaStatus {
     return this.#standing;
   }
 
   /** Changes what the replica can do for others. */
-  setStanding(change: Partial<ReplicaStanding>): void {
+  setStatus(change: Partial<ReplicaStatus>): void {
     this.#standing = { ...this.#standing, ...change };
   }
 
@@ -209,7 +214,7 @@ export class Replica {
   #afterSeal(request: ReplicaRequest): Promise<ReplicaReply> | undefined {
     if (!('key' in request)) return undefined;
     const token = this.#ring.current.partitioner.tokenOf(request.key);
-    const ended = this.#reclaim.endOfSeal(token);
+    const ended = this.#reclaim.untilReopened(token);
     return ended?.then(() => this.#answerLater(request));
   }
 
@@ -320,7 +325,7 @@ export class Replica {
       return refused('clock-ahead');
     }
     // Until the floors are known, an old hint could bring back what the others have purged.
-    const isBlind = !(isNew || this.#standing.servesReads || this.#knowsFloors());
+    const isBlind = !(isNew || this.#standing.servesReads || this.#knowsThresholds());
     if (isBlind) return refused('rebuilding');
     const isTrusted = isHeld && !this.#arrivals.isWhole(token);
     return this.#admission.admits(token, key, record, isTrusted) ? undefined : this.#tooOld(token);
@@ -329,14 +334,16 @@ export class Replica {
   /** Between its seal and its floor a round was interrupted: what is refused there may yet be taken. */
   #tooOld(token: Token): ReplicaReply {
     const floors = this.#floors;
-    return refused(floors.sealOf(token) > floors.floorOf(token) ? 'not-now' : 'below-floor');
+    return refused(
+      floors.closedTimestampOf(token) > floors.gcThresholdOf(token) ? 'not-now' : 'below-floor',
+    );
   }
 
   /** Reads a slice, or takes part in a vote or in a round that raises floors, if this replica may. */
   #answerRound(
-    request: Exclude<ReplicaRequest, PlainRequest | RingRequest | TurnRequest>,
+    request: Exclude<ReplicaRequest, PlainRequest | RingRequest | AdvisoryLeaseRequest>,
   ): ReplicaReply | Promise<ReplicaReply> {
-    if (isReclaim(request)) return this.#reclaim.answer(request);
+    if (isGcRequest(request)) return this.#reclaim.answer(request);
     if (!this.#standing.servesReads) return refused('rebuilding');
     if (request.operation === 'read-slice') return this.#slices.read(request);
     if (request.operation === 'list-proposals') return this.#voter.list(request);
@@ -349,7 +356,7 @@ export class Replica {
         ? this.#voter.prepare(token, request)
         : this.#voter.accept(token, request);
     } catch (error: unknown) {
-      if (!isDamage(error)) throw error;
+      if (!isCorruptionError(error)) throw error;
       return refused('damaged');
     }
   }
@@ -358,7 +365,7 @@ export class Replica {
     try {
       return this.#storage.versionOf(key);
     } catch (error: unknown) {
-      if (!isDamage(error)) throw error;
+      if (!isCorruptionError(error)) throw error;
       return undefined;
     }
   }
@@ -367,7 +374,7 @@ export class Replica {
   #doubted(request: PlainRequest): Promise<ReplicaReply> | undefined {
     if (!('record' in request)) return undefined;
     const { version } = request.record;
-    if (isFloorVersion(version)) return this.#takeFloor(request);
+    if (isThresholdVersion(version)) return this.#takeFloor(request);
     const isDoubted =
       request.operation === 'spread' &&
       isFromTheFuture(madeAt(request.record), this.#hybridClock.timeAt(this.#clock.realtimeMs()));
@@ -416,12 +423,14 @@ export class Replica {
         return refused('damaged');
       }
     } catch (error: unknown) {
-      return isDamage(error) ? refused('damaged') : { outcome: 'unknown', reason: 'failed' };
+      return isCorruptionError(error)
+        ? refused('damaged')
+        : { outcome: 'unknown', reason: 'failed' };
     }
     return this.#store(key, record);
   }
 
-  #answer(token: Token, request: ReadRequest): ReplicaReply {
+  #answer(token: Token, request: ReplicaReadRequest): ReplicaReply {
     if (!this.#standing.servesReads) return refused('rebuilding');
     // Whoever heals or copies gets what is here, and the proposal too: it cannot wait for the votes.
     const isCounted = request.epoch !== undefined;
@@ -429,7 +438,7 @@ export class Replica {
     try {
       return this.#reads.read(token, request);
     } catch (error: unknown) {
-      if (!isDamage(error)) throw error;
+      if (!isCorruptionError(error)) throw error;
       return refused('damaged');
     }
   }
@@ -488,13 +497,13 @@ function isTooOld(answer: ReplicaReply | Promise<ReplicaReply> | undefined): boo
 function isPlain(request: ReplicaRequest): request is PlainRequest {
   const { operation } = request;
   const isSlice = operation === 'read-slice' || operation === 'list-proposals';
-  return !(isSlice || 'vote' in request || 'ballot' in request || isReclaim(request));
+  return !(isSlice || 'vote' in request || 'ballot' in request || isGcRequest(request));
 }
 
-function isTurn(request: ReplicaRequest): request is TurnRequest {
+function isTurn(request: ReplicaRequest): request is AdvisoryLeaseRequest {
   return request.operation === 'take-turn' || request.operation === 'end-turn';
 }
 
-function isReclaim(request: ReplicaRequest): request is ReclaimRequest {
+function isGcRequest(request: ReplicaRequest): request is GcRequest {
   return request.operation === 'read-floors' || request.operation.endsWith('-reclaim');
 }

@@ -1,7 +1,7 @@
 import type { Token } from '../../model/partitioner.ts';
-import type { ReplicaRequest } from '../protocol/replica-messages.ts';
 import type { Ring } from '../../model/ring.ts';
 import { TokenSet } from '../../model/token-set.ts';
+import type { ReplicaRequest } from '../protocol/replica-messages.ts';
 
 /**
  * Whether one of a request's tokens has changed its replicas since the request was planned.

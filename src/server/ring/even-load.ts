@@ -1,7 +1,7 @@
 import { preferenceLists } from '../../model/placement.ts';
 import type { Ring } from '../../model/ring.ts';
-import { addLoads, type Load, noLoad } from './token-loads.ts';
 import type { Zones } from '../../model/zones.ts';
+import { addLoads, noLoad, type TokenLoad } from './token-loads.ts';
 
 /**
  * Evens out what the nodes carry. A token weighs as much as its part of all bytes and its part of all calls
@@ -11,7 +11,7 @@ import type { Zones } from '../../model/zones.ts';
  * moves the one that helps most, until no node carries much more than the average. So there are few moves, and
  * what a node owns stays in few pieces. Who holds a token follows from the owners, as ever: always different nodes.
  */
-export function ownersByLoad(ring: Ring, loads: readonly Load[]): readonly string[] {
+export function ownersByLoad(ring: Ring, loads: readonly TokenLoad[]): readonly string[] {
   const weights = weightsOf(loads);
   if (weights === undefined) return ring.owners;
   const scale = new Scale(ring, weights);
@@ -27,7 +27,7 @@ export function ownersByLoad(ring: Ring, loads: readonly Load[]): readonly strin
 }
 
 /** What a node carries. */
-export interface NodeLoad extends Load {
+export interface NodeLoad extends TokenLoad {
   /** Its part of what all nodes carry, from 0 to 1. */
   readonly part: number;
 }
@@ -36,7 +36,7 @@ export interface NodeLoad extends Load {
 export function carriedLoads(
   ring: Ring,
   owners: readonly string[],
-  loads: readonly Load[],
+  loads: readonly TokenLoad[],
 ): ReadonlyMap<string, NodeLoad> {
   const scale = new Scale(ring, weightsOf(loads) ?? []);
   const weights = scale.weigh(owners);
@@ -60,11 +60,11 @@ const heirsMax = 4;
 const countMin = 10_000;
 
 /** Whether enough is known of the loads to go by them. */
-export function isTelling(loads: readonly Load[]): boolean {
+export function isTelling(loads: readonly TokenLoad[]): boolean {
   return weightsOf(loads) !== undefined;
 }
 
-function weightsOf(loads: readonly Load[]): readonly number[] | undefined {
+function weightsOf(loads: readonly TokenLoad[]): readonly number[] | undefined {
   const all = loads.reduce(addLoads, noLoad);
   const [hasKeys, hasCalls] = [all.keys >= countMin, all.calls >= countMin];
   if (!(hasKeys || hasCalls)) return undefined;

@@ -1,13 +1,13 @@
 import { formatHex, parseHex } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
-import { carriedLoads, isTelling, type NodeLoad, ownersByLoad } from './even-load.ts';
-import { balancedOwners, evenOwnersWith, spreadWithinZones } from './even-ring.ts';
 import { murmur3 } from '../../model/murmur3.ts';
 import { type Token, tokenCount } from '../../model/partitioner.ts';
 import { preferenceLists } from '../../model/placement.ts';
 import type { Ring } from '../../model/ring.ts';
-import type { Load } from './token-loads.ts';
 import type { Zones } from '../../model/zones.ts';
+import { carriedLoads, isTelling, type NodeLoad, ownersByLoad } from './even-load.ts';
+import { balancedOwners, evenOwnersWith, spreadWithinZones } from './even-ring.ts';
+import type { TokenLoad } from './token-loads.ts';
 
 /**
  * What a change of the ring would do, worked out before anybody agrees to it. The same wish on the same ring
@@ -125,7 +125,7 @@ export function planReplace(ring: Ring, replaced: string, node: string): RingPla
  * @param planId of the plan that is to be made again. Loads change all the time, so it names the moves.
  * @throws QuorateError INVALID_ARGUMENT if there is nothing to do.
  */
-export function planBalance(ring: Ring, loads: readonly Load[], planId = ''): RingPlan {
+export function planBalance(ring: Ring, loads: readonly TokenLoad[], planId = ''): RingPlan {
   const isByLoad = isTelling(loads);
   const planned = movesIn(planId, ring);
   const owners =

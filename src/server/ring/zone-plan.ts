@@ -1,11 +1,11 @@
 /** Plans changes of zone labels, and checks any plan against the loss of a zone. */
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { CapabilityGate } from '../../model/capabilities.ts';
-import { spreadWithinZones } from './even-ring.ts';
 import { Ring } from '../../model/ring.ts';
-import { planOf, type RingPlan, requireNode } from './ring-plan.ts';
 import { zoneTolerance } from '../../model/zone-tolerance.ts';
 import { formatZones, type Zones } from '../../model/zones.ts';
+import { spreadWithinZones } from './even-ring.ts';
+import { planOf, type RingPlan, requireNode } from './ring-plan.ts';
 
 /**
  * Plans to label nodes. An empty zone removes a label; nodes that are not named keep theirs.

@@ -1,6 +1,6 @@
-import type { ClockVerdict } from '../protocol/clock-monitor.ts';
 import type { NodeHealth } from '../../model/node-health.ts';
 import type { HeldRange } from '../../model/ring.ts';
+import type { ClockVerdict } from '../protocol/clock-monitor.ts';
 
 /**
  * The state of a cluster in one sentence: is all well, and if not, what still works? What stops

@@ -1,5 +1,5 @@
-import type { ClusterSight, Headline } from './cluster-sight.ts';
 import type { FailingRequests, RequestKind } from '../../model/node-health.ts';
+import type { ClusterSight, Headline } from './cluster-sight.ts';
 
 const labels: ReadonlyMap<string, string> = new Map<RequestKind, string>([
   ['cas', 'CAS'],

@@ -1,15 +1,15 @@
 import { QuorateError } from '../../base/quorate-error.ts';
+import type { RingKeeper } from '../../model/ring.ts';
+import { readClock } from '../../runtime/clock.ts';
+import { RepeatedWarnings } from '../../runtime/repeated-warnings.ts';
 import type { LinkSet } from '../peers/link-set.ts';
-import type { ReplicaDirectory } from '../protocol/ports.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
-import type { RingChanges } from './ring-changes.ts';
 import type { ClockMonitor } from '../protocol/clock-monitor.ts';
 import type { HybridClock } from '../protocol/hybrid-clock.ts';
-import type { RingKeeper } from '../../model/ring.ts';
-import { withBaseline } from '../ring/ring-change.ts';
-import { readClock } from '../../runtime/clock.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
-import { RepeatedWarnings } from '../../runtime/repeated-warnings.ts';
+import type { ReplicaDirectory } from '../protocol/ports.ts';
+import { withBaseline } from '../ring/ring-change.ts';
+import type { RingChanges } from './ring-changes.ts';
 
 interface BaselineContext extends NodeContext {
   readonly ring: RingKeeper;

@@ -1,8 +1,8 @@
 import { keyAfter } from '../../base/bytes.ts';
-import { Pause, restAfter } from '../process/pause.ts';
 import { tokenCount } from '../../model/partitioner.ts';
-import { type Load, packLoads } from '../ring/token-loads.ts';
+import { Pause, restAfter } from '../process/pause.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
+import { packLoads, type TokenLoad } from '../ring/token-loads.ts';
 import type { Storage } from '../storage/records/storage.ts';
 
 /**
@@ -29,7 +29,7 @@ export class LoadMeter {
   readonly #context: LoadMeterContext;
   readonly #pause: Pause;
   #running: Promise<void> | undefined;
-  #sizes: readonly Omit<Load, 'calls'>[] = sizesOfNothing();
+  #sizes: readonly Omit<TokenLoad, 'calls'>[] = sizesOfNothing();
   #entries = 0;
   #countedAtMs = Number.NEGATIVE_INFINITY;
   #calls: readonly number[] = Array<number>(tokenCount).fill(0);

@@ -1,14 +1,14 @@
 import { QuorateError } from '../../base/quorate-error.ts';
-import type { ReplicaDirectory } from '../protocol/ports.ts';
 import { requiredAcks } from '../../model/consistency-level.ts';
 import type { Token } from '../../model/partitioner.ts';
 import type { Ring, RingKeeper } from '../../model/ring.ts';
-import { areTokensSettled, endChange, moveOn, nextEpoch } from '../ring/ring-change.ts';
 import { noTokens, TokenSet } from '../../model/token-set.ts';
 import { sleep } from '../../runtime/clock.ts';
-import type { NodeContext } from '../protocol/node-context.ts';
-import { askReplica } from '../protocol/ask-replica.ts';
 import { Pause } from '../process/pause.ts';
+import { askReplica } from '../protocol/ask-replica.ts';
+import type { NodeContext } from '../protocol/node-context.ts';
+import type { ReplicaDirectory } from '../protocol/ports.ts';
+import { areTokensSettled, endChange, moveOn, nextEpoch } from '../ring/ring-change.ts';
 import { RingProposer } from './ring-proposer.ts';
 
 /**

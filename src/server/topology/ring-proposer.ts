@@ -1,12 +1,12 @@
-import { Proposer } from '../paxos/proposer.ts';
-import type { ReplicaDirectory } from '../protocol/ports.ts';
 import { requiredAcks } from '../../model/consistency-level.ts';
-import type { QuorumOutcome } from '../protocol/quorum-tally.ts';
-import type { ReplicaReply, ReplicaRequest, RingVote } from '../protocol/replica-messages.ts';
 import type { Ring, RingKeeper } from '../../model/ring.ts';
 import { laterClock } from '../../model/version.ts';
-import type { NodeContext } from '../protocol/node-context.ts';
 import { drawId } from '../../runtime/random.ts';
+import { Proposer } from '../paxos/proposer.ts';
+import type { NodeContext } from '../protocol/node-context.ts';
+import type { ReplicaDirectory } from '../protocol/ports.ts';
+import type { QuorumOutcome } from '../protocol/quorum-tally.ts';
+import type { ReplicaReply, ReplicaRequest, RingVote } from '../protocol/replica-messages.ts';
 
 /**
  * Has the nodes of the ring decide on the next one: one decision of Paxos for each epoch. Its voters are the

@@ -1,20 +1,20 @@
 import { bytesToMapKey, mapKeyToBytes } from '../../base/bytes.ts';
-import type { ClockMonitor } from '../protocol/clock-monitor.ts';
 import type { KeyRange } from '../../model/key-range.ts';
 import type { PackedRecord } from '../../model/packed-records.ts';
 import { tokensIn } from '../../model/partitioner.ts';
-import { isMet, type Quorum } from '../protocol/quorum-tally.ts';
 import type { KeyedResult } from '../../model/range-request.ts';
-import type { ReplicaReply } from '../protocol/replica-messages.ts';
 import { TokenSet } from '../../model/token-set.ts';
 import { compareVersions } from '../../model/version.ts';
 import type { Timer } from '../../runtime/clock.ts';
 import { type Deadline, Deadlines } from '../../runtime/deadlines.ts';
-import type { NodeContext } from '../protocol/node-context.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';
 import { hadExpired, leaseExtensionMs } from '../coordinator/plan/expiry.ts';
-import type { ReplicaDirectory } from '../protocol/ports.ts';
 import { quorumsOf } from '../coordinator/plan/replica-plan.ts';
+import type { ClockMonitor } from '../protocol/clock-monitor.ts';
+import type { NodeContext } from '../protocol/node-context.ts';
+import type { ReplicaDirectory } from '../protocol/ports.ts';
+import { isMet, type Quorum } from '../protocol/quorum-tally.ts';
+import type { ReplicaReply } from '../protocol/replica-messages.ts';
 import { FeedCore, type Generations, type Reading, type Settled } from './feed-core.ts';
 import { RecentExpiries } from './recent-expiries.ts';
 import { ReplicaFollower } from './replica-follower.ts';
@@ -134,9 +134,9 @@ export class Feed {
 
   /** The replicas without which it cannot begin, because records of theirs are damaged. */
   get heldUpBy(): readonly string[] {
-    const isHeldUp = (node: string) => this.#followers.get(node)?.isHeldUp === true;
-    if (this.isFollowing || this.hasMajorities((node) => !isHeldUp(node))) return [];
-    return [...this.#followers.keys()].filter(isHeldUp);
+    const isBlocked = (node: string) => this.#followers.get(node)?.isBlocked === true;
+    if (this.isFollowing || this.hasMajorities((node) => !isBlocked(node))) return [];
+    return [...this.#followers.keys()].filter(isBlocked);
   }
 
   /** Whether all that was named is settled. */

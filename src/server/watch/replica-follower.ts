@@ -1,12 +1,12 @@
 import { bytesToMapKey } from '../../base/bytes.ts';
-import { FloorClocks } from '../protocol/floor-clocks.ts';
 import { type KeyRange, rangeBehind } from '../../model/key-range.ts';
-import type { ChangePosition, ReplicaReply, ReplicaRequest } from '../protocol/replica-messages.ts';
 import type { TokenSet } from '../../model/token-set.ts';
 import { clockToMs } from '../../model/version.ts';
 import { sleep } from '../../runtime/clock.ts';
+import { GcThresholds } from '../protocol/gc-thresholds.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
+import type { ChangePosition, ReplicaReply, ReplicaRequest } from '../protocol/replica-messages.ts';
 import type { FeedCore } from './feed-core.ts';
 
 /**
@@ -45,7 +45,7 @@ export class ReplicaFollower {
   readonly #context: FollowerContext;
   /** Up to where all changes were named. */
   #heard: ChangePosition | undefined;
-  #isHeldUp = false;
+  #isBlocked = false;
 
   constructor(context: FollowerContext, node: string) {
     this.#context = context;
@@ -58,8 +58,8 @@ export class ReplicaFollower {
   }
 
   /** Whether the replica cannot tell what it holds because a record is damaged. */
-  get isHeldUp(): boolean {
-    return this.#isHeldUp;
+  get isBlocked(): boolean {
+    return this.#isBlocked;
   }
 
   /** Settles when the feed has ended. */
@@ -96,7 +96,7 @@ export class ReplicaFollower {
     const { ring, tokens } = this.#context;
     const reply = await this.#ask({ operation: 'read-seals' });
     if (reply?.outcome !== 'floors') return false;
-    const closed = FloorClocks.fromBytes(reply.floors);
+    const closed = GcThresholds.fromBytes(reply.floors);
     const watched = ring.current.tokensHeld(this.node).common(tokens).tokens();
     return watched.every((token) => clockToMs(closed.of(token)) <= timeMs);
   }
@@ -137,8 +137,8 @@ export class ReplicaFollower {
       const request = { ...slice, ...limits, range: rest, isReverse: false, isOutline: true };
       const reply: ReplicaReply | undefined = await this.#ask(request);
       if (reply?.outcome !== 'slice' || hasEnded()) return false;
-      this.#isHeldUp = reply.damaged.length > 0;
-      if (this.#isHeldUp) return false;
+      this.#isBlocked = reply.damaged.length > 0;
+      if (this.#isBlocked) return false;
       for (const { key, record: outline } of reply.records.entries) {
         const name = { mapKey: bytesToMapKey(key), version: outline.version, outline };
         listed.add(name.mapKey);

@@ -1,6 +1,6 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { KeyRange } from '../../model/key-range.ts';
-import type { KeyedResult, WatchNews, WatchQuery } from '../../model/range-request.ts';
+import type { KeyedResult, WatchEvents, WatchQuery } from '../../model/range-request.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { Feed, type FeedContext } from './feed.ts';
 import type { Generations } from './feed-core.ts';
@@ -196,6 +196,6 @@ export class WatchedRange {
   }
 }
 
-function news(told: Partial<WatchNews>): WatchNews {
+function news(told: Partial<WatchEvents>): WatchEvents {
   return { changes: [], position: noPosition, isCurrent: false, isRestart: false, ...told };
 }

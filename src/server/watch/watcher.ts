@@ -1,8 +1,8 @@
 import { bytesToMapKey } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
-import type { KeyedResult, WatchNews } from '../../model/range-request.ts';
+import type { KeyedResult, WatchEvents } from '../../model/range-request.ts';
 import { recordBytes } from '../../model/versioned-value.ts';
-import type { UntakenNews } from './untaken-news.ts';
+import type { WatchBufferQuota } from './watch-buffer-quota.ts';
 
 /**
  * What a client that watches has not taken yet. One that reads fast gets the news as the feed tells them,
@@ -18,19 +18,19 @@ export class Watcher {
   position: Uint8Array = new Uint8Array();
   /** Whether it was too slow, and has to begin anew. */
   isOverrun = false;
-  #waiting: WatchNews | undefined;
+  #waiting: WatchEvents | undefined;
   /** By key what of the waiting changes is the newest, once there was more than one piece of news. */
   #newest: Map<string, KeyedResult> | undefined;
   #bytes = 0;
   /** What the client is taking, as it is held. */
   #sending: object | undefined;
-  readonly #untaken: UntakenNews;
+  readonly #untaken: WatchBufferQuota;
   #isOver = false;
   #error: QuorateError | undefined;
   #wake: (() => void) | undefined;
   #onTaken: (() => void) | undefined;
 
-  constructor(untaken: UntakenNews) {
+  constructor(untaken: WatchBufferQuota) {
     this.#untaken = untaken;
   }
 
@@ -38,7 +38,7 @@ export class Watcher {
     return this.#isOver;
   }
 
-  tell(news: WatchNews): void {
+  tell(news: WatchEvents): void {
     if (this.#isOver || this.isOverrun) return;
     if (news.isRestart) this.#drop();
     const before = this.#waiting;
@@ -55,9 +55,9 @@ export class Watcher {
       };
     }
     const measure = () => (this.#newest === undefined ? bytesOf(news.changes) : this.#bytes);
-    const hasRoom = this.#untaken.hold(this.#held ?? news, measure);
+    const hasCapacity = this.#untaken.hold(this.#held ?? news, measure);
     if (this.#bytes > waitingBytesMax) this.#overrun();
-    else if (!hasRoom) this.end(QuorateError.overloaded({}, noRoomSentence));
+    else if (!hasCapacity) this.end(QuorateError.overloaded({}, noRoomSentence));
     this.#wake?.();
   }
 
@@ -89,7 +89,7 @@ export class Watcher {
    *
    * @throws QuorateError what it was ended with.
    */
-  async next(): Promise<WatchNews | undefined> {
+  async next(): Promise<WatchEvents | undefined> {
     this.#untaken.release(this.#sending);
     this.#sending = undefined;
     while (this.#waiting === undefined && !this.#isOver && !this.isOverrun) {
@@ -113,7 +113,7 @@ export class Watcher {
     this.#take();
   }
 
-  #take(): WatchNews | undefined {
+  #take(): WatchEvents | undefined {
     const waiting = this.#waiting;
     const newest = this.#newest;
     this.#waiting = undefined;

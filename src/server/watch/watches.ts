@@ -1,12 +1,12 @@
 import { bytesToMapKey } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { KeyRange } from '../../model/key-range.ts';
-import type { WatchNews, WatchQuery } from '../../model/range-request.ts';
+import type { WatchEvents, WatchQuery } from '../../model/range-request.ts';
 import type { RingKeeper } from '../../model/ring.ts';
 import type { Timer } from '../../runtime/clock.ts';
 import { memoryBudget } from '../../runtime/resource-limits.ts';
 import type { FeedContext } from './feed.ts';
-import { heldBytesMax, UntakenNews } from './untaken-news.ts';
+import { heldBytesMax, WatchBufferQuota } from './watch-buffer-quota.ts';
 import { WatchedRange } from './watched-range.ts';
 import { Watcher } from './watcher.ts';
 
@@ -29,14 +29,14 @@ const keysMax = 500_000;
 export class Watches {
   readonly #context: WatchesContext;
   readonly #ranges = new Map<string, WatchedRange>();
-  readonly #untaken: UntakenNews;
+  readonly #untaken: WatchBufferQuota;
   #open = 0;
   #timer: Timer | undefined;
   #isStopped = false;
 
   constructor(context: WatchesContext) {
     this.#context = context;
-    this.#untaken = new UntakenNews(memoryBudget(heldBytesMax, context.memoryBytes));
+    this.#untaken = new WatchBufferQuota(memoryBudget(heldBytesMax, context.memoryBytes));
     context.ring.onChange((ring, before) => {
       if (ring.lastMove === before.lastMove) return;
       for (const range of this.#ranges.values()) range.followRing();
@@ -58,7 +58,7 @@ export class Watches {
   async *watch(
     query: WatchQuery,
     onCancel?: (cancel: () => void) => void,
-  ): AsyncIterable<WatchNews> {
+  ): AsyncIterable<WatchEvents> {
     const range = this.#rangeOf(query.range);
     const watcher = new Watcher(this.#untaken);
     onCancel?.(() => watcher.end());

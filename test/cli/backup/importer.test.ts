@@ -14,8 +14,8 @@ import { ExportFile, partialOf } from '../../../src/cli/backup/export-file.ts';
 import { ImportReport } from '../../../src/cli/backup/import-report.ts';
 import { ImportSource, type SourceOptions } from '../../../src/cli/backup/import-source.ts';
 import { Importer } from '../../../src/cli/backup/importer.ts';
-import type { EntryAnswer, ImportedEntry } from '../../../src/client/transport/answers.ts';
 import type { ImportMode, ImportOutcome } from '../../../src/client/transport/node-client.ts';
+import type { EntryAnswer, ImportedEntry } from '../../../src/client/transport/responses.ts';
 import { temporaryFolder } from '../../support/processes.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 

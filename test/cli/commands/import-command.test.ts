@@ -2,11 +2,11 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { it } from 'node:test';
-import { runWords } from '../../../src/cli/framework/command-line.ts';
 import { importCommand } from '../../../src/cli/commands/import-command.ts';
+import { runWords } from '../../../src/cli/framework/command-line.ts';
 import { commandLineSession, type Session } from '../../../src/cli/framework/session.ts';
-import type { ImportedEntry } from '../../../src/client/transport/answers.ts';
 import type { NodeClient } from '../../../src/client/transport/node-client.ts';
+import type { ImportedEntry } from '../../../src/client/transport/responses.ts';
 import { temporaryFolder } from '../../support/processes.ts';
 
 it('quorate import says where to go on when somebody interrupts it in a console', async () => {

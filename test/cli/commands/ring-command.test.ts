@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { runWords } from '../../../src/cli/framework/command-line.ts';
 import { ringCommand } from '../../../src/cli/commands/ring-command.ts';
+import { runWords } from '../../../src/cli/framework/command-line.ts';
 import { commandLineSession, type Session } from '../../../src/cli/framework/session.ts';
 import type { NodeClient } from '../../../src/client/transport/node-client.ts';
 

@@ -2,10 +2,10 @@ import assert from 'node:assert/strict';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, it } from 'node:test';
-import { hashOf } from '../../../src/tls/secret.ts';
+import { userCommand } from '../../../src/cli/commands/user-command.ts';
 import { runWords } from '../../../src/cli/framework/command-line.ts';
 import { commandLineSession } from '../../../src/cli/framework/session.ts';
-import { userCommand } from '../../../src/cli/commands/user-command.ts';
+import { hashOf } from '../../../src/tls/secret.ts';
 import { temporaryFolder } from '../../support/processes.ts';
 
 describe('quorate user', () => {

@@ -7,10 +7,10 @@ import fc from 'fast-check';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { completeLine, runLine } from '../../../src/cli/console/console-line.ts';
 import { ConsoleSession } from '../../../src/cli/console/console-session.ts';
+import { CoordinatorSelector } from '../../../src/cli/framework/coordinator-selector.ts';
 import { commandLineSession } from '../../../src/cli/framework/session.ts';
-import type { GetAnswer, Written } from '../../../src/client/transport/answers.ts';
-import { Coordinator } from '../../../src/cli/framework/coordinator.ts';
 import type { NodeClient } from '../../../src/client/transport/node-client.ts';
+import type { GetAnswer, Written } from '../../../src/client/transport/responses.ts';
 import { clusterAnswer, nodeAnswer } from '../../support/cluster-answer.ts';
 import { temporaryFolder } from '../../support/processes.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
@@ -56,7 +56,7 @@ function startSession(told: Partial<NodeClient> = {}, target = '127.0.0.1:9090')
       open: (to, onMoved) => {
         const seeds = { list: async () => to.split(',').map((address) => ({ address })) };
         const clock = new SimulatedHost(new SimulatedTime());
-        return new Coordinator({ clock, seeds, open }, onMoved);
+        return new CoordinatorSelector({ clock, seeds, open }, onMoved);
       },
       credentials: {},
       commandLine: { ...commandLineSession, print, say },

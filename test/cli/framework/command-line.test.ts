@@ -6,13 +6,13 @@ import { describe, it } from 'node:test';
 import { benchCommand } from '../../../src/cli/bench/bench-command.ts';
 import { clientCommands } from '../../../src/cli/commands/client-commands.ts';
 import { clusterCommand } from '../../../src/cli/commands/cluster-command.ts';
+import { replicaCommand } from '../../../src/cli/commands/replica-command.ts';
+import { consoleCommand } from '../../../src/cli/console/console-command.ts';
 import { defineCommand } from '../../../src/cli/framework/command.ts';
 import { runWords } from '../../../src/cli/framework/command-line.ts';
 import { describeCommand } from '../../../src/cli/framework/command-parser.ts';
-import { consoleCommand } from '../../../src/cli/console/console-command.ts';
 import { exitCodesHelp } from '../../../src/cli/framework/exit-code.ts';
 import { optional, preset, required, toggle } from '../../../src/cli/framework/flags.ts';
-import { replicaCommand } from '../../../src/cli/commands/replica-command.ts';
 import { commandLineSession } from '../../../src/cli/framework/session.ts';
 
 const zookeeper = { ...optional('a ZooKeeper', String), canBeOff: true } as const;

@@ -6,12 +6,12 @@ import { Entry } from '../../../generated/quorate/v1/cluster.ts';
 import { encodeText } from '../../../src/base/bytes.ts';
 import { parseRecord } from '../../../src/cli/backup/formats/json-record.ts';
 import { entryFromFields, formatEntryLine } from '../../../src/cli/framework/entry-line.ts';
-import { entryAnswer, importedEntry } from '../../../src/client/transport/answers.ts';
+import { entryAnswer, importedEntry } from '../../../src/client/transport/responses.ts';
 import { byteOrderedPartitioner } from '../../../src/model/partitioner.ts';
 import { evenOwners, Ring } from '../../../src/model/ring.ts';
 import { expiringValue, type Value } from '../../../src/model/versioned-value.ts';
-import { entryFromWire, entryToWire } from '../../../src/wire/entry-form.ts';
-import { valueFromJsonText, valueFromWire } from '../../../src/wire/value-form.ts';
+import { entryFromWire, entryToWire } from '../../../src/wire/entry-proto.ts';
+import { valueFromJsonText, valueFromWire } from '../../../src/wire/value-proto.ts';
 import { arbitraryKey, arbitraryVersion } from '../../model/samples.ts';
 
 function parseEntryLine(line: string) {
@@ -125,7 +125,10 @@ describe('a line of an export', () => {
   }
 
   it('that was written while numbers and texts were different keys names the keys of today', () => {
-    const path = new URL('../../../../test/fixtures/export-with-number-keys.ndjson', import.meta.url);
+    const path = new URL(
+      '../../../../test/fixtures/export-with-number-keys.ndjson',
+      import.meta.url,
+    );
     const lines = readFileSync(path, 'utf8').trimEnd().split('\n');
     const keys = lines.map((line) => {
       const entry = parseEntryLine(line);

@@ -6,7 +6,7 @@ import fc from 'fast-check';
 import { anyKind, bytes, type Codec, json, text } from '../../../src/client/keys/codec.ts';
 import { encodeRequest, outgoingRequest } from '../../../src/wire/outgoing-request.ts';
 import { decodeRequest } from '../../../src/wire/request-codec.ts';
-import { outgoingValue, plainFromWire, valueToWire } from '../../../src/wire/value-form.ts';
+import { outgoingValue, plainFromWire, valueToWire } from '../../../src/wire/value-proto.ts';
 
 /** The value as it comes back from a node. */
 function throughWire<T>(codec: Codec<T>, value: T): T {

@@ -2,7 +2,6 @@ import assert from 'node:assert/strict';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { after, before, describe, it, type TestContext } from 'node:test';
 import { inspect } from 'node:util';
-import { CallTrace } from '../../../src/client/routing/call-trace.ts';
 import {
   type AttemptErrorEvent,
   type CallEndEvent,
@@ -10,6 +9,7 @@ import {
   json,
   type QuorateClient,
 } from '../../../src/client/index.ts';
+import { CallTrace } from '../../../src/client/routing/call-trace.ts';
 import type { Clock } from '../../../src/runtime/clock.ts';
 import { TestCluster } from '../../../src/testing/index.ts';
 

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
-import type { ClusterAnswer } from '../../../src/client/transport/answers.ts';
 import { Calls } from '../../../src/client/routing/calls.ts';
+import type { ClusterAnswer } from '../../../src/client/transport/responses.ts';
 import { FakeCluster } from '../../support/fake-cluster.ts';
 import { SeededRandom } from '../../support/simulated-time.ts';
 

@@ -3,10 +3,10 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type PutRequest, PutResponse } from '../../../generated/quorate/v1/key_value.ts';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
-import type { Failure, OpenCall } from '../../../src/client/routing/attempt.ts';
 import { Call } from '../../../src/client/routing/call.ts';
-import { Latencies } from '../../../src/client/routing/latencies.ts';
+import type { Failure, OpenCall } from '../../../src/client/routing/call-attempt.ts';
 import type { NodeLink } from '../../../src/client/routing/node-link.ts';
+import { RecentLatencies } from '../../../src/client/routing/recent-latencies.ts';
 import { RetryBudget } from '../../../src/client/routing/retry-policy.ts';
 import { StalledNodes } from '../../../src/client/routing/stalled-nodes.ts';
 import { parseAttempt } from '../../../src/model/attempt.ts';
@@ -138,7 +138,7 @@ describe('a write that may have been applied', () => {
           links: { stalled: new StalledNodes(), choose: () => link, isAnyUp: true, problem: '' },
           deadlines: new Deadlines<OpenCall>(clock, 1, (call) => call.onDeadline()),
           slowReads: undefined,
-          latencies: new Latencies(),
+          latencies: new RecentLatencies(),
           budget: new RetryBudget(nowMs),
           waiting: new Set<OpenCall>(),
           refuse: (refused: (error: QuorateError) => void, why: QuorateError) => refused(why),

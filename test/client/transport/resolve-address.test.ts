@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it, mock } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { NodeClient } from '../../../src/client/transport/node-client.ts';
 import { QuorateClient } from '../../../src/client/index.ts';
+import { NodeClient } from '../../../src/client/transport/node-client.ts';
 import { HostResolver, systemResolver } from '../../../src/runtime/host-resolver.ts';
 import { SystemClock } from '../../../src/runtime/system-clock.ts';
 import { TestCluster } from '../../../src/testing/index.ts';

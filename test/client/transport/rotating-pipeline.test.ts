@@ -4,12 +4,12 @@ import { QuorateError } from '../../../src/base/quorate-error.ts';
 import type { PipelineEvents } from '../../../src/client/transport/pipeline-stream.ts';
 import { RotatingPipeline } from '../../../src/client/transport/rotating-pipeline.ts';
 import { outgoingRequest } from '../../../src/wire/outgoing-request.ts';
-import { encodeAnswers } from '../../../src/wire/pipeline-answer-codec.ts';
 import { PipelineMessageWriter } from '../../../src/wire/pipeline-call-codec.ts';
+import { encodeResponses } from '../../../src/wire/pipeline-response-codec.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
 const lost = new QuorateError('CONNECTION_FAILED');
-const response = encodeAnswers([{ id: 1, kind: 'error', error: lost }]);
+const response = encodeResponses([{ id: 1, kind: 'error', error: lost }]);
 
 function setUp() {
   const time = new SimulatedTime();

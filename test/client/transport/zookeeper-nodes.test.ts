@@ -3,10 +3,10 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { ZookeeperNodes } from '../../../src/client/transport/zookeeper-nodes.ts';
-import { encodeMember, encodeStatus } from '../../../src/zookeeper/znode-data.ts';
 import type { NodeAddress } from '../../../src/model/node-address.ts';
-import { bytes, ZookeeperFixture } from '../../zookeeper/zookeeper-fixture.ts';
+import { encodeMember, encodeStatus } from '../../../src/zookeeper/znode-data.ts';
 import { SeededRandom } from '../../support/simulated-time.ts';
+import { bytes, ZookeeperFixture } from '../../zookeeper/zookeeper-fixture.ts';
 
 const root = '/quorate';
 const ready = encodeStatus({ state: 'READY', term: 1, leader: 'replica0' });
@@ -177,13 +177,13 @@ describe('the nodes in ZooKeeper', () => {
 
   it('are read again after an answer was lost', async () => {
     const fixture = await zookeeperWith({ status: ready, members });
-    fixture.zookeeper.plant('children', 'drop');
+    fixture.zookeeper.mutant('children', 'drop');
     assert.ok('nodes' in (await list(fixture)));
   });
 
   it('are not told to whom an access list keeps out', async () => {
     const fixture = await zookeeperWith({ status: ready, members });
-    fixture.zookeeper.plant('get', -102);
+    fixture.zookeeper.mutant('get', -102);
     assertMissing(await list(fixture), 'zookeeper', /access list/);
   });
 });

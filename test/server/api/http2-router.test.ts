@@ -3,9 +3,9 @@ import { once } from 'node:events';
 import { connect } from 'node:http2';
 import { connect as connectTcp } from 'node:net';
 import { describe, it, type TestContext } from 'node:test';
-import { createServer } from '../../../src/server/api/grpc/create-server.ts';
-import { Front } from '../../../src/server/api/front.ts';
 import { silentLogger } from '../../../src/runtime/logger.ts';
+import { ClientListener } from '../../../src/server/api/client-listener.ts';
+import { createServer } from '../../../src/server/api/grpc/create-server.ts';
 import { until } from '../../support/processes.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
@@ -16,7 +16,7 @@ async function setUp(context: TestContext) {
     server: createServer({}),
     logger: silentLogger,
   };
-  const front = new Front({
+  const front = new ClientListener({
     ...components,
     onRequest: (_, response) => response.writeHead(204).end(),
   });

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { listenAddresses } from '../../../src/server/api/listen-addresses.ts';
 import { HostResolver } from '../../../src/runtime/host-resolver.ts';
 import { type Logger, silentLogger } from '../../../src/runtime/logger.ts';
+import { listenAddresses } from '../../../src/server/api/listen-addresses.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
 function listen(publishedAtMs: number, stoppedAtMs = 500_000) {

@@ -1,13 +1,16 @@
-import { Coordinator } from '../../../src/server/coordinator/coordinator.ts';
-import type { HintSink, ReplicaDirectory } from '../../../src/server/protocol/ports.ts';
-import { ReadRepair } from '../../../src/server/coordinator/read-repair/read-repair.ts';
-import { ClockMonitor } from '../../../src/server/protocol/clock-monitor.ts';
-import { HybridClock } from '../../../src/server/protocol/hybrid-clock.ts';
 import type { RepairMode } from '../../../src/model/repair-mode.ts';
-import type { ReplicaReply, ReplicaRequest } from '../../../src/server/protocol/replica-messages.ts';
 import type { Version } from '../../../src/model/version.ts';
 import type { VersionedValue } from '../../../src/model/versioned-value.ts';
 import { readClock } from '../../../src/runtime/clock.ts';
+import { Coordinator } from '../../../src/server/coordinator/coordinator.ts';
+import { ReadRepair } from '../../../src/server/coordinator/read-repair/read-repair.ts';
+import { ClockMonitor } from '../../../src/server/protocol/clock-monitor.ts';
+import { HybridClock } from '../../../src/server/protocol/hybrid-clock.ts';
+import type { HintSink, ReplicaDirectory } from '../../../src/server/protocol/ports.ts';
+import type {
+  ReplicaReply,
+  ReplicaRequest,
+} from '../../../src/server/protocol/replica-messages.ts';
 import { contextOf } from '../../support/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
@@ -42,7 +45,7 @@ export class ScriptedReplicas {
       takesWrites: (node) => this.writable.has(node),
       distanceMs: (node) => ['a', 'b', 'c'].indexOf(node),
       clientOf: (node) => ({
-        hasRoom: () => !this.full.has(node),
+        hasCapacity: () => !this.full.has(node),
         send: (request, _deadlineMs, reply) => this.#asked.push({ node, request, reply }),
       }),
     };

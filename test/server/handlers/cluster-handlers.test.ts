@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { headlineOf } from '../../../src/server/status/headline.ts';
 import { TokenSet } from '../../../src/model/token-set.ts';
-import { clusterAnswer } from '../../../src/wire/cluster-form.ts';
+import { headlineOf } from '../../../src/server/status/health-summary.ts';
+import { clusterAnswer } from '../../../src/wire/cluster-proto.ts';
 import { handlersOf } from '../../support/cluster-handlers.ts';
 import { SimulatedCluster } from '../../support/simulated-cluster.ts';
 
@@ -79,12 +79,12 @@ describe('DescribeCluster', () => {
     const cluster = await SimulatedCluster.start({ isDurable: true });
     for (const key of [7, 8, 70, 71]) await cluster.put('replica0', key, 'x', 'ALL');
     await cluster.time.advance(1_000);
-    const debtOf = async (node: string) => {
+    const backlogOf = async (node: string) => {
       const { nodes } = await describeCluster(cluster, 'replica3');
       const { mayLack, mayLackSinceMs } = nodes.find(({ name }) => name === node) ?? {};
       return { mayLack, mayLackSinceMs: mayLackSinceMs && Math.floor(mayLackSinceMs) };
     };
-    assert.deepEqual(await debtOf('replica1'), { mayLack: 0, mayLackSinceMs: undefined });
+    assert.deepEqual(await backlogOf('replica1'), { mayLack: 0, mayLackSinceMs: undefined });
     const markedMs = Math.floor(cluster.host('replica0').realtimeMs());
     cluster.kill('replica1');
     // Half of the tokens that it holds, so perhaps half of its four keys.
@@ -94,10 +94,10 @@ describe('DescribeCluster', () => {
       ledger.mark('replica1', TokenSet.of(held.filter((_, index) => index % 2 === 0))),
     );
     await cluster.time.advance(3_000);
-    assert.deepEqual(await debtOf('replica1'), { mayLack: 2, mayLackSinceMs: markedMs });
+    assert.deepEqual(await backlogOf('replica1'), { mayLack: 2, mayLackSinceMs: markedMs });
     await cluster.time.settle(cluster.boot('replica1'));
     await cluster.time.advance(20_000);
-    assert.deepEqual(await debtOf('replica1'), { mayLack: 0, mayLackSinceMs: undefined });
+    assert.deepEqual(await backlogOf('replica1'), { mayLack: 0, mayLackSinceMs: undefined });
   });
 
   it('tells how many keys are damaged, and when all were checked last', async () => {

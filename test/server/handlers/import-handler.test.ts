@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import type { Coordinator } from '../../../src/server/coordinator/coordinator.ts';
 import { clockAtMs } from '../../../src/model/version.ts';
 import type { Value } from '../../../src/model/versioned-value.ts';
+import type { Coordinator } from '../../../src/server/coordinator/coordinator.ts';
 import { importEntries } from '../../../src/server/handlers/import-handler.ts';
-import { entryToWire } from '../../../src/wire/entry-form.ts';
+import { entryToWire } from '../../../src/wire/entry-proto.ts';
 import { SimulatedCluster } from '../../support/simulated-cluster.ts';
 
 describe('an import as new', () => {

@@ -1,19 +1,25 @@
 import assert from 'node:assert/strict';
 import { beforeEach, describe, it } from 'node:test';
 import { formatHex } from '../../../src/base/bytes.ts';
-import type { ReplicaClient } from '../../../src/server/protocol/ports.ts';
-import { Healer } from '../../../src/server/hinted-handoff/healer.ts';
 import { tokenCount } from '../../../src/model/partitioner.ts';
-import type { ReplicaReply, ReplicaRequest } from '../../../src/server/protocol/replica-messages.ts';
+import { TokenSet } from '../../../src/model/token-set.ts';
+import { Healer } from '../../../src/server/hinted-handoff/healer.ts';
+import {
+  defaultHintLimits,
+  RepairBacklog,
+} from '../../../src/server/hinted-handoff/repair-backlog.ts';
+import type { ReplicaClient } from '../../../src/server/protocol/ports.ts';
+import type {
+  ReplicaReply,
+  ReplicaRequest,
+} from '../../../src/server/protocol/replica-messages.ts';
 import { areTokensSettled, beginChange, moveOn } from '../../../src/server/ring/ring-change.ts';
 import { planLeave } from '../../../src/server/ring/ring-plan.ts';
-import { TokenSet } from '../../../src/model/token-set.ts';
-import { DebtLedger, defaultHintLimits } from '../../../src/server/hinted-handoff/debt-ledger.ts';
-import { DurableState } from '../../../src/server/storage/state/durable-state.ts';
-import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
-import { initialNodeState } from '../../../src/server/storage/state/node-state.ts';
 import { encodeRecord } from '../../../src/server/storage/records/record-format.ts';
+import { DurableState } from '../../../src/server/storage/state/durable-state.ts';
+import { initialNodeState } from '../../../src/server/storage/state/node-state.ts';
 import { MemoryStateFile } from '../../../src/server/storage/state/state-file.ts';
+import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
 import { textRecord, versionAt } from '../../model/samples.ts';
 import { contextOf, ringOf } from '../../support/node-context.ts';
 import { SimulatedHost, SimulatedTime, settlePromises } from '../../support/simulated-time.ts';
@@ -40,7 +46,7 @@ class Target implements ReplicaClient {
     this.waiting.push(onReply);
   }
 
-  hasRoom(): boolean {
+  hasCapacity(): boolean {
     return true;
   }
 
@@ -63,7 +69,7 @@ class Target implements ReplicaClient {
 describe('Healer', () => {
   let time: SimulatedTime;
   let clock: SimulatedHost;
-  let ledger: DebtLedger;
+  let ledger: RepairBacklog;
   let target: Target;
   let chance: number;
   let unreadable: Set<string>;
@@ -84,7 +90,7 @@ describe('Healer', () => {
       assert.fail(error),
     );
     const tables = new MemoryTables(context);
-    ledger = new DebtLedger({ ...context, state, tables, limits: defaultHintLimits });
+    ledger = new RepairBacklog({ ...context, state, tables, limits: defaultHintLimits });
     return new Healer({ ...context, ledger, replicas }, node);
   };
 

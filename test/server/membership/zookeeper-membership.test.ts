@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { encodeMember } from '../../../src/zookeeper/znode-data.ts';
-import { ZookeeperMembership } from '../../../src/server/membership/zookeeper-membership.ts';
 import { silentLogger } from '../../../src/runtime/logger.ts';
+import { ZookeeperMembership } from '../../../src/server/membership/zookeeper-membership.ts';
+import { encodeMember } from '../../../src/zookeeper/znode-data.ts';
 import { membershipConformance } from '../../conformance/membership.ts';
 import { contextOf, ringOf } from '../../support/node-context.ts';
 import { bytes, sessionTimeoutMs, ZookeeperFixture } from '../../zookeeper/zookeeper-fixture.ts';
@@ -186,7 +186,7 @@ describe('ZookeeperMembership', () => {
   it('starts without a ZooKeeper that refuses it, and says so once', async () => {
     const fixture = new ZookeeperFixture();
     const invalidAccessList = -114;
-    for (let count = 0; count < 100; count++) fixture.zookeeper.plant('create', invalidAccessList);
+    for (let count = 0; count < 100; count++) fixture.zookeeper.mutant('create', invalidAccessList);
     const { started, errors } = join(fixture, 'replica0', 5n);
     await fixture.settle(started);
     assert.deepEqual(errors, ['reading or writing in ZooKeeper failed']);

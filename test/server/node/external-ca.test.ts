@@ -4,19 +4,19 @@ import { existsSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'no
 import { createSecureServer } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { after, before, describe, it, type TestContext } from 'node:test';
-import { CertificateFolder } from '../../../src/tls/certificate-folder.ts';
-import { loadClientIdentity } from '../../../src/tls/client-identity.ts';
-import { expiryWarning } from '../../../src/tls/expiry.ts';
-import { tlsOptions } from '../../../src/tls/identity.ts';
-import { type IdentityFiles, readIdentity } from '../../../src/tls/identity-files.ts';
-import { followNodeIdentity } from '../../../src/server/node/node-identity.ts';
+import { QuorateClient } from '../../../src/client/index.ts';
 import type { Credentials } from '../../../src/client/transport/credentials.ts';
 import { NodeClient } from '../../../src/client/transport/node-client.ts';
-import { QuorateClient } from '../../../src/client/index.ts';
-import { QuorateNode } from '../../../src/server/node/quorate-node.ts';
 import { type Logger, silentLogger } from '../../../src/runtime/logger.ts';
 import { SystemClock } from '../../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../../src/runtime/system-random.ts';
+import { followNodeIdentity } from '../../../src/server/node/node-identity.ts';
+import { QuorateNode } from '../../../src/server/node/quorate-node.ts';
+import { CertificateFolder } from '../../../src/tls/certificate-folder.ts';
+import { loadClientIdentity } from '../../../src/tls/client-identity.ts';
+import { expiryWarning } from '../../../src/tls/expiry.ts';
+import { type IdentityFiles, readIdentity } from '../../../src/tls/identity-files.ts';
+import { tlsOptions } from '../../../src/tls/tls-identity.ts';
 import { ExternalCa, skipWithoutOpenssl } from '../../support/external-ca.ts';
 import { freePorts, temporaryFolder } from '../../support/processes.ts';
 

@@ -1,7 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import type { ReplicaReply, ReplicaRequest } from '../../../src/server/protocol/replica-messages.ts';
 import { OwnReplica } from '../../../src/server/node/own-replica.ts';
+import type {
+  ReplicaReply,
+  ReplicaRequest,
+} from '../../../src/server/protocol/replica-messages.ts';
 import { numberKey, textRecord, versionAt } from '../../model/samples.ts';
 import { settlePromises } from '../../support/simulated-time.ts';
 

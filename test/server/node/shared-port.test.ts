@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { JoinRequest } from '../../../generated/quorate/internal/v1/peer.ts';
+import { QuorateClient } from '../../../src/client/index.ts';
 import { Channel } from '../../../src/client/transport/channel.ts';
 import { channelCredentials } from '../../../src/client/transport/credentials.ts';
-import { QuorateClient } from '../../../src/client/index.ts';
 import { parseReplicas } from '../../../src/server/config/replicas-file.ts';
 import { askToJoin, GrpcDialer } from '../../../src/server/node/peer-stream.ts';
 import { methods } from '../../../src/wire/methods.ts';

@@ -3,8 +3,8 @@ import dns from 'node:dns/promises';
 import { syncBuiltinESMExports } from 'node:module';
 import { it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { QuorateNode } from '../../../src/server/node/quorate-node.ts';
 import { type Logger, silentLogger } from '../../../src/runtime/logger.ts';
+import { QuorateNode } from '../../../src/server/node/quorate-node.ts';
 import { freePorts, until } from '../../support/processes.ts';
 
 it('nodes log an unknown peer name, and meet although lookups outlast the handshake timeout', {

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { compareVersions, type Version } from '../../../src/model/version.ts';
 import { isSucceededBy, mayAccept, mayPromise } from '../../../src/server/paxos/acceptor.ts';
 import { Proposer } from '../../../src/server/paxos/proposer.ts';
-import { compareVersions, type Version } from '../../../src/model/version.ts';
 import { SeededRandom } from '../../support/simulated-time.ts';
 
 interface Choice {

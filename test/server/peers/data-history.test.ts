@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import type { DataOrigin } from '../../../src/server/peers/codecs/frames.ts';
 import {
   formerIds,
   judgeData,
@@ -7,7 +8,6 @@ import {
   learnData,
   nextMark,
 } from '../../../src/server/peers/data-history.ts';
-import type { DataOrigin } from '../../../src/server/peers/codecs/frames.ts';
 import { dataOf } from './fake-streams.ts';
 
 /** Another node: what it says to the data that a node comes with. It learns from what it accepts. */

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import { DurablePeerData } from '../../../src/server/peers/durable-peer-data.ts';
 import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
 import { StorageError } from '../../../src/server/storage/tables/storage-error.ts';
-import type { Change, StateListener } from '../../../src/server/storage/tables/tables.ts';
+import type { StateListener, TableChange } from '../../../src/server/storage/tables/tables.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
 /** Tables on a disk that is full until the test says otherwise. */
@@ -11,7 +11,7 @@ class FullTables extends MemoryTables {
   isFull = false;
   readonly listeners: StateListener[] = [];
 
-  override writeNow(changes: readonly Change[]): void {
+  override writeNow(changes: readonly TableChange[]): void {
     if (this.isFull) throw new StorageError('NO_SPACE');
     super.writeNow(changes);
   }

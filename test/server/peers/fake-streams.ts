@@ -52,11 +52,11 @@ export class FakeChannel<Sent extends { readonly kind: string }> implements Fram
   readonly sent: Sent[] = [];
   isClosed = false;
   /** What the next sends say: whether more may be sent. */
-  hasRoom = true;
+  hasCapacity = true;
 
   send(frame: Sent): boolean {
     if (!this.isClosed) this.sent.push(frame);
-    return this.hasRoom;
+    return this.hasCapacity;
   }
 
   close(): void {

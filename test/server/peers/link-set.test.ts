@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
 import { beforeEach, describe, it } from 'node:test';
-import type { KnownData, OwnData } from '../../../src/server/peers/data-history.ts';
-import type { Hello, ResponseFrame } from '../../../src/server/peers/codecs/frames.ts';
-import { ownRelease } from '../../../src/server/peers/handshake.ts';
-import { LinkSet } from '../../../src/server/peers/link-set.ts';
-import { StaticMembership } from '../../../src/server/membership/membership.ts';
-import { ClockMonitor } from '../../../src/server/protocol/clock-monitor.ts';
 import { evenOwners, type RingKeeper } from '../../../src/model/ring.ts';
-import { nextEpoch } from '../../../src/server/ring/ring-change.ts';
 import { readClock } from '../../../src/runtime/clock.ts';
 import { silentLogger } from '../../../src/runtime/logger.ts';
+import { StaticMembership } from '../../../src/server/membership/membership.ts';
+import type { Hello, ResponseFrame } from '../../../src/server/peers/codecs/frames.ts';
+import type { KnownData, OwnData } from '../../../src/server/peers/data-history.ts';
+import { ownRelease } from '../../../src/server/peers/handshake.ts';
+import { LinkSet } from '../../../src/server/peers/link-set.ts';
+import { ClockMonitor } from '../../../src/server/protocol/clock-monitor.ts';
+import { nextEpoch } from '../../../src/server/ring/ring-change.ts';
 import { contextOf, ringOf } from '../../support/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 import {
@@ -319,11 +319,11 @@ describe('LinkSet', () => {
     void links.start();
     const rebuilding = { servesReads: false, takesWrites: true };
     dialerTo('b').answer(welcomeOf({ ...hello('b'), standing: rebuilding }));
-    assert.deepEqual(links.standingOf('b'), rebuilding);
+    assert.deepEqual(links.replicaStatusOf('b'), rebuilding);
     dialerTo('b').pong();
-    assert.deepEqual(links.standingOf('b'), ableToAll);
-    assert.deepEqual(links.standingOf('a'), ableToAll);
-    assert.deepEqual(links.standingOf('c'), { servesReads: false, takesWrites: false });
+    assert.deepEqual(links.replicaStatusOf('b'), ableToAll);
+    assert.deepEqual(links.replicaStatusOf('a'), ableToAll);
+    assert.deepEqual(links.replicaStatusOf('c'), { servesReads: false, takesWrites: false });
   });
 
   it('refuses a node with other data than it had, and tells the node itself', () => {

@@ -28,14 +28,14 @@ describe('PeerLink, when time passes between asking and sending,', () => {
   it('sends no store after its deadline when the channel drains late', async () => {
     const { time, dialer, link } = up();
     const { channel, handlers } = dialer.stream;
-    channel.hasRoom = false;
+    channel.hasCapacity = false;
     const replies: unknown[] = [];
     link.send(store, time.nowMs + 5_000, (r) => replies.push(r));
     await time.advance(0);
     link.send(store, time.nowMs + 700, (r) => replies.push(r));
     await time.advance(900);
     channel.take('requests');
-    channel.hasRoom = true;
+    channel.hasCapacity = true;
     handlers.onDrain();
     assert.deepEqual(channel.take('requests'), []);
   });
@@ -43,7 +43,7 @@ describe('PeerLink, when time passes between asking and sending,', () => {
   it('gives the time that is left when it sends, not when it queued', async () => {
     const { time, dialer, link } = up();
     const { channel, handlers } = dialer.stream;
-    channel.hasRoom = false;
+    channel.hasCapacity = false;
     link.send(store, time.nowMs + 5_000, () => undefined);
     await time.advance(0);
     link.send(store, time.nowMs + 1_000, () => undefined);

@@ -1,9 +1,12 @@
 import assert from 'node:assert/strict';
 import { beforeEach, describe, it } from 'node:test';
 import { linkBytesMax, linkRequestsMax } from '../../../src/base/limits.ts';
-import { PeerLink } from '../../../src/server/peers/peer-link.ts';
-import type { ReplicaReply, ReplicaRequest } from '../../../src/server/protocol/replica-messages.ts';
 import { type LogData, silentLogger } from '../../../src/runtime/logger.ts';
+import { PeerLink } from '../../../src/server/peers/peer-link.ts';
+import type {
+  ReplicaReply,
+  ReplicaRequest,
+} from '../../../src/server/protocol/replica-messages.ts';
 import { numberKey, textRecord, versionAt } from '../../model/samples.ts';
 import { contextOf } from '../../support/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
@@ -107,7 +110,7 @@ describe('PeerLink, for requests,', () => {
   it('lets nobody join a question for the newest clock whose time is over', async () => {
     welcome();
     const { channel, handlers } = dialer.stream;
-    channel.hasRoom = false;
+    channel.hasCapacity = false;
     send(read(1));
     await turn();
     // While the link is blocked, what waits grows too old; who asks when that ends, asks in time.
@@ -116,7 +119,7 @@ describe('PeerLink, for requests,', () => {
     ask(5);
     await time.advance(10);
     frames();
-    channel.hasRoom = true;
+    channel.hasCapacity = true;
     handlers.onDrain();
     await turn();
     const asked = frames().flatMap(({ requests }) => requests.map(({ request }) => request));
@@ -214,14 +217,14 @@ describe('PeerLink, for requests,', () => {
   it('holds back while the channel is full, and goes on when it drains', async () => {
     welcome();
     const { channel, handlers } = dialer.stream;
-    channel.hasRoom = false;
+    channel.hasCapacity = false;
     for (let index = 0; index < 3; index++) send(store(600_000));
     await turn();
     assert.equal(frames().length, 1);
     send(read(1));
     await turn();
     assert.equal(frames().length, 0);
-    channel.hasRoom = true;
+    channel.hasCapacity = true;
     handlers.onDrain();
     const sent = frames().flatMap(({ requests }) => requests.map(({ request }) => request));
     assert.deepEqual(
@@ -232,7 +235,7 @@ describe('PeerLink, for requests,', () => {
 
   it('knows what was not sent behind a full channel', async () => {
     welcome();
-    dialer.stream.channel.hasRoom = false;
+    dialer.stream.channel.hasCapacity = false;
     send(store(600_000));
     send(store(600_000));
     await turn();
@@ -243,31 +246,31 @@ describe('PeerLink, for requests,', () => {
   it(`takes ${linkRequestsMax} requests at once and no more until one is answered`, async () => {
     welcome();
     for (let index = 0; index < linkRequestsMax; index++) send(read(1));
-    assert.equal(link.hasRoom(1), false);
+    assert.equal(link.hasCapacity(1), false);
     assert.deepEqual(replies, []);
     send(read(2));
     assert.deepEqual(replies, [notSent]);
     await turn();
     const id = frames()[0]?.requests[0]?.id ?? 0;
     dialer.answer({ kind: 'replies', replies: [{ id, reply: done }] });
-    assert.equal(link.hasRoom(1), true);
+    assert.equal(link.hasCapacity(1), true);
   });
 
   it('takes 32 MiB at once and no more until some is answered', async () => {
     welcome();
     for (let sent = 0; sent < 31; sent++) send(store(1024 * 1024));
-    assert.equal(link.hasRoom(linkBytesMax), false);
+    assert.equal(link.hasCapacity(linkBytesMax), false);
     send(store(2 * 1024 * 1024));
     assert.deepEqual(replies, [notSent]);
-    assert.equal(link.hasRoom(900_000), true);
+    assert.equal(link.hasCapacity(900_000), true);
     await turn();
     const id = frames()[0]?.requests[0]?.id ?? 0;
     dialer.answer({ kind: 'replies', replies: [{ id, reply: done }] });
-    assert.equal(link.hasRoom(1_900_000), true);
+    assert.equal(link.hasCapacity(1_900_000), true);
     dialer.stream.handlers.onClosed('connection reset');
     await time.advance(100);
     welcome();
-    assert.equal(link.hasRoom(linkBytesMax), true);
+    assert.equal(link.hasCapacity(linkBytesMax), true);
   });
 
   it('refuses what has no time left, as not sent', async () => {

@@ -2,7 +2,10 @@ import assert from 'node:assert/strict';
 import { beforeEach, describe, it } from 'node:test';
 import type { LinkRequest, ResponseFrame } from '../../../src/server/peers/codecs/frames.ts';
 import { PeerSession, type PeerSessionOptions } from '../../../src/server/peers/peer-session.ts';
-import type { ReplicaReply, ReplicaRequest } from '../../../src/server/protocol/replica-messages.ts';
+import type {
+  ReplicaReply,
+  ReplicaRequest,
+} from '../../../src/server/protocol/replica-messages.ts';
 import { numberKey, textRecord, versionAt } from '../../model/samples.ts';
 import { keeperOf, ringOf } from '../../support/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
@@ -181,14 +184,14 @@ describe('PeerSession', () => {
   it('holds answers back while the channel is full, and goes on when it drains', async () => {
     greet();
     ask(reading(5), reading(6), reading(7));
-    channel.hasRoom = false;
+    channel.hasCapacity = false;
     respond(0, done);
     await turn();
     respond(1, done);
     await turn();
     respond(2, done);
     assert.equal(channel.take('replies').length, 1);
-    channel.hasRoom = true;
+    channel.hasCapacity = true;
     session.onDrain();
     const ids = channel.take('replies').flatMap(({ replies }) => replies.map(({ id }) => id));
     assert.deepEqual(ids, [6, 7]);
@@ -260,11 +263,11 @@ describe('PeerSession', () => {
       channel,
     );
     greet();
-    channel.hasRoom = false;
+    channel.hasCapacity = false;
     ask(...Array.from({ length: 100 }, (_, id) => reading(id, 60_000)));
     await turn();
     assert.ok(valuesRead >= 16 && valuesRead <= 33, `${valuesRead} values were read`);
-    channel.hasRoom = true;
+    channel.hasCapacity = true;
     for (let round = 0; round < 10; round++) {
       session.onDrain();
       await turn();
@@ -291,13 +294,13 @@ describe('PeerSession', () => {
       channel,
     );
     greet();
-    channel.hasRoom = false;
+    channel.hasCapacity = false;
     const filling = Array.from({ length: 40 }, (_, id) => reading(id, 60_000));
     const brief = Array.from({ length: 40 }, (_, at) => reading(100 + at, 50));
     const patient = Array.from({ length: 5 }, (_, at) => reading(200 + at, 60_000));
     ask(...filling, ...brief, ...patient);
     await time.advance(100);
-    channel.hasRoom = true;
+    channel.hasCapacity = true;
     session.onDrain();
     await turn();
     assert.equal(valuesRead, filling.length + patient.length);

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { RingGate } from '../../../src/server/peers/ring-gate.ts';
 import type { Ring } from '../../../src/model/ring.ts';
+import { RingGate } from '../../../src/server/peers/ring-gate.ts';
 import { nextEpoch } from '../../../src/server/ring/ring-change.ts';
 import { ringOf } from '../../support/node-context.ts';
 import { settlePromises } from '../../support/simulated-time.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { restAfter } from '../../../src/server/process/pause.ts';
 import type { Clock } from '../../../src/runtime/clock.ts';
+import { restAfter } from '../../../src/server/process/pause.ts';
 
 /** How long a task rests after a step of 2 ms where all timers are late. */
 async function restWhereTimersAreLate(lateMs: number, times: number): Promise<number> {

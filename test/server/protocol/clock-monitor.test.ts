@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { beforeEach, describe, it } from 'node:test';
-import { ClockMonitor } from '../../../src/server/protocol/clock-monitor.ts';
 import type { ClockReading } from '../../../src/model/clock-reading.ts';
+import { ClockMonitor } from '../../../src/server/protocol/clock-monitor.ts';
 
 /** The two clocks of a node, and pings to others. */
 class PingedNode {

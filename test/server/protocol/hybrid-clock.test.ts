@@ -1,8 +1,12 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
-import { clockDriftMsMax, HybridClock, isTooFarAhead } from '../../../src/server/protocol/hybrid-clock.ts';
 import { clockAtMs, clockToMs } from '../../../src/model/version.ts';
+import {
+  clockDriftMsMax,
+  HybridClock,
+  isTooFarAhead,
+} from '../../../src/server/protocol/hybrid-clock.ts';
 
 const nowMs = 1_767_225_600_000;
 

@@ -13,7 +13,7 @@ const replicas = ['replica0', 'replica1', 'replica2'] as const;
 const keyOf = (index: number) => encodeText(`key${String(index).padStart(5, '0')}`);
 
 /** Three replicas hold the same 5,000 keys; the first copies what it lacks. */
-describe('CopyRounds', () => {
+describe('CopyRoundService', () => {
   let cluster: SimulatedCluster;
   let questions: number;
   let ended = 0;
@@ -90,17 +90,17 @@ describe('CopyRounds', () => {
   });
 
   it('counts as a comparison of the day, unless replicas have changed meanwhile', async () => {
-    const { copier, dailyComparison, ring } = cluster.engine('replica0');
+    const { copier, antiEntropy, ring } = cluster.engine('replica0');
     copier.want(1n, allTokens);
     await untilAsked(2);
     const { places, epoch } = ring.current;
     const moved = places.map((place) => ({ ...place, changedAt: epoch + 1 }));
     await ring.adopt(new Ring({ ...ring.current, epoch: epoch + 1, places: moved }));
     await untilDone(1n);
-    assert.equal(dailyComparison.lastMs, undefined);
+    assert.equal(antiEntropy.lastMs, undefined);
     copier.want(2n, allTokens);
     await untilDone(2n);
-    assert.notEqual(dailyComparison.lastMs, undefined);
+    assert.notEqual(antiEntropy.lastMs, undefined);
   });
 
   it('bring every node what any had before it asked, however many compare at once', async () => {

@@ -2,16 +2,16 @@ import assert from 'node:assert/strict';
 import { beforeEach, describe, it } from 'node:test';
 import fc from 'fast-check';
 import { encodeText } from '../../../src/base/bytes.ts';
-import type { ReplicaDirectory } from '../../../src/server/protocol/ports.ts';
-import { GroupComparison } from '../../../src/server/repair/group-comparison.ts';
 import { isWithin } from '../../../src/model/key-range.ts';
 import { hashPartitioner } from '../../../src/model/partitioner.ts';
-import { refused } from '../../../src/server/protocol/replica-messages.ts';
 import { evenOwners, Ring } from '../../../src/model/ring.ts';
 import { SystemClock } from '../../../src/runtime/system-clock.ts';
+import type { ReplicaDirectory } from '../../../src/server/protocol/ports.ts';
+import { refused } from '../../../src/server/protocol/replica-messages.ts';
+import { GroupComparison } from '../../../src/server/repair/group-comparison.ts';
 import { DurableStorage } from '../../../src/server/storage/records/durable-storage.ts';
-import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
 import { SharedDigests } from '../../../src/server/storage/records/shared-digests.ts';
+import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
 import { textRecord, versionAt } from '../../model/samples.ts';
 import { contextOf } from '../../support/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
@@ -30,7 +30,7 @@ const ring = new Ring({
 /** Each key is on three of four nodes; a compares itself with the others. */
 describe('GroupComparison', () => {
   const clock = new SimulatedHost(new SimulatedTime());
-  const context = { ...contextOf(clock, ring), floors: { floorOf: () => 0n } };
+  const context = { ...contextOf(clock, ring), floors: { gcThresholdOf: () => 0n } };
   let storages: ReadonlyMap<string, DurableStorage>;
   let digests: ReadonlyMap<string, SharedDigests>;
   /** How often somebody has looked through keys. */
@@ -82,7 +82,7 @@ describe('GroupComparison', () => {
     takesWrites: () => true,
     distanceMs: () => 1,
     clientOf: (node) => ({
-      hasRoom: () => true,
+      hasCapacity: () => true,
       send: (request, _deadlineMs, onReply) => {
         questions++;
         assert.ok(request.operation === 'digest');
@@ -152,7 +152,7 @@ describe('GroupComparison', () => {
 
   it('names what nobody can compare, and says when one of them does not answer', async () => {
     const index = indexes.find((one) => isAt('a', one) && isAt('c', one)) ?? 0;
-    await storageOf('c').markDamaged([keyOf(index)]);
+    await storageOf('c').markCorrupt([keyOf(index)]);
     assert.deepEqual(
       (await compare())?.map(({ node }) => node),
       ['c'],

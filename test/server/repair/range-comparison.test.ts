@@ -2,17 +2,17 @@ import assert from 'node:assert/strict';
 import { beforeEach, describe, it } from 'node:test';
 import fc from 'fast-check';
 import { encodeText } from '../../../src/base/bytes.ts';
-import type { ReplicaDirectory } from '../../../src/server/protocol/ports.ts';
-import { RangeComparison } from '../../../src/server/repair/range-comparison.ts';
 import { isWithin, type KeyRange } from '../../../src/model/key-range.ts';
 import { hashPartitioner } from '../../../src/model/partitioner.ts';
-import { refused } from '../../../src/server/protocol/replica-messages.ts';
 import { evenOwners, Ring } from '../../../src/model/ring.ts';
 import { allTokens } from '../../../src/model/token-set.ts';
 import { SystemClock } from '../../../src/runtime/system-clock.ts';
+import type { ReplicaDirectory } from '../../../src/server/protocol/ports.ts';
+import { refused } from '../../../src/server/protocol/replica-messages.ts';
+import { RangeComparison } from '../../../src/server/repair/range-comparison.ts';
 import { DurableStorage } from '../../../src/server/storage/records/durable-storage.ts';
-import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
 import { RangeDigests } from '../../../src/server/storage/records/range-digests.ts';
+import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
 import { textRecord, versionAt } from '../../model/samples.ts';
 import { contextOf } from '../../support/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
@@ -29,7 +29,7 @@ const ring = new Ring({
 /** Two replicas that hold 9,000 keys; the first compares itself with the second. */
 describe('RangeComparison', () => {
   const clock = new SimulatedHost(new SimulatedTime());
-  const context = { ...contextOf(clock, ring), floors: { floorOf: () => 0n } };
+  const context = { ...contextOf(clock, ring), floors: { gcThresholdOf: () => 0n } };
   let own: DurableStorage;
   let other: DurableStorage;
   let questions: number;
@@ -53,7 +53,7 @@ describe('RangeComparison', () => {
       takesWrites: () => true,
       distanceMs: () => 1,
       clientOf: () => ({
-        hasRoom: () => true,
+        hasCapacity: () => true,
         send: (request, _deadlineMs, onReply) => {
           questions++;
           assert.ok(request.operation === 'digest');
@@ -115,7 +115,7 @@ describe('RangeComparison', () => {
   });
 
   it('names what nobody can compare, and says when the other does not answer', async () => {
-    await other.markDamaged([keyOf(5_000)]);
+    await other.markCorrupt([keyOf(5_000)]);
     const [range, ...rest] = await differing();
     assert.ok(range !== undefined && isWithin(keyOf(5_000), range) && rest.length === 0);
     isThere = false;

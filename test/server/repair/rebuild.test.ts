@@ -1,20 +1,20 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { encodeText } from '../../../src/base/bytes.ts';
-import { Rebuild } from '../../../src/server/repair/rebuild.ts';
-import { RebuildProgress } from '../../../src/server/repair/rebuild-progress.ts';
-import type { TokenCopier } from '../../../src/server/repair/token-copier.ts';
 import { byteOrderedPartitioner } from '../../../src/model/partitioner.ts';
 import { evenOwners, Ring, type RingKeeper } from '../../../src/model/ring.ts';
 import { TokenSet } from '../../../src/model/token-set.ts';
 import { silentLogger } from '../../../src/runtime/logger.ts';
-import { metaKeys } from '../../../src/server/storage/directory/identity.ts';
+import type { RangeStreamer } from '../../../src/server/repair/range-streamer.ts';
+import { Rebuild } from '../../../src/server/repair/rebuild.ts';
+import { RebuildProgress } from '../../../src/server/repair/rebuild-progress.ts';
+import { metaKeys } from '../../../src/server/storage/directory/directory-identity.ts';
 import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
 import { StorageError } from '../../../src/server/storage/tables/storage-error.ts';
 import { contextOf } from '../../support/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
-type CopyFrom = TokenCopier['copyFrom'];
+type CopyFrom = RangeStreamer['copyFrom'];
 
 /** A node whose copies are scripted, and what it did in order. */
 class Node {
@@ -62,9 +62,9 @@ class Node {
         warn: (event, data) => this.events.push(`${event} ${data?.['waitsFor'] ?? ''}`.trim()),
       },
       progress,
-      storage: { markDamaged: async () => undefined },
+      storage: { markCorrupt: async () => undefined },
       replica: {
-        setStanding: ({ servesReads }) => this.events.push(servesReads ? 'serves' : 'is silent'),
+        setStatus: ({ servesReads }) => this.events.push(servesReads ? 'serves' : 'is silent'),
       },
       promises: { raiseAll: async () => void this.order.push('joins votes') },
       outcomes: { forget: () => undefined },

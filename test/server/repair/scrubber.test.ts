@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { Scrubber } from '../../../src/server/repair/scrubber.ts';
 import { SystemClock } from '../../../src/runtime/system-clock.ts';
+import { Scrubber } from '../../../src/server/repair/scrubber.ts';
 import { DurableStorage } from '../../../src/server/storage/records/durable-storage.ts';
 import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
 import { contextOf } from '../../support/node-context.ts';

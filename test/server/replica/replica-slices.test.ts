@@ -4,11 +4,11 @@ import { encodeText, formatHex } from '../../../src/base/bytes.ts';
 import { hashPartitioner } from '../../../src/model/partitioner.ts';
 import { evenOwners, Ring } from '../../../src/model/ring.ts';
 import { TokenSet } from '../../../src/model/token-set.ts';
-import { ReplicaSlices } from '../../../src/server/replica/replica-slices.ts';
 import { SystemClock } from '../../../src/runtime/system-clock.ts';
+import { ReplicaSlices } from '../../../src/server/replica/replica-slices.ts';
 import { DurableStorage } from '../../../src/server/storage/records/durable-storage.ts';
+import { GcThresholdStore } from '../../../src/server/storage/state/gc-threshold-store.ts';
 import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
-import { TokenFloors } from '../../../src/server/storage/state/token-floors.ts';
 import { contextOf } from '../../support/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
@@ -27,7 +27,7 @@ describe('a list of one token on a ring that hashes', () => {
   it('finds all its keys among those of others, whose records it does not read', async () => {
     const clock = new SimulatedHost(new SimulatedTime());
     const storage = new CountedStorage(new MemoryTables({ clock: new SystemClock() }));
-    const floors = new TokenFloors(new MemoryTables({ clock }));
+    const floors = new GcThresholdStore(new MemoryTables({ clock }));
     const ring = new Ring({
       epoch: 1,
       partitioner: hashPartitioner,

@@ -2,28 +2,31 @@ import assert from 'node:assert/strict';
 import { beforeEach, describe, it } from 'node:test';
 import { formatHex } from '../../../src/base/bytes.ts';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
-import { HybridClock } from '../../../src/server/protocol/hybrid-clock.ts';
-import type { ReplicaReply, ReplicaRequest } from '../../../src/server/protocol/replica-messages.ts';
 import { TokenSet } from '../../../src/model/token-set.ts';
 import {
   clockAtMs,
   clockToMs,
-  floorVersion,
   newerVersion,
+  thresholdVersion,
   type Version,
 } from '../../../src/model/version.ts';
 import type { KeyedRecord, VersionedValue } from '../../../src/model/versioned-value.ts';
-import { RecentChanges } from '../../../src/server/replica/recent-changes.ts';
-import { type ReclaimRounds, Replica } from '../../../src/server/replica/replica.ts';
 import { silentLogger } from '../../../src/runtime/logger.ts';
 import { SystemClock } from '../../../src/runtime/system-clock.ts';
+import { HybridClock } from '../../../src/server/protocol/hybrid-clock.ts';
+import type {
+  ReplicaReply,
+  ReplicaRequest,
+} from '../../../src/server/protocol/replica-messages.ts';
+import { RecentChanges } from '../../../src/server/replica/recent-changes.ts';
+import { type GcRounds, Replica } from '../../../src/server/replica/replica.ts';
 import { DurableStorage } from '../../../src/server/storage/records/durable-storage.ts';
-import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
 import { Outcomes } from '../../../src/server/storage/records/outcomes.ts';
 import { Promises } from '../../../src/server/storage/records/promises.ts';
 import { SharedDigests } from '../../../src/server/storage/records/shared-digests.ts';
+import { GcThresholdStore } from '../../../src/server/storage/state/gc-threshold-store.ts';
+import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
 import { StorageError } from '../../../src/server/storage/tables/storage-error.ts';
-import { TokenFloors } from '../../../src/server/storage/state/token-floors.ts';
 import { numberKey, textRecord } from '../../model/samples.ts';
 import { contextOf, noArrivals, ringOf } from '../../support/node-context.ts';
 import { SimulatedHost, SimulatedTime, settlePromises } from '../../support/simulated-time.ts';
@@ -88,8 +91,8 @@ describe('Replica', () => {
   let replica: Replica;
   let replies: [number, ReplicaReply][];
   let wishes: number[][];
-  let floors: TokenFloors;
-  let reclaim: ReclaimRounds;
+  let floors: GcThresholdStore;
+  let reclaim: GcRounds;
   let watched: bigint;
   let noted: number[];
   let isFloorKnown: boolean;
@@ -119,29 +122,38 @@ describe('Replica', () => {
     };
     fetches = 0;
     heldElsewhere = undefined;
-    floors = new TokenFloors(new MemoryTables({ clock }));
+    floors = new GcThresholdStore(new MemoryTables({ clock }));
     watched = 0n;
     noted = [];
     reclaim = {
       answer: () => Promise.resolve({ outcome: 'refused', reason: 'not-now' }),
       watchedBelow: () => watched,
       noteStored: (token) => noted.push(token),
-      endOfSeal: () => undefined,
+      untilReopened: () => undefined,
       raiseTo: async (token, floor) => {
-        if (floor > floors.sealOf(token)) return false;
+        if (floor > floors.closedTimestampOf(token)) return false;
         await floors.raise([token], () => floor);
         return true;
       },
     };
     isFloorKnown = true;
-    const knowsFloors = () => isFloorKnown;
+    const knowsThresholds = () => isFloorKnown;
     const context = contextOf(clock, ringOf('replica0', 'replica1', 'replica2', 'replica3'));
     const votes = {
       promises: new Promises(new MemoryTables({ clock }), 0n),
       outcomes: new Outcomes(0n),
     };
     const changes = new RecentChanges({ clock, storage, incarnation: 1n });
-    const parts = { hybridClock, storage, copies, floors, reclaim, changes, ...votes, knowsFloors };
+    const parts = {
+      hybridClock,
+      storage,
+      copies,
+      floors,
+      reclaim,
+      changes,
+      ...votes,
+      knowsThresholds,
+    };
     replica = new Replica({
       arrivals: noArrivals,
       ...context,
@@ -216,7 +228,7 @@ describe('Replica', () => {
     await storage.flush();
     replies = [];
     handle({ operation: 'query-clock' });
-    const version = floorVersion(aheadBy(200).clock);
+    const version = thresholdVersion(aheadBy(200).clock);
     assert.deepEqual(replies, [[0, { ...answered(aheadBy(0)), version }]]);
   });
 
@@ -322,7 +334,7 @@ describe('Replica', () => {
   });
 
   it('answers no question while it rebuilds, and takes stores', async () => {
-    replica.setStanding({ servesReads: false });
+    replica.setStatus({ servesReads: false });
     const version = aheadBy(0);
     const key = numberKey(7);
     handle(
@@ -344,14 +356,14 @@ describe('Replica', () => {
   });
 
   it('takes no store while its disk is full, found before or during the store', async () => {
-    replica.setStanding({ takesWrites: false });
+    replica.setStatus({ takesWrites: false });
     const refused = { outcome: 'refused', reason: 'read-only' };
     handle(storing('store', aheadBy(0)), { operation: 'read-version', key: numberKey(7) });
     assert.deepEqual(replies, [
       [0, refused],
       [1, { ...answered(aheadBy(0)), version: undefined }],
     ]);
-    replica.setStanding({ takesWrites: true });
+    replica.setStatus({ takesWrites: true });
     replies = [];
     storage.failure = new StorageError('NO_SPACE');
     handle(storing('spread', aheadBy(0)));
@@ -379,7 +391,7 @@ describe('Replica', () => {
   });
 
   it('takes no hint while it rebuilds and does not know the floors of the others', async () => {
-    replica.setStanding({ servesReads: false });
+    replica.setStatus({ servesReads: false });
     isFloorKnown = false;
     handle(storing('spread', aheadBy(0), 1), storing('store', aheadBy(0), 2));
     await storage.flush();
@@ -480,21 +492,21 @@ describe('Replica', () => {
     });
 
     it('takes a floor of another replica as its own, if it has sealed it', async () => {
-      const floorOf = (ms: number) => ({ clock: aheadBy(ms).clock, node: '!' });
+      const gcThresholdOf = (ms: number) => ({ clock: aheadBy(ms).clock, node: '!' });
       const spread = async (ms: number) => {
-        const record = { version: floorOf(ms), value: undefined };
+        const record = { version: gcThresholdOf(ms), value: undefined };
         handle({ operation: 'spread', key: numberKey(7), record });
         await time.advance(0);
         return replies.pop()?.[1];
       };
       const rebuilding = { outcome: 'refused', reason: 'rebuilding' };
       assert.deepEqual(await spread(-9_000), rebuilding);
-      await time.settle(floors.seal([7], () => floorOf(-9_000).clock));
-      assert.deepEqual(await spread(-9_000), answered(floorOf(-9_000)));
-      assert.equal(floors.floorOf(7), floorOf(-9_000).clock);
+      await time.settle(floors.seal([7], () => gcThresholdOf(-9_000).clock));
+      assert.deepEqual(await spread(-9_000), answered(gcThresholdOf(-9_000)));
+      assert.equal(floors.gcThresholdOf(7), gcThresholdOf(-9_000).clock);
       assert.equal(storage.entryCount(), 0);
       await hold(7, textRecord(above()));
-      await time.settle(floors.seal([7], () => floorOf(0).clock));
+      await time.settle(floors.seal([7], () => gcThresholdOf(0).clock));
       assert.deepEqual(await spread(0), { outcome: 'refused', reason: 'damaged' });
       assert.notEqual(storage.get(numberKey(7))?.value, undefined);
     });

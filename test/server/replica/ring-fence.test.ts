@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { evenOwners } from '../../../src/model/ring.ts';
-import { beginChange, moveOn, withBaseline } from '../../../src/server/ring/ring-change.ts';
 import { allTokens, TokenSet } from '../../../src/model/token-set.ts';
 import { isFencedOff } from '../../../src/server/replica/ring-fence.ts';
+import { beginChange, moveOn, withBaseline } from '../../../src/server/ring/ring-change.ts';
 import { numberKey } from '../../model/samples.ts';
 import { ringOf } from '../../support/node-context.ts';
 

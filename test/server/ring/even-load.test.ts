@@ -1,17 +1,22 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
-import { carriedLoads, isTelling, ownersByLoad } from '../../../src/server/ring/even-load.ts';
 import { preferenceLists } from '../../../src/model/placement.ts';
 import type { Ring } from '../../../src/model/ring.ts';
-import { type Load, mergeLoads, packLoads, unpackLoads } from '../../../src/server/ring/token-loads.ts';
+import { carriedLoads, isTelling, ownersByLoad } from '../../../src/server/ring/even-load.ts';
+import {
+  mergeLoads,
+  packLoads,
+  type TokenLoad,
+  unpackLoads,
+} from '../../../src/server/ring/token-loads.ts';
 import { ringOf } from '../../support/node-context.ts';
 
-const loadsOf = (callsOf: (token: number) => number): readonly Load[] =>
+const loadsOf = (callsOf: (token: number) => number): readonly TokenLoad[] =>
   Array.from({ length: 256 }, (_, token) => ({ keys: 100, bytes: 10_000, calls: callsOf(token) }));
-const mostOf = (ring: Ring, owners: readonly string[], loads: readonly Load[]) =>
+const mostOf = (ring: Ring, owners: readonly string[], loads: readonly TokenLoad[]) =>
   Math.max(...[...carriedLoads(ring, owners, loads).values()].map(({ part }) => part));
-const unevennessOf = (ring: Ring, owners: readonly string[], loads: readonly Load[]) =>
+const unevennessOf = (ring: Ring, owners: readonly string[], loads: readonly TokenLoad[]) =>
   [...carriedLoads(ring, owners, loads).values()].reduce((sum, { part }) => sum + part * part, 0);
 const movedOf = (ring: Ring, owners: readonly string[]) =>
   owners.filter((owner, token) => owner !== ring.owners[token]).length;

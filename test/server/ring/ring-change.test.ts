@@ -4,7 +4,12 @@ import fc from 'fast-check';
 import { tokenCount } from '../../../src/model/partitioner.ts';
 import { preferenceLists } from '../../../src/model/placement.ts';
 import { evenOwners, Ring, type RingChange } from '../../../src/model/ring.ts';
-import { abortChange, beginChange, isTurnedBack, moveOn } from '../../../src/server/ring/ring-change.ts';
+import {
+  abortChange,
+  beginChange,
+  isTurnedBack,
+  moveOn,
+} from '../../../src/server/ring/ring-change.ts';
 import { formatRing, parseRing } from '../../../src/server/ring/ring-text.ts';
 import { ringOf } from '../../support/node-context.ts';
 

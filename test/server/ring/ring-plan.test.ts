@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import { requiredAcks } from '../../../src/model/consistency-level.ts';
-import { balancedOwners } from '../../../src/server/ring/even-ring.ts';
 import { Ring } from '../../../src/model/ring.ts';
+import { balancedOwners } from '../../../src/server/ring/even-ring.ts';
 import { nextEpoch } from '../../../src/server/ring/ring-change.ts';
 import { withNode } from '../../../src/server/ring/ring-nodes.ts';
 import {

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import { type Load, unpackLoads } from '../../../src/server/ring/token-loads.ts';
-import { LoadMeter } from '../../../src/server/topology/load-meter.ts';
 import { SystemClock } from '../../../src/runtime/system-clock.ts';
+import { type TokenLoad, unpackLoads } from '../../../src/server/ring/token-loads.ts';
 import { DurableStorage } from '../../../src/server/storage/records/durable-storage.ts';
 import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
+import { LoadMeter } from '../../../src/server/topology/load-meter.ts';
 import { textRecord, versionAt } from '../../model/samples.ts';
 import { contextOf } from '../../support/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
@@ -15,7 +15,7 @@ it('a node counts the keys of each token, and forgets calls by half in ten minut
   const calls = new Float64Array(256);
   const context = { ...contextOf(new SimulatedHost(time)), storage, coordinator: { calls } };
   const meter = new LoadMeter(context);
-  const loadOf = (token: number): Load | undefined => unpackLoads(meter.packed)[token];
+  const loadOf = (token: number): TokenLoad | undefined => unpackLoads(meter.packed)[token];
   meter.start();
   const keys = Array.from({ length: 5_000 }, (_, index) => Uint8Array.of(7, index >> 8, index));
   const record = textRecord(versionAt(1));

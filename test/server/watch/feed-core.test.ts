@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { beforeEach, describe, it } from 'node:test';
-import { FeedCore, type Reading } from '../../../src/server/watch/feed-core.ts';
 import type { Version } from '../../../src/model/version.ts';
+import { FeedCore, type Reading } from '../../../src/server/watch/feed-core.ts';
 import { versionAt } from '../../model/samples.ts';
 
 const [v1, v2, v3] = [versionAt(1), versionAt(2), versionAt(3)];

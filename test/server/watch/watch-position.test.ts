@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { encodeText } from '../../../src/base/bytes.ts';
-import { decodePosition, encodePosition } from '../../../src/server/watch/watch-position.ts';
 import { rangeOfKey, rangeOfPrefix } from '../../../src/model/key-range.ts';
+import { decodePosition, encodePosition } from '../../../src/server/watch/watch-position.ts';
 
 const nowhere = { places: new Map(), timeMs: 0 };
 const range = rangeOfPrefix(encodeText('config:'));

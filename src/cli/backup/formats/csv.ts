@@ -2,7 +2,9 @@
 import { CsvError, parse } from 'csv-parse';
 import { decodeText } from '../../../base/bytes.ts';
 import { quote } from '../../../base/quote.ts';
-import type { ImportedEntry } from '../../../client/transport/answers.ts';
+import type { ImportedEntry } from '../../../client/transport/responses.ts';
+import { type CsvLayout, csvOptions } from './csv-layout.ts';
+import { expiryFields, normalizeName, readExpiry } from './expiry.ts';
 import {
   type ImportItem,
   itemOf,
@@ -13,8 +15,6 @@ import {
   UnreadableInput,
 } from './import-item.ts';
 import { recordBytesMax } from './lines.ts';
-import { type CsvLayout, csvOptions } from './csv-layout.ts';
-import { expiryFields, normalizeName, readExpiry } from './expiry.ts';
 
 interface Row {
   readonly line: number;

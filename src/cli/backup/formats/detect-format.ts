@@ -1,9 +1,9 @@
 /** Detects the format of an input from its first 64 KiB; the file extension only breaks ties. */
 
-import type { ImportFormat } from './import-flags.ts';
-import { UnreadableInput } from './import-item.ts';
 import { type ColumnOptions, findLayout } from './csv-layout.ts';
 import { assignment } from './env.ts';
+import type { ImportFormat } from './import-flags.ts';
+import { UnreadableInput } from './import-item.ts';
 import { parseRecord } from './json-record.ts';
 import { alteredValue, tableRow } from './list-output.ts';
 

@@ -5,7 +5,7 @@
  */
 import { parse } from 'dotenv';
 import { decodeText } from '../../../base/bytes.ts';
-import type { ImportedEntry } from '../../../client/transport/answers.ts';
+import type { ImportedEntry } from '../../../client/transport/responses.ts';
 import { type ImportItem, newEntry, notUtf8, type ReadContext } from './import-item.ts';
 
 /** The start of an assignment, up to its value. */

@@ -7,7 +7,7 @@
  * The export of an empty cluster is one line with only `format` and `total`.
  */
 import { createHash } from 'node:crypto';
-import type { EntryAnswer } from '../../../client/transport/answers.ts';
+import type { EntryAnswer } from '../../../client/transport/responses.ts';
 import { entryFields, type Fields } from '../../framework/entry-line.ts';
 import { countOf } from '../../framework/progress-line.ts';
 

@@ -1,6 +1,6 @@
 /** What the reader of every input format produces. */
 import { encodeText } from '../../../base/bytes.ts';
-import type { ImportedEntry, PlainValue } from '../../../client/transport/answers.ts';
+import type { ImportedEntry, PlainValue } from '../../../client/transport/responses.ts';
 import type { KeySpelling } from '../../../server/config/key-spelling.ts';
 import type { ExportTotals } from './export-format.ts';
 import { recordBytesMax } from './lines.ts';

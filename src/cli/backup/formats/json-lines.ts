@@ -1,8 +1,8 @@
 import type { ImportInput } from './import-input.ts';
 import { type ImportItem, itemOf, type ReadContext, tooLong } from './import-item.ts';
-import { isBlank, linesOf } from './lines.ts';
 import { parseRecord, readRecord } from './json-record.ts';
 import { type LegacyOptions, legacyMapperFor } from './legacy-export.ts';
+import { isBlank, linesOf } from './lines.ts';
 
 /** Reads one JSON record from each line. */
 export async function* readJsonLines(

@@ -2,9 +2,10 @@
 import { decodeText } from '../../../base/bytes.ts';
 import { valueBytesMax } from '../../../base/limits.ts';
 import { quote } from '../../../base/quote.ts';
-import type { ImportedEntry, PlainValue } from '../../../client/transport/answers.ts';
+import type { ImportedEntry, PlainValue } from '../../../client/transport/responses.ts';
 import { hasTooManyElements } from '../../../model/json-weight.ts';
 import { entryFromFields, type Fields } from '../../framework/entry-line.ts';
+import { expiryFields, normalizeName, readExpiry } from './expiry.ts';
 import { exportFormat, hasChecksum, isEdited } from './export-format.ts';
 import {
   newEntry,
@@ -14,9 +15,8 @@ import {
   tooLong,
   UnreadableInput,
 } from './import-item.ts';
-import { recordBytesMax } from './lines.ts';
-import { expiryFields, normalizeName, readExpiry } from './expiry.ts';
 import { type JsonText, membersOf } from './json-members.ts';
+import { recordBytesMax } from './lines.ts';
 
 const valueTooLong = `its value exceeds the limit of ${valueBytesMax} bytes`;
 const notJson = 'it is not valid JSON';

@@ -5,17 +5,17 @@
  * apart by the spelling, token and order of their keys, and finds the keys that would collide.
  */
 import { bytesToMapKey, compareBytes } from '../../../base/bytes.ts';
-import type { ImportedEntry } from '../../../client/transport/answers.ts';
-import { formatKey } from '../../../server/config/key-spelling.ts';
-import { mapLegacyKey } from '../../../server/config/legacy-keys.ts';
+import type { ImportedEntry } from '../../../client/transport/responses.ts';
 import { murmur3 } from '../../../model/murmur3.ts';
 import { byteOrderedPartitioner, hashPartitioner } from '../../../model/partitioner.ts';
+import { formatKey } from '../../../server/config/key-spelling.ts';
+import { mapLegacyKey } from '../../../server/config/legacy-keys.ts';
 import { entryFromFields, type Fields, formerTextPrefix } from '../../framework/entry-line.ts';
 import { hasChecksum } from './export-format.ts';
 import type { ImportInput } from './import-input.ts';
 import { type ImportRecord, keyBytes, type ReadContext } from './import-item.ts';
-import { linesOf } from './lines.ts';
 import { parseRecord } from './json-record.ts';
+import { linesOf } from './lines.ts';
 
 export interface LegacyOptions {
   /** Whether the export is from data format 1; detected by default. */

@@ -3,7 +3,7 @@
  * some values irreversibly. Those values are rejected.
  */
 import { decodeText } from '../../../base/bytes.ts';
-import type { ImportedEntry } from '../../../client/transport/answers.ts';
+import type { ImportedEntry } from '../../../client/transport/responses.ts';
 import {
   type ImportItem,
   itemOf,

@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import { RecentMap } from '../../../base/recent-map.ts';
+import type { Caller } from '../../../model/request.ts';
 import type { Proof } from '../../../tls/proof.ts';
 import { hashOf } from '../../../tls/secret.ts';
-import type { Caller } from '../../../model/request.ts';
 import type { User } from '../../config/users-file.ts';
 
 /** The users of one version of the users file, found by what they show. */

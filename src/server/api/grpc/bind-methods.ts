@@ -15,9 +15,9 @@ import {
   statusOf,
   type UnaryCall,
 } from '../request/call-context.ts';
-import type { DirectMethod } from './direct-calls.ts';
 import type { Handlers, StreamHandler, UnaryHandler } from '../request/engine.ts';
-import { Delivery } from '../request/outbox.ts';
+import { Delivery } from '../request/response-quota.ts';
+import type { DirectMethod } from './direct-calls.ts';
 
 /**
  * Binds the table of methods to handlers, and wraps each: what a handler throws becomes a status with
@@ -99,25 +99,25 @@ export function unary<Request, Response>(
   handle: UnaryHandler<Request, Response>,
   encode: (response: Response) => Buffer,
 ): (call: UnaryCall<Request>, callback: sendUnaryData<Buffer>) => void {
-  const { outbox } = components;
+  const { responseQuota } = components;
   return (call, callback) => {
     const fail = (thrown: unknown) => callback(statusOf(thrown, components.logger));
     const send = (response: Response) => {
       try {
         const bytes = encode(response);
-        outbox.requireRoomFor(bytes.length);
+        responseQuota.requireCapacityFor(bytes.length);
         // A client that is gone takes nothing, and the event for that has passed.
         if (call.cancelled) return;
         const delivery = new Delivery(call);
-        outbox.add(delivery, bytes.length);
-        call.on('cancelled', () => outbox.close(delivery));
+        responseQuota.add(delivery, bytes.length);
+        call.on('cancelled', () => responseQuota.close(delivery));
         callback(null, bytes);
       } catch (thrown: unknown) {
         fail(thrown);
       }
     };
     try {
-      outbox.requireRoom();
+      responseQuota.requireCapacity();
       const response = handle(wellFormed(call.request), contextOf(call, components));
       Promise.resolve(response).then(send, fail);
     } catch (thrown: unknown) {
@@ -132,18 +132,18 @@ function serverStream<Request, Response>(
   handle: StreamHandler<Request, Response>,
   encode: (response: Response) => Buffer,
 ): (call: ServerWritableStream<Request, Buffer>) => void {
-  const { outbox } = components;
+  const { responseQuota } = components;
   return (call) => {
     const delivery = new Delivery(call);
     const run = async () => {
       let goOn: () => void = () => undefined;
       for (const event of ['cancelled', 'close']) {
         call.once(event, () => {
-          outbox.close(delivery);
+          responseQuota.close(delivery);
           goOn();
         });
       }
-      outbox.requireRoom();
+      responseQuota.requireCapacity();
       let isFirst = true;
       const context = {
         onCancel: (callback: () => void) => call.once('cancelled', callback),
@@ -153,14 +153,14 @@ function serverStream<Request, Response>(
         if (call.cancelled || call.destroyed) return;
         const bytes = encode(response);
         // Later messages take the room of the one before.
-        if (isFirst) outbox.requireRoomFor(bytes.length);
+        if (isFirst) responseQuota.requireCapacityFor(bytes.length);
         isFirst = false;
-        outbox.add(delivery, bytes.length);
+        responseQuota.add(delivery, bytes.length);
         await new Promise<void>((resolve) => {
           goOn = resolve;
           call.write(bytes, () => resolve());
         });
-        outbox.taken(delivery, bytes.length);
+        responseQuota.taken(delivery, bytes.length);
       }
       call.end();
     };

@@ -3,9 +3,9 @@ import type { sendUnaryData } from '@grpc/grpc-js';
 import { Memo } from '../../../base/memo.ts';
 import type { Clock, Timer } from '../../../runtime/clock.ts';
 import type { UnaryCall } from '../request/call-context.ts';
-import { timeoutMsOf } from './grpc-timeout.ts';
 import { envelope, headBytes } from '../request/envelopes.ts';
 import { peerOf } from '../request/peer-of.ts';
+import { timeoutMsOf } from './grpc-timeout.ts';
 
 /**
  * Answers unary calls on their HTTP/2 streams, without the library, which would need as much time for a

@@ -2,11 +2,11 @@ import { logVerbosity, setLogVerbosity } from '@grpc/grpc-js';
 import { HealthImplementation } from 'grpc-health-check';
 import { requestBytesMax } from '../../../base/limits.ts';
 import type { Clock } from '../../../runtime/clock.ts';
-import { bindMethods } from './bind-methods.ts';
 import type { HandlerComponents } from '../request/call-context.ts';
+import type { EngineHealth, EngineService } from '../request/engine.ts';
+import { bindMethods } from './bind-methods.ts';
 import { createServer } from './create-server.ts';
 import { DirectCalls } from './direct-calls.ts';
-import type { EngineHealth, EngineService } from '../request/engine.ts';
 import { Pipelines } from './pipeline-handlers.ts';
 import { addReflection } from './reflection.ts';
 

@@ -3,11 +3,15 @@ import { QuorateError } from '../../../base/quorate-error.ts';
 import type { CallContext, KeyRequest } from '../../../model/request.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Logger } from '../../../runtime/logger.ts';
-import { answerBytes, encodeAnswers, type PipelineAnswer } from '../../../wire/pipeline-answer-codec.ts';
 import { type PipelineCall, PipelineCallReader } from '../../../wire/pipeline-call-codec.ts';
+import {
+  answerBytes,
+  encodeResponses,
+  type PipelineAnswer,
+} from '../../../wire/pipeline-response-codec.ts';
 import { answerWithinMs, narrowed } from '../request/call-context.ts';
 import type { Handlers } from '../request/engine.ts';
-import { type Client, Delivery, type Outbox } from '../request/outbox.ts';
+import { type Client, Delivery, type ResponseQuota } from '../request/response-quota.ts';
 import { PipelineWindow } from './pipeline-window.ts';
 
 /**
@@ -19,7 +23,7 @@ import { PipelineWindow } from './pipeline-window.ts';
  * ends with OK only after all calls that it took are answered, so the client knows that the others were
  * never looked at.
  */
-export interface PipelineStream {
+export interface ServerPipelineStream {
   /** Sends a message. @param onTaken called once the client has taken it, unless it is gone. */
   write(message: Buffer, onTaken: () => void): void;
   /** Stops reading until `resume`; messages that are on their way still arrive. */
@@ -35,7 +39,7 @@ export interface PipelineComponents {
   readonly clock: Clock;
   readonly handlers: Pick<Handlers, KeyRequest['kind']>;
   readonly logger: Logger;
-  readonly outbox: Outbox;
+  readonly responseQuota: ResponseQuota;
 }
 
 /** Who has opened the stream. Each of its calls is looked at by itself. */
@@ -54,7 +58,7 @@ interface WaitingMessage {
 
 export class PipelineSession {
   readonly #components: PipelineComponents;
-  readonly #stream: PipelineStream;
+  readonly #stream: ServerPipelineStream;
   readonly #window = new PipelineWindow();
   #waiting: WaitingMessage[] = [];
   /** The calls without an answer, with a callback that cancels it for each read. */
@@ -73,7 +77,11 @@ export class PipelineSession {
   #isEnding = false;
   #isOver = false;
 
-  constructor(components: PipelineComponents, client: PipelineClient, stream: PipelineStream) {
+  constructor(
+    components: PipelineComponents,
+    client: PipelineClient,
+    stream: ServerPipelineStream,
+  ) {
     this.#components = components;
     this.#caller = client.caller;
     this.#delivery = new Delivery(client);
@@ -102,7 +110,7 @@ export class PipelineSession {
 
   /** The stream is over; nobody waits for answers. */
   onClosed(): void {
-    this.#components.outbox.close(this.#delivery);
+    this.#components.responseQuota.close(this.#delivery);
     if (this.#isOver) return;
     this.#isOver = true;
     this.#waiting = [];
@@ -113,7 +121,7 @@ export class PipelineSession {
   /** Takes calls while there is room for them. */
   #work(): void {
     for (let message = this.#waiting[0]; message !== undefined; message = this.#waiting[0]) {
-      if (!this.#hasRoom()) break;
+      if (!this.#hasCapacity()) break;
       let call: PipelineCall | undefined;
       try {
         call = message.calls.next();
@@ -131,9 +139,9 @@ export class PipelineSession {
     else this.#stream.resume();
   }
 
-  #hasRoom(): boolean {
-    if (!this.#window.hasRoom) return false;
-    if (this.#components.outbox.hasRoomFor(this.#window.nextBytes)) return true;
+  #hasCapacity(): boolean {
+    if (!this.#window.hasCapacity) return false;
+    if (this.#components.responseQuota.hasCapacityFor(this.#window.nextBytes)) return true;
     if (this.#isLooking) return false;
     this.#isLooking = true;
     this.#components.clock.schedule(fullCheckMs, () => {
@@ -187,7 +195,7 @@ export class PipelineSession {
     this.#open.delete(id);
     const bytes = answerBytes(answer);
     try {
-      this.#components.outbox.requireRoomFor(bytes);
+      this.#components.responseQuota.requireCapacityFor(bytes);
       this.#answer(reserved, answer, bytes);
     } catch (thrown: unknown) {
       // The window learns how large answers are here.
@@ -198,7 +206,7 @@ export class PipelineSession {
 
   #answer(reserved: number, answer: PipelineAnswer, bytes = answerBytes(answer)): void {
     this.#window.answered(reserved, bytes);
-    this.#components.outbox.add(this.#delivery, bytes);
+    this.#components.responseQuota.add(this.#delivery, bytes);
     this.#answers.push(answer);
     this.#answerBytes.push(bytes);
     if (this.#isFlushing) return;
@@ -224,7 +232,7 @@ export class PipelineSession {
       }
       const calls = to - from;
       this.#sentBytes += bytes;
-      const message = encodeAnswers(this.#answers.slice(from, to));
+      const message = encodeResponses(this.#answers.slice(from, to));
       this.#stream.write(message, () => this.#onTaken(calls, bytes));
       from = to;
     }
@@ -239,7 +247,7 @@ export class PipelineSession {
     if (this.#isOver) return;
     this.#sentBytes -= bytes;
     this.#window.release(calls, bytes);
-    this.#components.outbox.taken(this.#delivery, bytes);
+    this.#components.responseQuota.taken(this.#delivery, bytes);
     this.#flush();
   }
 

@@ -13,7 +13,7 @@ export class PipelineWindow {
   #expectedBytes = firstExpectedBytes;
 
   /** Whether one more call may be taken. */
-  get hasRoom(): boolean {
+  get hasCapacity(): boolean {
     return this.#calls < pipelineCallsMax && this.#bytes < pipelineBytesMax;
   }
 

@@ -4,9 +4,9 @@ import {
   type NodeDescription,
   NodeDescription_Liveness,
 } from '../../../../generated/quorate/v1/cluster.ts';
+import { durationToMs, timestampToMs } from '../../../wire/version-proto.ts';
 import { programVersion } from '../../process/program-version.ts';
-import { durationToMs, timestampToMs } from '../../../wire/version-form.ts';
-import type { EngineNumbers, EngineService } from '../request/engine.ts';
+import type { EngineService, EngineStats } from '../request/engine.ts';
 import { writeHealth } from './health-metrics.ts';
 import type { PrometheusText, Sample } from './prometheus-text.ts';
 import { writeZones } from './zone-metrics.ts';
@@ -128,7 +128,7 @@ function writePeers(text: PrometheusText, peers: readonly NodeDescription[]): vo
   );
 }
 
-function writeNumbers(text: PrometheusText, numbers: EngineNumbers): void {
+function writeNumbers(text: PrometheusText, numbers: EngineStats): void {
   text.gauge('quorate_requests_in_flight', 'Requests that the node coordinates now.', [
     [numbers.requestsInFlight],
   ]);

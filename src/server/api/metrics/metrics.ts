@@ -1,10 +1,10 @@
 import type { Clock } from '../../../runtime/clock.ts';
-import { ProcessNumbers } from '../../process/process-numbers.ts';
+import { ProcessStats } from '../../process/process-stats.ts';
 import type { EngineService } from '../request/engine.ts';
 import { ActivityHistory } from './activity-history.ts';
+import { type ApiStats, writeDoor } from './api-metrics.ts';
 import { CallCounts } from './call-counts.ts';
 import { writeCalls } from './call-metrics.ts';
-import { type DoorNumbers, writeDoor } from './door-metrics.ts';
 import { writeEngine } from './engine-metrics.ts';
 import { writeProcess } from './process-metrics.ts';
 import { PrometheusText } from './prometheus-text.ts';
@@ -16,15 +16,15 @@ export class Metrics {
   readonly #calls: CallCounts;
   /** For questions of our own. */
   readonly #uncounted: EngineService;
-  readonly #door: () => DoorNumbers;
-  readonly #process = new ProcessNumbers();
+  readonly #door: () => ApiStats;
+  readonly #process = new ProcessStats();
 
   /** @param handlers those of the engine, behind whatever may refuse a call. */
   constructor(
     clock: Clock,
     engine: EngineService,
     handlers: EngineService['handlers'],
-    door: () => DoorNumbers,
+    door: () => ApiStats,
   ) {
     const calls = new CallCounts(clock);
     this.#calls = calls;

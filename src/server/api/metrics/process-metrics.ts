@@ -1,8 +1,8 @@
-import type { ProcessNumbers } from '../../process/process-numbers.ts';
+import type { ProcessStats } from '../../process/process-stats.ts';
 import type { PrometheusText } from './prometheus-text.ts';
 
 /** The process, under the names that Prometheus clients and Node services have everywhere. */
-export async function writeProcess(text: PrometheusText, numbers: ProcessNumbers): Promise<void> {
+export async function writeProcess(text: PrometheusText, numbers: ProcessStats): Promise<void> {
   const { cpuSeconds, memoryBytes, garbage, startMs } = numbers;
   const files = await numbers.files();
   const { user, system } = cpuSeconds;

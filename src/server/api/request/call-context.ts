@@ -5,7 +5,7 @@ import type { CallContext, Caller } from '../../../model/request.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Logger } from '../../../runtime/logger.ts';
 import { errorToWire, statusDetailsKey } from '../../../wire/error-status.ts';
-import type { Outbox } from './outbox.ts';
+import type { ResponseQuota } from './response-quota.ts';
 
 /** What gRPC and the handlers tell each other: how much time there is, and what went wrong. */
 
@@ -22,7 +22,7 @@ export interface HandlerComponents {
   /** The clock that gRPC's deadlines are in: the machine's, without any offset. */
   readonly transportClock: Clock;
   readonly logger: Logger;
-  readonly outbox: Outbox;
+  readonly responseQuota: ResponseQuota;
 }
 
 /** As much of a unary call as the door needs, whoever has read it. */

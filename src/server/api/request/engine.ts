@@ -1,9 +1,9 @@
 import type { QuorateError } from '../../../base/quorate-error.ts';
-import type { Activity } from '../../protocol/activity.ts';
 import type { ConsistencyLevel } from '../../../model/consistency-level.ts';
-import type { DiskNumbers } from '../../protocol/disk-numbers.ts';
 import type { CallContext } from '../../../model/request.ts';
 import type { methods } from '../../../wire/methods.ts';
+import type { Activity } from '../../protocol/activity.ts';
+import type { DiskStats } from '../../protocol/disk-stats.ts';
 
 /**
  * All that the door sees of the engine: one handler for each method of the contract, and whether it
@@ -18,7 +18,7 @@ export interface EngineService {
   /** Why some requests at a level cannot succeed through this node; `undefined` if all can. */
   unavailability(level: ConsistencyLevel): QuorateError | undefined;
   /** What the engine counts and measures, apart from what its handlers tell. */
-  numbers(): Promise<EngineNumbers>;
+  numbers(): Promise<EngineStats>;
   /**
    * Has the other nodes told what clients asked of this one in the last seconds.
    *
@@ -42,7 +42,7 @@ export interface PeerActivity {
 }
 
 /** Counts are those since the start of the node. */
-export interface EngineNumbers {
+export interface EngineStats {
   readonly requestsInFlight: number;
   /** How many clients watch keys now. */
   readonly watches: number;
@@ -53,7 +53,7 @@ export interface EngineNumbers {
   /** Whether the replica takes writes: not while its disk is full. */
   readonly takesWrites: boolean;
   /** `undefined` for a node in memory. */
-  readonly disk: DiskNumbers | undefined;
+  readonly disk: DiskStats | undefined;
 }
 
 type Methods = typeof methods;

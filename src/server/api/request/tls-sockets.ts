@@ -2,14 +2,14 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { ServerHttp2Stream } from 'node:http2';
 import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
-import { type Identity, tlsOptions } from '../../../tls/identity.ts';
 import { type Proof, proofOf } from '../../../tls/proof.ts';
+import { type TlsIdentity, tlsOptions } from '../../../tls/tls-identity.ts';
 import { peerOf } from './peer-of.ts';
 
 /** How a port speaks TLS. */
 export interface PortTls {
   /** The node's certificate, read again when it changes. */
-  readonly identity: { readonly current: Identity };
+  readonly identity: { readonly current: TlsIdentity };
   /** Whether those are sent away who come without TLS. */
   readonly isRequired: boolean;
 }
@@ -25,7 +25,7 @@ export class TlsSockets {
   readonly #tls: PortTls;
   readonly #server: Server;
   readonly #proofs = new Map<string, Proof>();
-  #identity: Identity;
+  #identity: TlsIdentity;
 
   /** @param onSecure takes each connection that has been secured, unless it was destroyed. */
   constructor(tls: PortTls, onSecure: (socket: TLSSocket, proof: Proof) => void) {

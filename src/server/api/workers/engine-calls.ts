@@ -3,9 +3,9 @@ import { QuorateError } from '../../../base/quorate-error.ts';
 import { SequenceMap } from '../../../base/sequence-map.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Logger } from '../../../runtime/logger.ts';
-import { statusOf, type UnaryCall } from '../request/call-context.ts';
 import type { DirectMethod } from '../grpc/direct-calls.ts';
-import type { Failure } from './forwarded-calls.ts';
+import { statusOf, type UnaryCall } from '../request/call-context.ts';
+import type { ForwardedFailure } from './forwarded-calls.ts';
 import { encodeCall } from './forwarded-request.ts';
 import { type FrameSocket, frameKinds } from './frame-socket.ts';
 
@@ -40,7 +40,7 @@ export class EngineCalls {
 
   /** The engine has refused a call. */
   fail(number: number, body: Buffer): void {
-    const { code, details, headers }: Failure = JSON.parse(body.toString());
+    const { code, details, headers }: ForwardedFailure = JSON.parse(body.toString());
     const metadata = headers && { toHttp2Headers: () => headers };
     this.#open.get(number)?.({ code, details, metadata } as never);
   }

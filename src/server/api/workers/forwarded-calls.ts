@@ -1,7 +1,7 @@
 import { SequenceMap } from '../../../base/sequence-map.ts';
 import type { Clock } from '../../../runtime/clock.ts';
-import type { UnaryCall } from '../request/call-context.ts';
 import type { DirectMethod } from '../grpc/direct-calls.ts';
+import type { UnaryCall } from '../request/call-context.ts';
 import { decodeCall, type ForwardedRequest } from './forwarded-request.ts';
 import { type FrameSocket, frameKinds } from './frame-socket.ts';
 
@@ -29,7 +29,7 @@ export class ForwardedCalls {
       if (call.cancelled) return;
       if (error === null) return frames.send(frameKinds.answer, number, bytes ?? undefined);
       const { code, details, metadata } = error;
-      const failure: Failure = { code, details, headers: metadata?.toHttp2Headers() };
+      const failure: ForwardedFailure = { code, details, headers: metadata?.toHttp2Headers() };
       frames.send(frameKinds.failure, number, Buffer.from(JSON.stringify(failure)));
     });
   }
@@ -57,7 +57,7 @@ interface ForwardedCallsComponents {
 }
 
 /** The status of a call that failed, as the door passes it on. */
-export interface Failure {
+export interface ForwardedFailure {
   readonly code: number | undefined;
   readonly details: string | undefined;
   readonly headers: Readonly<Record<string, unknown>> | undefined;

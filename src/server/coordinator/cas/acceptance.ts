@@ -1,11 +1,11 @@
+import type { Version } from '../../../model/version.ts';
 import type { Proposer } from '../../paxos/proposer.ts';
 import { NodeMap, NodeSet } from '../../protocol/node-set.ts';
 import { isMet, type QuorumOutcome, type QuorumTally } from '../../protocol/quorum-tally.ts';
 import type { Proposal, ReplicaReply, VoteRequest } from '../../protocol/replica-messages.ts';
-import type { Version } from '../../../model/version.ts';
-import type { OwnBallots } from './own-ballots.ts';
 import type { ReplicaPlan } from '../plan/replica-plan.ts';
-import type { Voters } from './voters.ts';
+import type { AcceptorGroup } from './acceptor-group.ts';
+import type { OwnBallots } from './own-ballots.ts';
 
 /**
  * Has the replicas accept a record under a ballot.
@@ -19,7 +19,7 @@ export interface AcceptanceOptions {
   /** This node. */
   readonly own: string;
   readonly plan: ReplicaPlan;
-  readonly voters: Voters;
+  readonly voters: AcceptorGroup;
   /** How long one replica may take before all are asked. */
   readonly patienceMs: number;
   readonly proposer: Proposer<Proposal>;

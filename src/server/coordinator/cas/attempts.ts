@@ -1,12 +1,12 @@
 import { type Attempt, formatAttempt } from '../../../model/attempt.ts';
-import type { Change } from '../../../model/request.ts';
+import type { ConditionalChange } from '../../../model/request.ts';
 import { expiringValue, type VersionedValue } from '../../../model/versioned-value.ts';
 import { numberIn, numberValue } from './change.ts';
 
 /** The record that an earlier try of a request has had replicas accept. */
 export function recordOfAttempt(
   { version, requestId, restsOn, sum, ...made }: Attempt,
-  change: Change,
+  change: ConditionalChange,
   expireTimeMs: number | undefined,
 ): VersionedValue {
   const { value, ...expiry } =
@@ -23,7 +23,7 @@ export function recordOfAttempt(
 /** With what a client can repeat a request whose record may take effect. */
 export function attemptOf(
   { version, value, origin }: VersionedValue,
-  change: Change,
+  change: ConditionalChange,
   requestId: string,
   madeAt: bigint,
 ): string {

@@ -9,10 +9,10 @@ const blockedDelayMs = 100;
 
 /** Retry timing of one conditional write. */
 export class CasBackoff {
-  readonly #context: Pick<OperationContext, 'random' | 'readPatience' | 'replicas'>;
+  readonly #context: Pick<OperationContext, 'random' | 'hedgingDelay' | 'replicas'>;
   #tries = 0;
 
-  constructor(context: Pick<OperationContext, 'random' | 'readPatience' | 'replicas'>) {
+  constructor(context: Pick<OperationContext, 'random' | 'hedgingDelay' | 'replicas'>) {
     this.#context = context;
   }
 
@@ -37,8 +37,8 @@ export class CasBackoff {
    * @param isBlocked whether the outcome depends on an unresponsive replica.
    */
   nextDelayMs(isBlocked: boolean): number {
-    const { random, readPatience } = this.#context;
-    const jitterMs = random.fraction() * Math.min(++this.#tries, growingTriesMax) * readPatience.ms;
+    const { random, hedgingDelay } = this.#context;
+    const jitterMs = random.fraction() * Math.min(++this.#tries, growingTriesMax) * hedgingDelay.ms;
     return isBlocked ? blockedDelayMs : jitterMs;
   }
 }

@@ -2,18 +2,18 @@ import { bytesToMapKey } from '../../../base/bytes.ts';
 import { decisiveMsMax } from '../../../base/limits.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import { RecentMap } from '../../../base/recent-map.ts';
-import { clockDriftMsMax } from '../../protocol/hybrid-clock.ts';
 import { keepsHints } from '../../../model/repair-mode.ts';
 import type { ConditionalRequest } from '../../../model/request.ts';
 import { TokenSet } from '../../../model/token-set.ts';
-import { foundInLine, type LastWrite } from './answer-in-line.ts';
-import { type ConditionalListener, ConditionalOperation } from './conditional-operation.ts';
+import { clockDriftMsMax } from '../../protocol/hybrid-clock.ts';
 import type { OperationContext } from '../plan/context.ts';
 import { trustedTimeMs } from '../plan/expiry.ts';
-import { IncrementBatch, type PendingWrite, resumeMember } from './increment-batch.ts';
-import { KeyLines } from './key-lines.ts';
-import { KeyTurns } from './key-turns.ts';
 import type { ReplicaPlan } from '../plan/replica-plan.ts';
+import { AdvisoryLeases } from './advisory-leases.ts';
+import { type ConditionalListener, ConditionalOperation } from './conditional-operation.ts';
+import { IncrementBatch, type PendingWrite, resumeMember } from './increment-batch.ts';
+import { KeyLatches } from './key-latches.ts';
+import { type LastWrite, rejectFromLastWrite } from './reject-from-last-write.ts';
 
 /** Each entry holds a value of at most 1 KiB. */
 const keptBallotsMax = 4_096;
@@ -32,8 +32,8 @@ interface CasHost {
 export class CasScheduler {
   readonly #context: OperationContext;
   readonly #host: CasHost;
-  readonly #lines: KeyLines;
-  readonly #turns: KeyTurns;
+  readonly #lines: KeyLatches;
+  readonly #turns: AdvisoryLeases;
   /** The ballot of each key's last conditional write. */
   readonly #kept = new RecentMap<LastWrite>(keptBallotsMax);
   /** The last entry of each key's queue, until it starts. */
@@ -44,8 +44,8 @@ export class CasScheduler {
   constructor(context: OperationContext, host: CasHost) {
     this.#context = context;
     this.#host = host;
-    this.#lines = new KeyLines(context.clock, context.deadlines);
-    this.#turns = new KeyTurns(context);
+    this.#lines = new KeyLatches(context.clock, context.deadlines);
+    this.#turns = new AdvisoryLeases(context);
   }
 
   /** Queues a write. It is resolved or rejected by its deadline. */
@@ -84,7 +84,7 @@ export class CasScheduler {
             settle(outcome);
           };
         };
-        const listener = { onResult: end(resolve), onError: end(reject), onHeldUp: release };
+        const listener = { onResult: end(resolve), onError: end(reject), onBlocked: release };
         this.#start({ arrival, ...request }, deadlineMs, listener);
       });
     };
@@ -98,7 +98,11 @@ export class CasScheduler {
   #start(
     request: ConditionalRequest & { readonly arrival: number },
     deadlineMs: number,
-    { onResult, onError, onHeldUp }: Pick<ConditionalListener, 'onResult' | 'onError' | 'onHeldUp'>,
+    {
+      onResult,
+      onError,
+      onBlocked,
+    }: Pick<ConditionalListener, 'onResult' | 'onError' | 'onBlocked'>,
   ): void {
     const { random } = this.#context;
     const mapKey = bytesToMapKey(request.key);
@@ -108,7 +112,7 @@ export class CasScheduler {
         request.requestId ?? request.attempt?.requestId ?? random.uint64().toString(36);
       const kept = this.#kept.get(mapKey);
       const current =
-        kept && foundInLine(kept, request, request.arrival, trustedTimeMs(this.#context));
+        kept && rejectFromLastWrite(kept, request, request.arrival, trustedTimeMs(this.#context));
       if (current !== undefined) return onResult({ isApplied: false, current });
       this.#kept.delete(mapKey);
       let shownAt = 0;
@@ -138,8 +142,8 @@ export class CasScheduler {
           },
           onStored: this.#host.onWriteEnd,
           onKept: (ballot) => this.#kept.set(mapKey, { shownAt, ...ballot }),
-          onOutvoted: (ballot) => this.#turns.noteOther(request.key, ballot),
-          onHeldUp,
+          onPreempted: (ballot) => this.#turns.noteOther(request.key, ballot),
+          onBlocked,
         },
       );
       operation.start(kept, !this.#turns.isContended(request.key));

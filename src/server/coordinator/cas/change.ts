@@ -1,6 +1,6 @@
 import { decodeText, encodeText } from '../../../base/bytes.ts';
 import { holds, isPresent } from '../../../model/condition.ts';
-import type { Change } from '../../../model/request.ts';
+import type { ConditionalChange } from '../../../model/request.ts';
 import { absentSince, expiringValue, type Value } from '../../../model/versioned-value.ts';
 import type { Base } from './prepare-core.ts';
 
@@ -26,7 +26,7 @@ export type Outcome =
  * @param expireTimeMs when the new value expires.
  */
 export function applyChange(
-  change: Change,
+  change: ConditionalChange,
   base: Base,
   judgedAtMs: number | undefined,
   expireTimeMs: number | undefined,
@@ -47,7 +47,7 @@ export function applyChange(
 }
 
 function add(
-  { by, headroom = 0n }: Extract<Change, { readonly kind: 'add' }>,
+  { by, headroom = 0n }: Extract<ConditionalChange, { readonly kind: 'add' }>,
   base: Base,
   judgedAtMs: number | undefined,
   expireTimeMs: number | undefined,

@@ -1,11 +1,8 @@
-import { Proposer } from '../../paxos/proposer.ts';
 import {
   QuorateError,
   type QuorateErrorCode,
   type QuorateErrorDetails,
 } from '../../../base/quorate-error.ts';
-import type { NodeMap } from '../../protocol/node-set.ts';
-import { byVersion, isStale, type Proposal, type ReplicaReply } from '../../protocol/replica-messages.ts';
 import type {
   ConditionalRequest,
   ConditionalResult,
@@ -13,12 +10,16 @@ import type {
   ReadResult,
 } from '../../../model/request.ts';
 import { compareVersions, type Version, versionAfter } from '../../../model/version.ts';
-import { expectsOlderVersion, raiseRecord } from '../../protocol/version-baseline.ts';
 import { abridged, madeAt, type VersionedValue } from '../../../model/versioned-value.ts';
-import { Acceptance, promisedIn } from './acceptance.ts';
-import { attemptOf, recordOfAttempt } from './attempts.ts';
-import { CasBackoff } from './cas-backoff.ts';
-import { applyChange, incrementProblem, type Outcome } from './change.ts';
+import { Proposer } from '../../paxos/proposer.ts';
+import type { NodeMap } from '../../protocol/node-set.ts';
+import {
+  byVersion,
+  isStale,
+  type Proposal,
+  type ReplicaReply,
+} from '../../protocol/replica-messages.ts';
+import { expectsOlderVersion, raiseRecord } from '../../protocol/version-baseline.ts';
 import type { OperationContext } from '../plan/context.ts';
 import {
   correctedExpireTime,
@@ -28,13 +29,17 @@ import {
   unjudged,
 } from '../plan/expiry.ts';
 import { describeReplicas } from '../plan/explanation.ts';
+import { isCutOff, planAgain, type ReplicaPlan } from '../plan/replica-plan.ts';
+import { ReadOperation } from '../quorum/read-operation.ts';
+import { WriteOperation } from '../quorum/write-operation.ts';
+import { Acceptance, promisedIn } from './acceptance.ts';
+import { AcceptorGroup } from './acceptor-group.ts';
+import { attemptOf, recordOfAttempt } from './attempts.ts';
+import { CasBackoff } from './cas-backoff.ts';
+import { applyChange, incrementProblem, type Outcome } from './change.ts';
 import { OwnBallots } from './own-ballots.ts';
 import { nextPaxosClock } from './paxos-clock.ts';
-import { type Base, type KeptBallot, PrepareCore } from './prepare-core.ts';
-import { ReadOperation } from '../quorum/read-operation.ts';
-import { isCutOff, planAgain, type ReplicaPlan } from '../plan/replica-plan.ts';
-import { Voters } from './voters.ts';
-import { WriteOperation } from '../quorum/write-operation.ts';
+import { type Base, type CachedBallot, PrepareCore } from './prepare-core.ts';
 
 /**
  * The shell of one conditional write. What it does for a key that nobody else is writing:
@@ -64,11 +69,11 @@ export interface ConditionalListener {
   readonly onStore: (isStored: boolean) => void;
   readonly onStored: () => void;
   /** The next write of the key may use this ballot. */
-  readonly onKept: (kept: KeptBallot) => void;
+  readonly onKept: (kept: CachedBallot) => void;
   /** A replica has promised a greater ballot: the key is also written through another node. */
-  readonly onOutvoted: (ballot: Version) => void;
+  readonly onPreempted: (ballot: Version) => void;
   /** Only a replica that is silent can tell what became of it: the next write of the key need not wait. */
-  readonly onHeldUp: () => void;
+  readonly onBlocked: () => void;
 }
 
 /** How much longer than for a read a replica may take to accept: it has to flush. */
@@ -80,7 +85,7 @@ export class ConditionalOperation {
   readonly #context: OperationContext;
   readonly #request: ConditionalRequest & { readonly requestId: string };
   #plan: ReplicaPlan;
-  readonly #voters: Voters;
+  readonly #voters: AcceptorGroup;
   readonly #listener: ConditionalListener;
   #expireTimeMs: number | undefined;
   /** The time that decides what has expired: when replicas were last asked. */
@@ -110,7 +115,7 @@ export class ConditionalOperation {
     this.#context = context;
     this.#request = request;
     this.#plan = plan;
-    this.#voters = new Voters(context, plan, deadlineMs, () => this.#fail('WRITE_TIMEOUT'));
+    this.#voters = new AcceptorGroup(context, plan, deadlineMs, () => this.#fail('WRITE_TIMEOUT'));
     this.#isInsisting = request.isInsisting ?? false;
     this.#listener = listener;
     this.#backoff = new CasBackoff(context);
@@ -120,7 +125,7 @@ export class ConditionalOperation {
    * @param kept the ballot of the last write of the key, if it is still of use.
    * @param isAlone whether nobody else seems to write the key.
    */
-  start(kept: KeptBallot | undefined, isAlone: boolean): void {
+  start(kept: CachedBallot | undefined, isAlone: boolean): void {
     this.#isAlone = isAlone;
     const { attempt, change } = this.#request;
     if (change.ttlMs !== undefined) {
@@ -131,11 +136,11 @@ export class ConditionalOperation {
     }
     if (attempt !== undefined) this.#own = recordOfAttempt(attempt, change, this.#expireTimeMs);
     if (kept === undefined || attempt !== undefined || this.#isInsisting) this.#prepare();
-    else this.#goOnUnder(kept);
+    else this.#proposeWithCachedBallot(kept);
   }
 
   /** Proposes at once under the ballot of the last write: its promises still stand. */
-  #goOnUnder({ ballot, base, epoch }: KeptBallot): void {
+  #proposeWithCachedBallot({ ballot, base, epoch }: CachedBallot): void {
     const { node, replicas } = this.#context;
     const { nodes } = this.#voters;
     this.#judgedAtMs = trustedTimeMs(this.#context);
@@ -164,7 +169,7 @@ export class ConditionalOperation {
     }
     this.#epoch = this.#plan.ringEpoch;
     this.#greaterBallot = this.#proposer?.greaterBallot ?? this.#greaterBallot;
-    if (this.#greaterBallot !== undefined) this.#listener.onOutvoted(this.#greaterBallot);
+    if (this.#greaterBallot !== undefined) this.#listener.onPreempted(this.#greaterBallot);
     const clock = nextPaxosClock(this.#context, this.#greaterBallot?.clock);
     if (clock === undefined) return this.#again();
     const ballot = { clock, node: this.#context.node };
@@ -322,7 +327,7 @@ export class ConditionalOperation {
       own: this.#context.node,
       plan: this.#plan,
       voters: this.#voters,
-      patienceMs: this.#context.readPatience.ms * flushedTimes,
+      patienceMs: this.#context.hedgingDelay.ms * flushedTimes,
       proposer,
       isAlone: this.#isAlone && this.#prepared === undefined,
       ballots,
@@ -342,7 +347,7 @@ export class ConditionalOperation {
   /** A record is chosen: stores it, whoever began it. @param stored what those said that have done so. */
   #store(
     record: VersionedValue,
-    promised: Omit<KeptBallot, 'base'>,
+    promised: Omit<CachedBallot, 'base'>,
     stored: NodeMap<ReplicaReply>,
   ): void {
     const isOpen = this.#voters.begin();
@@ -439,11 +444,11 @@ export class ConditionalOperation {
   /** Tries again with a greater ballot, after a while: somebody else may be writing the key. */
   #again(): void {
     const { isStuck } = this.#backoff;
-    const isHeldUp = isStuck && this.#ownBallots.fate() === 'open';
-    if (this.#isHopeless(isStuck && !isHeldUp)) return this.#fail('REPLICA_FAILURE');
+    const isBlocked = isStuck && this.#ownBallots.fate() === 'open';
+    if (this.#isHopeless(isStuck && !isBlocked)) return this.#fail('REPLICA_FAILURE');
     this.#voters.begin();
-    if (isHeldUp) this.#listener.onHeldUp();
-    this.#voters.wakeIn(this.#backoff.nextDelayMs(isHeldUp), () => this.#prepare());
+    if (isBlocked) this.#listener.onBlocked();
+    this.#voters.wakeIn(this.#backoff.nextDelayMs(isBlocked), () => this.#prepare());
   }
 
   /** Whether the client may have more luck with another node, and just the time for it. */

@@ -10,7 +10,12 @@
  */
 import { assert } from '../../../base/assert.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
-import { type Attempt, type BatchShare, formatAttempt, parseAttempt } from '../../../model/attempt.ts';
+import {
+  type Attempt,
+  type BatchShare,
+  formatAttempt,
+  parseAttempt,
+} from '../../../model/attempt.ts';
 import type { ConditionalRequest, ConditionalResult } from '../../../model/request.ts';
 import { batchSizeMax } from '../../../model/version.ts';
 import { numberIn, numberValue } from './change.ts';

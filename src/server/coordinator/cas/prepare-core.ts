@@ -1,12 +1,12 @@
-import { Proposer } from '../../paxos/proposer.ts';
 import { requiredAcks } from '../../../model/consistency-level.ts';
+import { compareVersions, isThresholdVersion, type Version } from '../../../model/version.ts';
+import type { VersionedValue } from '../../../model/versioned-value.ts';
+import { Proposer } from '../../paxos/proposer.ts';
 import { NodeMap, NodeSet } from '../../protocol/node-set.ts';
 import { isMet } from '../../protocol/quorum-tally.ts';
 import { byVersion, type Proposal, type ReplicaReply } from '../../protocol/replica-messages.ts';
-import { compareVersions, isFloorVersion, type Version } from '../../../model/version.ts';
-import type { VersionedValue } from '../../../model/versioned-value.ts';
-import type { Fate } from './own-ballots.ts';
 import type { ReplicaPlan } from '../plan/replica-plan.ts';
+import type { Fate } from './own-ballots.ts';
 
 /**
  * Decides how a conditional write goes on after it has asked the replicas to promise a ballot. Pure.
@@ -45,7 +45,7 @@ export interface Base {
 }
 
 /** The ballot under which the newest record of a key was chosen. */
-export interface KeptBallot {
+export interface CachedBallot {
   readonly ballot: Version;
   /** That of the ring whose replicas have promised it. */
   readonly epoch: number;
@@ -136,7 +136,7 @@ export class PrepareCore {
   #resolve(own: Version, fate: Fate, answers: readonly Prepared[]): PrepareStep | undefined {
     // A floor that passes a record before it is stored takes it away, whoever has accepted it.
     const isCovered = answers.some(
-      ({ version }) => isFloorVersion(version) && compareVersions(version, own) > 0,
+      ({ version }) => isThresholdVersion(version) && compareVersions(version, own) > 0,
     );
     const isChosen = fate === 'chosen' && !isCovered;
     if (isChosen || answers.some(({ known }) => known === 'chosen')) return { kind: 'applied' };

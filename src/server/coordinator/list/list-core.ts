@@ -1,9 +1,9 @@
 import { bytesToMapKey, compareBytes, mapKeyToBytes } from '../../../base/bytes.ts';
 import { isEmptyRange, type KeyRange, rangeBehind, rangeUpTo } from '../../../model/key-range.ts';
 import { compareKeys, type PackedRecord } from '../../../model/packed-records.ts';
-import type { SliceReply } from '../../protocol/slice-messages.ts';
 import { compareVersions } from '../../../model/version.ts';
-import type { ListLane, ListPart } from './list-plan.ts';
+import type { SliceReply } from '../../protocol/slice-messages.ts';
+import type { ListGroup, ListLane } from './list-plan.ts';
 
 /**
  * Decides what to ask for one stretch of a list, until all nodes have told of the same keys. Pure: the
@@ -11,12 +11,12 @@ import type { ListLane, ListPart } from './list-plan.ts';
  */
 export class ListCore {
   readonly #isReverse: boolean;
-  readonly #parts: readonly ListPart[];
+  readonly #parts: readonly ListGroup[];
   readonly #slices = new Map<string, SliceReply>();
   #range: KeyRange;
   #last: Uint8Array | undefined;
 
-  constructor(range: KeyRange, parts: readonly ListPart[], isReverse: boolean) {
+  constructor(range: KeyRange, parts: readonly ListGroup[], isReverse: boolean) {
     this.#range = range;
     this.#parts = parts;
     this.#isReverse = isReverse;
@@ -33,7 +33,7 @@ export class ListCore {
   }
 
   /** Whom to ask now. How far the first node gets decides how far the others have to. */
-  toAsk(): readonly ListPart[] {
+  toAsk(): readonly ListGroup[] {
     if (this.#slices.size === 0) return this.#parts.slice(0, 1);
     return this.#parts.filter(({ node }) => !this.#slices.has(node));
   }

@@ -1,7 +1,7 @@
 import { bytesToMapKey, compareBytes } from '../../../base/bytes.ts';
-import type { JoinedCalls } from '../../../base/joined-calls.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
-import type { Turns } from '../../../base/turns.ts';
+import type { RequestCoalescer } from '../../../base/request-coalescer.ts';
+import type { Semaphore } from '../../../base/semaphore.ts';
 import {
   isEmptyRange,
   isWithin,
@@ -11,14 +11,14 @@ import {
 } from '../../../model/key-range.ts';
 import { PackedRecord } from '../../../model/packed-records.ts';
 import type { ListQuery } from '../../../model/range-request.ts';
-import { isOverdue, isStale, type ReplicaReply } from '../../protocol/replica-messages.ts';
 import type { ReadRequest, ReadResult } from '../../../model/request.ts';
-import type { SliceReply, SliceRequest } from '../../protocol/slice-messages.ts';
-import { isFloorVersion } from '../../../model/version.ts';
+import { isThresholdVersion } from '../../../model/version.ts';
 import { sleep } from '../../../runtime/clock.ts';
+import { isOverdue, isStale, type ReplicaReply } from '../../protocol/replica-messages.ts';
+import type { SliceReply, SliceRequest } from '../../protocol/slice-messages.ts';
 import type { CoordinatorContext } from '../plan/context.ts';
 import { judgeSlices, ListCore, mergeRecords } from './list-core.ts';
-import { type ListLane, type ListPart, partsOfNodes, planList } from './list-plan.ts';
+import { type ListGroup, type ListLane, partsOfNodes, planList } from './list-plan.ts';
 
 /**
  * The shell of one list, which reads one stretch of keys after the other. For each group of tokens one
@@ -40,9 +40,9 @@ export interface ListContext extends CoordinatorContext {
 /** What the lists of a node share, so that many of them take no more memory than a few. */
 interface OpenLists {
   count: number;
-  readonly reads: Turns;
+  readonly reads: Semaphore;
   /** Those who list the same keys at the same time share what was read. */
-  readonly joined: JoinedCalls<Stretch | QuorateError>;
+  readonly joined: RequestCoalescer<Stretch | QuorateError>;
 }
 
 /** Whether a record has a place in the list; without it, all have. */
@@ -209,7 +209,7 @@ export class ListOperation {
     return { limit: Math.ceil(expected), bytesMax: stretchBytes };
   }
 
-  #askPart({ node, tokens, sent, compared }: ListPart, planned: Planned & Limits) {
+  #askPart({ node, tokens, sent, compared }: ListGroup, planned: Planned & Limits) {
     return this.#ask(node, {
       ...planned,
       tokens: tokens.toBytes(),
@@ -248,7 +248,7 @@ export class ListOperation {
     const { level } = this.#query;
     const request = { key, level, timeoutMs: getTimeoutMs, isExplained: false, isRaw: true };
     const { record } = await this.#context.get(request);
-    if (record === undefined || isFloorVersion(record.version)) return undefined;
+    if (record === undefined || isThresholdVersion(record.version)) return undefined;
     return PackedRecord.of({ key, record });
   }
 

@@ -2,9 +2,9 @@ import { QuorateError } from '../../../base/quorate-error.ts';
 import type { ConsistencyLevel } from '../../../model/consistency-level.ts';
 import type { KeyRange } from '../../../model/key-range.ts';
 import { type Token, tokensIn } from '../../../model/partitioner.ts';
-import type { Quorum } from '../../protocol/quorum-tally.ts';
 import type { Ring } from '../../../model/ring.ts';
 import { noTokens, TokenSet } from '../../../model/token-set.ts';
+import type { Quorum } from '../../protocol/quorum-tally.ts';
 import { type LivenessView, quorumsOf } from '../plan/replica-plan.ts';
 
 /** Some tokens, and the replicas that a list asks for the keys that have them. */
@@ -17,7 +17,7 @@ export interface ListLane {
 }
 
 /** What a list asks of one node. */
-export interface ListPart {
+export interface ListGroup {
   readonly node: string;
   /** The lanes of which it sends the records. */
   readonly sent: TokenSet;
@@ -29,7 +29,7 @@ export interface ListPart {
 }
 
 /** What each node is asked in one go, however many lanes it is in: the one with most tokens comes first. */
-export function partsOfNodes(lanes: readonly ListLane[]): readonly ListPart[] {
+export function partsOfNodes(lanes: readonly ListLane[]): readonly ListGroup[] {
   const nodes = new Set(lanes.flatMap(({ source, witnesses }) => [source, ...witnesses]));
   const union = (some: readonly ListLane[]) => {
     return some.reduce((all, { tokens }) => all.union(tokens), noTokens);

@@ -1,12 +1,12 @@
 import type { CapabilityGate } from '../../../model/capabilities.ts';
-import type { ClockMonitor } from '../../protocol/clock-monitor.ts';
-import type { HybridClock } from '../../protocol/hybrid-clock.ts';
 import type { RepairMode } from '../../../model/repair-mode.ts';
 import type { Deadlines } from '../../../runtime/deadlines.ts';
+import type { ClockMonitor } from '../../protocol/clock-monitor.ts';
+import type { HybridClock } from '../../protocol/hybrid-clock.ts';
 import type { NodeContext } from '../../protocol/node-context.ts';
 import type { HintSink, ReplicaDirectory, WriteGuard } from '../../protocol/ports.ts';
-import type { ReadPatience } from './read-patience.ts';
 import type { ReadRepair } from '../read-repair/read-repair.ts';
+import type { HedgingDelay } from './hedging-delay.ts';
 
 /** What a coordinator needs. */
 export interface CoordinatorContext extends NodeContext {
@@ -24,7 +24,7 @@ export interface CoordinatorContext extends NodeContext {
 /** What the coordinator shares with its operations. */
 export interface OperationContext extends CoordinatorContext {
   readonly deadlines: Deadlines<Operation>;
-  readonly readPatience: ReadPatience;
+  readonly hedgingDelay: HedgingDelay;
   readonly counts: {
     /** How many records were written back since the start. */
     writeBacks: number;

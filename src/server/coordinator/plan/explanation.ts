@@ -2,7 +2,7 @@ import type { ReplicaState } from '../../../model/request.ts';
 import type { ReplicaPlan } from './replica-plan.ts';
 
 /** Measures how long replicas take to answer; only for requests that want an explanation. */
-export class AnswerTimes {
+export class ResponseTimes {
   readonly #askedMs = new Map<string, number>();
   readonly #tookMs = new Map<string, number>();
 

@@ -1,8 +1,12 @@
-import { type ConsistencyLevel, isLinearizable, requiredAcks } from '../../../model/consistency-level.ts';
+import {
+  type ConsistencyLevel,
+  isLinearizable,
+  requiredAcks,
+} from '../../../model/consistency-level.ts';
 import type { Token } from '../../../model/partitioner.ts';
-import { isMet, type Quorum } from '../../protocol/quorum-tally.ts';
 import type { Ring, RingView } from '../../../model/ring.ts';
 import type { ReplicaDirectory } from '../../protocol/ports.ts';
+import { isMet, type Quorum } from '../../protocol/quorum-tally.ts';
 
 /**
  * The nodes that one request may ask and the answers that it needs, fixed when it starts. The
@@ -151,11 +155,14 @@ function filter(nodes: readonly string[], isKept: (node: string) => boolean): re
 }
 
 /** Whether enough of the nodes have room to queue a request of this size now. */
-export function haveRoom(
+export function haveCapacity(
   replicas: Pick<ReplicaDirectory, 'clientOf'>,
   { quorums }: ReplicaPlan,
   nodes: readonly string[],
   bytes: number,
 ): boolean {
-  return isMet(quorums, (node) => nodes.includes(node) && replicas.clientOf(node).hasRoom(bytes));
+  return isMet(
+    quorums,
+    (node) => nodes.includes(node) && replicas.clientOf(node).hasCapacity(bytes),
+  );
 }

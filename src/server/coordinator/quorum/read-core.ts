@@ -1,7 +1,7 @@
-import { NodeMap, NodeSet } from '../../protocol/node-set.ts';
-import { isMet, type Quorum } from '../../protocol/quorum-tally.ts';
 import { compareVersions, newerVersion, type Version } from '../../../model/version.ts';
 import { recordOfFloor, type VersionedValue } from '../../../model/versioned-value.ts';
+import { NodeMap, NodeSet } from '../../protocol/node-set.ts';
+import { isMet, type Quorum } from '../../protocol/quorum-tally.ts';
 import type { ReplicaPlan } from '../plan/replica-plan.ts';
 
 /**

@@ -1,27 +1,27 @@
 import { QuorateError, type QuorateErrorCode } from '../../../base/quorate-error.ts';
 import { repairsReads } from '../../../model/repair-mode.ts';
+import type { Explanation, ReadRequest, ReadResult, ReplicaState } from '../../../model/request.ts';
+import { formatVersion, type Version } from '../../../model/version.ts';
+import type { VersionedValue } from '../../../model/versioned-value.ts';
+import type { Deadline } from '../../../runtime/deadlines.ts';
 import {
   isOverdue,
   isStale,
   type ReplicaReply,
   type ReplicaRequest,
 } from '../../protocol/replica-messages.ts';
-import type { Explanation, ReadRequest, ReadResult, ReplicaState } from '../../../model/request.ts';
-import { formatVersion, type Version } from '../../../model/version.ts';
-import type { VersionedValue } from '../../../model/versioned-value.ts';
-import type { Deadline } from '../../../runtime/deadlines.ts';
 import type { Operation, OperationContext } from '../plan/context.ts';
 import { hadExpired, unjudged } from '../plan/expiry.ts';
-import { AnswerTimes, describeReplicas } from '../plan/explanation.ts';
-import { ReadCore } from './read-core.ts';
-import type { ReadRepair } from '../read-repair/read-repair.ts';
+import { describeReplicas, ResponseTimes } from '../plan/explanation.ts';
 import { firstAsked, planAgain, type ReplicaPlan } from '../plan/replica-plan.ts';
+import type { ReadRepair } from '../read-repair/read-repair.ts';
+import { ReadCore } from './read-core.ts';
 
 /**
  * The shell of one get: does what ReadCore decides, and watches the time.
  *
  * It asks as many replicas as the level needs, and one more whenever an answer is slow
- * (ReadPatience). In modes with read repair, the remaining replicas are compared after the answer
+ * (HedgingDelay). In modes with read repair, the remaining replicas are compared after the answer
  * (ReadRepair).
  */
 export class ReadOperation implements Operation {
@@ -32,7 +32,7 @@ export class ReadOperation implements Operation {
   readonly #deadlineMs: number;
   readonly #onResult: (result: ReadResult) => void;
   readonly #onError: (error: QuorateError) => void;
-  readonly #times: AnswerTimes | undefined;
+  readonly #times: ResponseTimes | undefined;
   readonly #repair: ReadRepair | undefined;
   readonly #isRaw: boolean;
   #isEnded = false;
@@ -58,7 +58,7 @@ export class ReadOperation implements Operation {
     this.#deadlineMs = this.#startMs + request.timeoutMs;
     this.#onResult = onResult;
     this.#onError = onError;
-    this.#times = request.isExplained ? new AnswerTimes() : undefined;
+    this.#times = request.isExplained ? new ResponseTimes() : undefined;
     this.#isRaw = request.isRaw === true;
     this.#repair = repairsReads(context.mode) ? context.readRepair : undefined;
   }
@@ -122,9 +122,9 @@ export class ReadOperation implements Operation {
   }
 
   #arm(nowMs: number): void {
-    const { deadlines, readPatience } = this.#context;
+    const { deadlines, hedgingDelay } = this.#context;
     const isMoreToAsk = this.#core.nextToAsk() !== undefined;
-    const atMs = isMoreToAsk ? nowMs + readPatience.ms : this.#deadlineMs;
+    const atMs = isMoreToAsk ? nowMs + hedgingDelay.ms : this.#deadlineMs;
     this.#deadline = deadlines.add(this, Math.min(atMs, this.#deadlineMs));
   }
 
@@ -132,10 +132,10 @@ export class ReadOperation implements Operation {
     this.#core.markAsked(node);
     const operation = isValueWanted ? 'read-value' : 'read-version';
     this.#send(node, this.#questionOf(operation), (reply) => {
-      const { clock, readPatience } = this.#context;
+      const { clock, hedgingDelay } = this.#context;
       // This node's own replica answers while the others are still being asked.
       const isRemote = !this.#isStepping && reply.outcome === 'ok';
-      if (isRemote) readPatience.answered(clock.monotonicMs() - nowMs);
+      if (isRemote) hedgingDelay.answered(clock.monotonicMs() - nowMs);
       this.#onReply(node, reply);
     });
   }
@@ -295,7 +295,7 @@ export class ReadOperation implements Operation {
     return this.#core.wasAsked(node) ? waiting : 'not-asked';
   }
 
-  #explain(times: AnswerTimes, repairsStarted: number): Explanation {
+  #explain(times: ResponseTimes, repairsStarted: number): Explanation {
     return {
       coordinator: this.#context.node,
       ringEpoch: this.#plan.ringEpoch,

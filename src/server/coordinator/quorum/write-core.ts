@@ -1,6 +1,6 @@
+import { compareVersions, newerVersion, type Version } from '../../../model/version.ts';
 import { NodeMap, NodeSet } from '../../protocol/node-set.ts';
 import { type QuorumOutcome, QuorumTally } from '../../protocol/quorum-tally.ts';
-import { compareVersions, newerVersion, type Version } from '../../../model/version.ts';
 import type { ReplicaPlan } from '../plan/replica-plan.ts';
 
 /**

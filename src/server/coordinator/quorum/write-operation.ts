@@ -1,8 +1,17 @@
 import { QuorateError, type QuorateErrorCode } from '../../../base/quorate-error.ts';
+import { keepsHints } from '../../../model/repair-mode.ts';
+import type {
+  Explanation,
+  ReplicaState,
+  WriteRequest,
+  WriteResult,
+} from '../../../model/request.ts';
+import { formatVersion, type Version } from '../../../model/version.ts';
+import { expiringValue, recordBytes, type VersionedValue } from '../../../model/versioned-value.ts';
+import type { Deadline } from '../../../runtime/deadlines.ts';
 import { clockApartMsMax } from '../../protocol/clock-monitor.ts';
 import { type NodeMap, NodeSet } from '../../protocol/node-set.ts';
 import { isMet } from '../../protocol/quorum-tally.ts';
-import { keepsHints } from '../../../model/repair-mode.ts';
 import {
   isOverdue,
   isStale,
@@ -10,14 +19,10 @@ import {
   type ReplicaReply,
   type ReplicaRequest,
 } from '../../protocol/replica-messages.ts';
-import type { Explanation, ReplicaState, WriteRequest, WriteResult } from '../../../model/request.ts';
-import { formatVersion, type Version } from '../../../model/version.ts';
-import { expiringValue, recordBytes, type VersionedValue } from '../../../model/versioned-value.ts';
-import type { Deadline } from '../../../runtime/deadlines.ts';
 import type { Operation, OperationContext } from '../plan/context.ts';
 import { expireTimeAfter } from '../plan/expiry.ts';
-import { AnswerTimes, describeReplicas } from '../plan/explanation.ts';
-import { haveRoom, isCutOff, planAgain, type ReplicaPlan } from '../plan/replica-plan.ts';
+import { describeReplicas, ResponseTimes } from '../plan/explanation.ts';
+import { haveCapacity, isCutOff, planAgain, type ReplicaPlan } from '../plan/replica-plan.ts';
 import { WriteCore } from './write-core.ts';
 
 /**
@@ -35,7 +40,7 @@ export class WriteOperation implements Operation {
   #core: WriteCore;
   readonly #deadlineMs: number;
   readonly #listener: WriteListener;
-  readonly #times: AnswerTimes | undefined;
+  readonly #times: ResponseTimes | undefined;
   #hinted: NodeSet;
   #phase: 'query' | 'cover' | 'store' | 'ended' = 'query';
   #isAnswered = false;
@@ -62,7 +67,7 @@ export class WriteOperation implements Operation {
     this.#hinted = new NodeSet(plan.replicas);
     this.#deadlineMs = context.clock.monotonicMs() + request.timeoutMs;
     this.#listener = listener;
-    this.#times = request.isExplained ? new AnswerTimes() : undefined;
+    this.#times = request.isExplained ? new ResponseTimes() : undefined;
   }
 
   /** @param stored by node what was said by those that have stored an existing version. */
@@ -177,7 +182,7 @@ export class WriteOperation implements Operation {
   #store(record: VersionedValue): void {
     if (this.#isOver()) return this.#onOverdue();
     const bytes = recordBytes(this.#plan.key, record);
-    if (!haveRoom(this.#context.replicas, this.#plan, this.#plan.writable, bytes))
+    if (!haveCapacity(this.#context.replicas, this.#plan, this.#plan.writable, bytes))
       return this.#fail('OVERLOADED', {});
     this.#record = record;
     this.#phase = 'store';
@@ -408,7 +413,7 @@ export class WriteOperation implements Operation {
     this.#listener.onResult({ version, explanation }, this.#core.isNewest(version));
   }
 
-  #explain(version: Version, times: AnswerTimes): Explanation {
+  #explain(version: Version, times: ResponseTimes): Explanation {
     return {
       coordinator: this.#context.node,
       ringEpoch: this.#plan.ringEpoch,

@@ -1,9 +1,9 @@
-import type { ComparedVersion } from '../../protocol/replica-messages.ts';
 import { compareVersions, type Version } from '../../../model/version.ts';
 import { recordOfFloor, type VersionedValue } from '../../../model/versioned-value.ts';
 import type { Clock } from '../../../runtime/clock.ts';
-import { ComparedLately } from './compared-lately.ts';
 import type { ReplicaDirectory } from '../../protocol/ports.ts';
+import type { ComparedVersion } from '../../protocol/replica-messages.ts';
+import { RecentComparisons } from './recent-comparisons.ts';
 
 /** What a read has found. */
 export interface ReadFinding {
@@ -43,7 +43,7 @@ interface Comparison extends ComparedVersion {
 interface Comparisons {
   waiting: Comparison[];
   underWay: number;
-  lately: ComparedLately;
+  lately: RecentComparisons;
 }
 
 /**
@@ -83,7 +83,7 @@ export class ReadRepair {
 
   /** A replica is back, perhaps without what it had: its comparisons no longer hold. */
   forget(node: string): void {
-    this.#of(node).lately = new ComparedLately();
+    this.#of(node).lately = new RecentComparisons();
   }
 
   /** Repairs the stale replicas of a read, and soon compares those that did not answer. */
@@ -96,7 +96,7 @@ export class ReadRepair {
   #of(node: string): Comparisons {
     let comparisons = this.#comparisons.get(node);
     if (comparisons === undefined) {
-      comparisons = { waiting: [], underWay: 0, lately: new ComparedLately() };
+      comparisons = { waiting: [], underWay: 0, lately: new RecentComparisons() };
       this.#comparisons.set(node, comparisons);
     }
     return comparisons;

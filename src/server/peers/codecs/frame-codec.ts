@@ -15,6 +15,10 @@ import {
 import { assert } from '../../../base/assert.ts';
 import { asBuffer } from '../../../base/bytes.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
+import { encodeMessage } from '../../../wire/protobuf.ts';
+import type { HeartbeatStats } from '../../protocol/heartbeat-stats.ts';
+import type { ReplicaStatus } from '../../protocol/replica-messages.ts';
+import { formatRing } from '../../ring/ring-text.ts';
 import type {
   Hello,
   LinkReply,
@@ -24,13 +28,9 @@ import type {
   ResponseFrame,
   RingFrame,
 } from './frames.ts';
-import type { NodeNews } from '../../protocol/node-news.ts';
-import type { ReplicaStanding } from '../../protocol/replica-messages.ts';
-import { formatRing } from '../../ring/ring-text.ts';
 import { invert, noBytes, PeerReader } from './peer-record-codec.ts';
 import { failed, readReply, writeReply } from './peer-reply-codec.ts';
 import { readRequest, unreadable, writeRequest } from './peer-request-codec.ts';
-import { encodeMessage } from '../../../wire/protobuf.ts';
 import { ringFromText } from './ring-codec.ts';
 
 const requestsTag = (3 << 3) | 2;
@@ -227,7 +227,7 @@ function newsToWire({
   loads,
   health,
   versionTimeMsMin,
-}: NodeNews): WireNews {
+}: HeartbeatStats): WireNews {
   return {
     health,
     versionTimeMsMin: versionTimeMsMin === undefined ? undefined : msToWire(versionTimeMsMin),
@@ -240,7 +240,7 @@ function newsToWire({
   };
 }
 
-function newsFromWire(wire: WireNews | undefined): NodeNews {
+function newsFromWire(wire: WireNews | undefined): HeartbeatStats {
   const { entries = 0n, hints = [], activity = [], loads = noBytes } = wire ?? {};
   return {
     ...(wire?.health && { health: wire.health }),
@@ -306,7 +306,7 @@ function ringFromWire({ text }: { readonly text: string }): RingFrame {
   return { kind: 'ring', ring: ringFromText(text) };
 }
 
-const noStanding: ReplicaStanding = { servesReads: false, takesWrites: false };
+const noStanding: ReplicaStatus = { servesReads: false, takesWrites: false };
 
 function msToWire(ms: number): bigint {
   assert(ms >= 0, 'the clock is after 1970');

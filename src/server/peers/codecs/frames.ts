@@ -1,8 +1,12 @@
 import { frameBytesMax } from '../../../base/limits.ts';
 import type { Release } from '../../../model/capabilities.ts';
-import type { NodeNews } from '../../protocol/node-news.ts';
-import type { ReplicaReply, ReplicaRequest, ReplicaStanding } from '../../protocol/replica-messages.ts';
 import type { Ring } from '../../../model/ring.ts';
+import type { HeartbeatStats } from '../../protocol/heartbeat-stats.ts';
+import type {
+  ReplicaReply,
+  ReplicaRequest,
+  ReplicaStatus,
+} from '../../protocol/replica-messages.ts';
 
 /**
  * What two nodes send each other, and the channel it goes through: a gRPC stream in production, a
@@ -23,7 +27,7 @@ export interface Hello {
   readonly epoch: number;
   readonly clockMs: number;
   readonly data: DataOrigin;
-  readonly standing: ReplicaStanding;
+  readonly standing: ReplicaStatus;
   /** Absent from the handshake of version 0.1.0. */
   readonly release?: Release;
 }
@@ -106,10 +110,10 @@ export type ResponseFrame =
       readonly kind: 'pong';
       readonly id: number;
       readonly clockMs: number;
-      readonly standing: ReplicaStanding;
+      readonly standing: ReplicaStatus;
       /** The latest mark of its data; 0 if it has none. */
       readonly mark: bigint;
-      readonly news: NodeNews;
+      readonly news: HeartbeatStats;
     }
   | { readonly kind: 'replies'; readonly replies: readonly LinkReply[] }
   | RingFrame;

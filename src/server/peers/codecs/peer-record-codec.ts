@@ -8,12 +8,6 @@ import { keyBytesMax, valueBytesMax } from '../../../base/limits.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import { isRequestId } from '../../../model/attempt.ts';
 import { nodeNameAt } from '../../../model/node-names.ts';
-import type {
-  ComparedVersion,
-  KeyedProposal,
-  KeyedVersion,
-  VersionDifference,
-} from '../../protocol/replica-messages.ts';
 import { type Version, versionWith } from '../../../model/version.ts';
 import {
   droppedValue,
@@ -24,6 +18,12 @@ import {
 } from '../../../model/versioned-value.ts';
 import { enumWords } from '../../../wire/enum-words.ts';
 import { bytes, fixed64, varint } from '../../../wire/protobuf.ts';
+import type {
+  ComparedVersion,
+  KeyedProposal,
+  KeyedVersion,
+  VersionDifference,
+} from '../../protocol/replica-messages.ts';
 
 /** Reads the messages of peers. */
 export class PeerReader extends BinaryReader {

@@ -2,8 +2,10 @@
 
 import type { BinaryWriter } from '@bufbuild/protobuf/wire';
 import { PeerReply_Outcome } from '../../../../generated/quorate/internal/v1/peer.ts';
-import type { LinkReply } from './frames.ts';
-import { floorsBytes } from '../../protocol/floor-clocks.ts';
+import { tokenSetBytes } from '../../../model/token-set.ts';
+import type { VersionedValue } from '../../../model/versioned-value.ts';
+import { bytes, fixed64, varint } from '../../../wire/protobuf.ts';
+import { thresholdsBytes } from '../../protocol/gc-thresholds.ts';
 import {
   type KeyedProposal,
   type KeyedVersion,
@@ -15,8 +17,8 @@ import {
   type VersionDifference,
 } from '../../protocol/replica-messages.ts';
 import type { SliceReply } from '../../protocol/slice-messages.ts';
-import { tokenSetBytes } from '../../../model/token-set.ts';
-import type { VersionedValue } from '../../../model/versioned-value.ts';
+import type { LinkReply } from './frames.ts';
+import { noPromise, type PromiseParts, readPromise, writePromise } from './paxos-codec.ts';
 import {
   check,
   endOf,
@@ -35,10 +37,8 @@ import {
   writeKeyedVersion,
   writeRecord,
 } from './peer-record-codec.ts';
-import { bytes, fixed64, varint } from '../../../wire/protobuf.ts';
 import { readRingVote, writeTokensReply } from './ring-codec.ts';
 import { readDigest, readSlice, writeDigests, writeSlice } from './slice-codec.ts';
-import { noPromise, type PromiseParts, readPromise, writePromise } from './vote-codec.ts';
 import { type ChangesParts, readChanges, writeChanges } from './watch-codec.ts';
 
 const refusals = {
@@ -239,7 +239,7 @@ function rareReplyOf(outcome: number, clock: bigint, rare: RareReply): ReplicaRe
     case PeerReply_Outcome.LISTED:
       return { outcome: 'listed', keys, damaged, next };
     case PeerReply_Outcome.FLOORS:
-      check(floors.length === floorsBytes, 'floors of a wrong length');
+      check(floors.length === thresholdsBytes, 'floors of a wrong length');
       return { outcome: 'floors', floors };
     case PeerReply_Outcome.COMPARED:
       return { outcome: 'compared', differences };

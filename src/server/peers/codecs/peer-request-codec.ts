@@ -9,12 +9,14 @@
 import type { BinaryWriter } from '@bufbuild/protobuf/wire';
 import { PeerRequest_Operation } from '../../../../generated/quorate/internal/v1/peer.ts';
 import { keyBytesMax } from '../../../base/limits.ts';
-import type { LinkRequest } from './frames.ts';
-import { floorsBytes } from '../../protocol/floor-clocks.ts';
-import type { ComparedVersion, ReplicaRequest, RingVote } from '../../protocol/replica-messages.ts';
 import { tokenSetBytes } from '../../../model/token-set.ts';
 import type { VersionedValue } from '../../../model/versioned-value.ts';
 import { enumWords } from '../../../wire/enum-words.ts';
+import { bytes, fixed64, varint } from '../../../wire/protobuf.ts';
+import { thresholdsBytes } from '../../protocol/gc-thresholds.ts';
+import type { ComparedVersion, ReplicaRequest, RingVote } from '../../protocol/replica-messages.ts';
+import type { LinkRequest } from './frames.ts';
+import { readVote, type VoteParts, writeVote } from './paxos-codec.ts';
 import {
   check,
   endOf,
@@ -26,10 +28,8 @@ import {
   writeKeyedVersion,
   writeRecord,
 } from './peer-record-codec.ts';
-import { bytes, fixed64, varint } from '../../../wire/protobuf.ts';
 import { readRingVote, writeRingParts } from './ring-codec.ts';
 import { readSliceRequest, type SliceParts, writeSliceRequest } from './slice-codec.ts';
-import { readVote, type VoteParts, writeVote } from './vote-codec.ts';
 import { readWatched, type WatchedParts, writeWatched } from './watch-codec.ts';
 
 const operations = enumWords(PeerRequest_Operation);
@@ -272,7 +272,7 @@ function rareRequestOf(
       check(key.length <= keyBytesMax, 'a place in a list that is too long');
       return { operation, round, key };
     case 'open-reclaim':
-      check(floors.length === floorsBytes, 'floors of a wrong length');
+      check(floors.length === thresholdsBytes, 'floors of a wrong length');
       return { operation, round, floors };
     default:
   }

@@ -8,11 +8,11 @@ import {
 import { asBuffer } from '../../../base/bytes.ts';
 import { keyBytesMax } from '../../../base/limits.ts';
 import { PackedRecords } from '../../../model/packed-records.ts';
+import { tokenSetBytes } from '../../../model/token-set.ts';
+import { bytes } from '../../../wire/protobuf.ts';
 import type { RangeDigest } from '../../protocol/replica-messages.ts';
 import type { SliceReply, SliceRequest } from '../../protocol/slice-messages.ts';
-import { tokenSetBytes } from '../../../model/token-set.ts';
 import { check, endOf, noBytes, type PeerReader } from './peer-record-codec.ts';
-import { bytes } from '../../../wire/protobuf.ts';
 
 /** A request without its operation and tokens. */
 export type SliceParts = Omit<SliceRequest, 'operation' | 'tokens'>;

@@ -10,11 +10,11 @@ import {
   type ChangePosition as WirePosition,
 } from '../../../../generated/quorate/internal/v1/peer.ts';
 import { keyBytesMax } from '../../../base/limits.ts';
-import type { ChangePosition, ChangesReply, WatchQuestion } from '../../protocol/replica-messages.ts';
+import type { ChangePosition, ChangesReply, WatchPoll } from '../../protocol/replica-messages.ts';
 import { check, noBytes, type PeerReader } from './peer-record-codec.ts';
 
 /** What a question says besides its operation and its first key. */
-export type WatchedParts = Omit<WatchQuestion, 'operation' | 'key'>;
+export type WatchedParts = Omit<WatchPoll, 'operation' | 'key'>;
 
 /** What an answer says besides the keys that have changed. */
 export type ChangesParts = Omit<ChangesReply, 'outcome' | 'changes'>;

@@ -25,9 +25,9 @@ import type { Clock } from '../../../runtime/clock.ts';
 import type { Random } from '../../../runtime/random.ts';
 import { LmdbTables } from '../tables/lmdb-tables.ts';
 import { type Tables, tableNames } from '../tables/tables.ts';
+import { dataFormat } from './directory-identity.ts';
 import { DirectoryLock } from './directory-lock.ts';
 import { dataFileName, flushFolder as fsyncPath, hasContent } from './files.ts';
-import { dataFormat } from './identity.ts';
 import { probe } from './probe.ts';
 import * as refusal from './refusal.ts';
 

@@ -3,17 +3,14 @@ import { stat, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { decodeText, encodeText, formatHex, parseHex } from '../../../base/bytes.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
-import type { DiskNumbers } from '../../protocol/disk-numbers.ts';
 import type { Ring } from '../../../model/ring.ts';
 import { ringOfOrigin } from '../../../model/ring-origin.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import { formatTime } from '../../../runtime/format-time.ts';
 import { drawId, type Random } from '../../../runtime/random.ts';
+import type { DiskStats } from '../../protocol/disk-stats.ts';
 import { DiskStateFile, type StateFormat } from '../state/disk-state-file.ts';
-import { type KeptRing, lostRing, noKeptRing, ringFormat } from '../state/durable-ring.ts';
-import type { JournaledTables } from '../tables/journaled-tables.ts';
-import { LmdbTables } from '../tables/lmdb-tables.ts';
-import { metaChanges } from '../tables/meta-rows.ts';
+import { lostRing, noStoredRing, ringFormat, type StoredRing } from '../state/durable-ring.ts';
 import {
   initialNodeState,
   type NodeState,
@@ -22,6 +19,16 @@ import {
   replacedMax,
 } from '../state/node-state.ts';
 import type { StateFile } from '../state/state-file.ts';
+import type { JournaledTables } from '../tables/journaled-tables.ts';
+import { LmdbTables } from '../tables/lmdb-tables.ts';
+import { metaChanges } from '../tables/meta-rows.ts';
+import {
+  type DirectoryIdentity,
+  dataFormat,
+  dataFormatBefore,
+  encodeIdentity,
+  metaKeys,
+} from './directory-identity.ts';
 import { DirectoryLock } from './directory-lock.ts';
 import {
   type Beginning,
@@ -41,13 +48,6 @@ import {
   stateFileName,
   writeBeginning,
 } from './files.ts';
-import {
-  dataFormat,
-  dataFormatBefore,
-  encodeIdentity,
-  type Identity,
-  metaKeys,
-} from './identity.ts';
 import { createJournal, openJournal } from './journaled-data.ts';
 import { migrationCommand } from './migration-advice.ts';
 import { probe } from './probe.ts';
@@ -71,11 +71,11 @@ export interface DataDirectoryOptions {
 }
 
 interface Opened {
-  readonly identity: Identity;
+  readonly identity: DirectoryIdentity;
   readonly database: LmdbTables;
   readonly tables: JournaledTables;
   readonly stateFile: StateFile<NodeState>;
-  readonly ringFile: StateFile<KeptRing>;
+  readonly ringFile: StateFile<StoredRing>;
 }
 
 /**
@@ -93,10 +93,10 @@ interface Opened {
 export class DataDirectory {
   readonly #lock: DirectoryLock;
   readonly #path: string;
-  readonly identity: Identity;
+  readonly identity: DirectoryIdentity;
   readonly tables: JournaledTables;
   readonly stateFile: StateFile<NodeState>;
-  readonly ringFile: StateFile<KeptRing>;
+  readonly ringFile: StateFile<StoredRing>;
   readonly #components: Components;
   readonly #database: LmdbTables;
   #snapshot: Promise<void> | undefined;
@@ -223,7 +223,7 @@ export class DataDirectory {
   }
 
   /** How large the data is, what room there is, and how long the disk takes. */
-  async measure(): Promise<DiskNumbers> {
+  async measure(): Promise<DiskStats> {
     const [{ size }, { blocks, bavail, bsize }] = await Promise.all([
       stat(join(this.#path, dataFileName)),
       statfs(this.#path),
@@ -319,11 +319,15 @@ async function openExisting(
   return openFiles(components, path, identity);
 }
 
-async function openFiles({ clock }: Components, path: string, identity: Identity): Promise<Opened> {
+async function openFiles(
+  { clock }: Components,
+  path: string,
+  identity: DirectoryIdentity,
+): Promise<Opened> {
   const { dataId } = identity;
   const ringPath = join(path, ringFileName);
   if (identity.format < dataFormat && !existsSync(ringPath)) {
-    DiskStateFile.create(ringFormat, ringPath, dataId, noKeptRing);
+    DiskStateFile.create(ringFormat, ringPath, dataId, noStoredRing);
   }
   const stateFile = await openFile(nodeStateFormat, path, stateFileName, dataId);
   const ringFile = await openFile(ringFormat, path, ringFileName, dataId);
@@ -370,7 +374,7 @@ async function begin(
   const state = decoded(nodeStateFormat, inherited.state) ?? initialNodeState;
   const ring = decoded(ringFormat, inherited.ring)?.ring;
   const origin = inherited.origin === undefined ? undefined : encodeText(inherited.origin);
-  const keptRing = rebuild ? lostRing(ring) : noKeptRing;
+  const keptRing = rebuild ? lostRing(ring) : noStoredRing;
   moveAside(path, discarded);
   const dataId = drawId(random);
   const identity = { ...owner, format: dataFormat, dataId, createdMs: nowMs };
@@ -397,7 +401,7 @@ function inherit(path: string, isRebuilding: boolean, origin?: Uint8Array): Inhe
   const ring = DiskStateFile.salvage(ringFormat, join(path, ringFileName))?.state.ring;
   return {
     state: formatHex(nodeStateFormat.encode(state)),
-    ring: formatHex(ringFormat.encode({ ...noKeptRing, ring })),
+    ring: formatHex(ringFormat.encode({ ...noStoredRing, ring })),
     origin: origin && decodeText(origin),
   };
 }
@@ -417,7 +421,7 @@ function stateToBeginWith(path: string, isRebuilding: boolean): NodeState {
 
 function checkOwner(
   path: string,
-  found: Pick<Identity, 'cluster' | 'node'>,
+  found: Pick<DirectoryIdentity, 'cluster' | 'node'>,
   expected: DataDirectoryOptions,
 ): void {
   if (found.cluster === expected.clusterName && found.node === expected.node) return;
@@ -425,7 +429,11 @@ function checkOwner(
 }
 
 /** What a rebuild moves aside and begins anew. */
-const replaceable: readonly refusal.RefusalReason[] = ['damaged', 'lost-identity', 'snapshot'];
+const replaceable: readonly refusal.DirectoryRefusalReason[] = [
+  'damaged',
+  'lost-identity',
+  'snapshot',
+];
 
 const isRebuildingSentence =
   'The node rebuilds its data: take the snapshot when `quorate status` says that it is done';

@@ -4,10 +4,10 @@ import { parseHex } from '../../../base/bytes.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import { DiskJournalFile } from '../tables/disk-journal-file.ts';
 import { Journal } from '../tables/journal.ts';
-import { JournaledTables, movedFrame } from '../tables/journaled-tables.ts';
+import { checkpointedFrame, JournaledTables } from '../tables/journaled-tables.ts';
 import type { LmdbTables } from '../tables/lmdb-tables.ts';
 import { metaRows, upgradeRow } from '../tables/meta-rows.ts';
-import type { Change } from '../tables/tables.ts';
+import type { TableChange } from '../tables/tables.ts';
 import { journalFileName } from './files.ts';
 import { damaged } from './refusal.ts';
 
@@ -29,7 +29,7 @@ export async function openJournal(
 ): Promise<JournaledTables> {
   const path = join(directory, journalFileName);
   const file = existsSync(path) ? new DiskJournalFile(path) : undefined;
-  const opened = file && Journal.open(file, ownerOf(dataId), movedFrame(database));
+  const opened = file && Journal.open(file, ownerOf(dataId), checkpointedFrame(database));
   if (opened !== undefined) {
     addMissingChecksums(database);
     const changes = opened.changes.flatMap(withChecksum);
@@ -52,7 +52,7 @@ function addMissingChecksums(database: LmdbTables): void {
 }
 
 /** The journal may hold metadata that an earlier release wrote. */
-function withChecksum(change: Change): readonly Change[] {
+function withChecksum(change: TableChange): readonly TableChange[] {
   const { table, key, value } = change;
   return table === 'meta' && value !== undefined
     ? [change, ...upgradeRow({ key, value })]

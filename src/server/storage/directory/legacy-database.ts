@@ -1,8 +1,8 @@
 import { type Database, open, type RootDatabase } from 'lmdb';
 import { asBuffer, decodeText, encodeText } from '../../../base/bytes.ts';
-import { FloorClocks, floorsBytes, noFloors } from '../../protocol/floor-clocks.ts';
 import type { Ring } from '../../../model/ring.ts';
 import { ringOfOrigin } from '../../../model/ring-origin.ts';
+import { GcThresholds, noThresholds, thresholdsBytes } from '../../protocol/gc-thresholds.ts';
 import { checksum } from '../tables/checksum.ts';
 
 type LegacyTable = 'data' | 'damaged' | 'hints' | 'meta';
@@ -61,13 +61,13 @@ export class LegacyDatabase {
   }
 
   /** The GC threshold of each token; `undefined` if the row is corrupt. */
-  get gcThresholds(): FloorClocks | undefined {
+  get gcThresholds(): GcThresholds | undefined {
     const row = this.get('meta', encodeText('floors'));
-    if (row === undefined) return noFloors;
+    if (row === undefined) return noThresholds;
     const clocks = row.subarray(4);
     const isIntact =
-      clocks.length === 2 * floorsBytes && asBuffer(row).readUInt32BE(0) === checksum(clocks);
-    return isIntact ? FloorClocks.fromBytes(clocks.subarray(0, floorsBytes)) : undefined;
+      clocks.length === 2 * thresholdsBytes && asBuffer(row).readUInt32BE(0) === checksum(clocks);
+    return isIntact ? GcThresholds.fromBytes(clocks.subarray(0, thresholdsBytes)) : undefined;
   }
 
   close(): Promise<void> {

@@ -1,8 +1,8 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import type { Clock } from '../../../runtime/clock.ts';
+import type { DirectoryIdentity } from './directory-identity.ts';
 import { dataFileName, journalFileName } from './files.ts';
-import type { Identity } from './identity.ts';
 import { LegacyDatabase } from './legacy-database.ts';
 import { probe } from './probe.ts';
 
@@ -13,7 +13,7 @@ import { probe } from './probe.ts';
 export async function migrationCommand(
   clock: Clock,
   directory: string,
-  identity: Identity,
+  identity: DirectoryIdentity,
 ): Promise<string> {
   const own = resolve(directory);
   const database = new LegacyDatabase(join(own, dataFileName));

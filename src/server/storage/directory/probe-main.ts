@@ -11,7 +11,7 @@ import { type Database, open } from 'lmdb';
 import { SystemClock } from '../../../runtime/system-clock.ts';
 import { findCorruptRow } from '../tables/meta-rows.ts';
 import { tableNames } from '../tables/tables.ts';
-import { decodeIdentity, metaKeys } from './identity.ts';
+import { decodeIdentity, metaKeys } from './directory-identity.ts';
 import { lookAtLmdbFile } from './lmdb-file.ts';
 import type { Finding } from './probe.ts';
 

@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Clock } from '../../../runtime/clock.ts';
-import type { Identity } from './identity.ts';
+import type { DirectoryIdentity } from './directory-identity.ts';
 import { unchecked } from './refusal.ts';
 
 const mainPath = fileURLToPath(new URL('./probe-main.js', import.meta.url));
@@ -17,7 +17,7 @@ export interface Finding {
   /** What is wrong with it, as the end of a sentence about the file. */
   readonly fault?: string;
   /** Whose it is, unless something is wrong with it or it does not say. */
-  readonly identity?: Identity | undefined;
+  readonly identity?: DirectoryIdentity | undefined;
 }
 
 /** Looks at a database in a child process, which may die of what it finds. */

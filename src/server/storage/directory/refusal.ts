@@ -1,7 +1,7 @@
 import { QuorateError } from '../../../base/quorate-error.ts';
 import { ringOfOrigin } from '../../../model/ring-origin.ts';
 import { StorageError } from '../tables/storage-error.ts';
-import type { Identity } from './identity.ts';
+import type { DirectoryIdentity } from './directory-identity.ts';
 
 /**
  * Why a node does not start on a directory: what was found, and what to do next, in one sentence.
@@ -9,7 +9,7 @@ import type { Identity } from './identity.ts';
  */
 
 /** What is wrong with a directory: in the details of the error, for programs. */
-export type RefusalReason =
+export type DirectoryRefusalReason =
   | 'unusable'
   | 'foreign'
   | 'former'
@@ -19,12 +19,17 @@ export type RefusalReason =
   | 'snapshot';
 
 /** The reason of a refusal, or `undefined` if an error is none. */
-export function refusalReason(error: unknown): RefusalReason | undefined {
+export function refusalReason(error: unknown): DirectoryRefusalReason | undefined {
   if (!(error instanceof QuorateError) || error.details['directory'] === undefined) return;
-  return error.details['refused'] as RefusalReason | undefined;
+  return error.details['refused'] as DirectoryRefusalReason | undefined;
 }
 
-function refusal(reason: RefusalReason, directory: string, sentence: string, cause?: unknown) {
+function refusal(
+  reason: DirectoryRefusalReason,
+  directory: string,
+  sentence: string,
+  cause?: unknown,
+) {
   const details = { directory, refused: reason };
   const message = `${directory} ${sentence}`;
   return new QuorateError('CONFIGURATION', details, message, { cause });
@@ -65,7 +70,7 @@ export function otherFiles(directory: string, name: string): QuorateError {
 
 export function otherOwner(
   directory: string,
-  found: Pick<Identity, 'cluster' | 'node'>,
+  found: Pick<DirectoryIdentity, 'cluster' | 'node'>,
   expected: { readonly clusterName: string; readonly node: string },
 ): QuorateError {
   const has = `node ${found.node} of cluster ${found.cluster}`;

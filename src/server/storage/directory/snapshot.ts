@@ -2,7 +2,6 @@ import { existsSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
 import { keyAfter } from '../../../base/bytes.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
-import { lineageOf } from '../../protocol/cluster-lineage.ts';
 import { everything } from '../../../model/key-range.ts';
 import { tokenCount } from '../../../model/partitioner.ts';
 import { Ring } from '../../../model/ring.ts';
@@ -10,17 +9,19 @@ import { TokenSet } from '../../../model/token-set.ts';
 import { madeAt, type VersionedValue } from '../../../model/versioned-value.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import { drawId, type Random } from '../../../runtime/random.ts';
-import { DiskStateFile, type StateFormat } from '../state/disk-state-file.ts';
-import { noKeptRing, ringFormat } from '../state/durable-ring.ts';
+import { lineageOf } from '../../protocol/cluster-lineage.ts';
 import { decodeHint, encodeHint } from '../records/hint-row.ts';
-import { movedMark } from '../tables/journaled-tables.ts';
+import { decodeRecord, encodeRecord } from '../records/record-format.ts';
+import { DiskStateFile, type StateFormat } from '../state/disk-state-file.ts';
+import { noStoredRing, ringFormat } from '../state/durable-ring.ts';
+import { thresholdsKey } from '../state/gc-threshold-store.ts';
+import { type NodeState, nodeStateFormat, noProvenance } from '../state/node-state.ts';
+import { RestoreMarker } from '../state/restore-marker.ts';
+import { checkpointChanges } from '../tables/journaled-tables.ts';
 import { LmdbTables } from '../tables/lmdb-tables.ts';
 import { metaChanges } from '../tables/meta-rows.ts';
-import { type NodeState, nodeStateFormat, noProvenance } from '../state/node-state.ts';
-import { decodeRecord, encodeRecord } from '../records/record-format.ts';
-import { RestoreMarker } from '../state/restore-marker.ts';
-import type { Change, Entry, TableName, Tables } from '../tables/tables.ts';
-import { floorsKey } from '../state/token-floors.ts';
+import type { Entry, TableChange, TableName, Tables } from '../tables/tables.ts';
+import { type DirectoryIdentity, encodeIdentity, metaKeys } from './directory-identity.ts';
 import {
   dataFileName,
   flushFolder,
@@ -29,7 +30,6 @@ import {
   ringFileName,
   stateFileName,
 } from './files.ts';
-import { encodeIdentity, type Identity, metaKeys } from './identity.ts';
 import { createJournal } from './journaled-data.ts';
 import { damaged } from './refusal.ts';
 
@@ -50,7 +50,7 @@ import { damaged } from './refusal.ts';
  * they miss.
  */
 export interface SnapshotSource {
-  readonly identity: Identity;
+  readonly identity: DirectoryIdentity;
   /** Copies all that is durable to a new file. */
   readonly copyTo: (path: string) => Promise<void>;
   /** What the node keeps in its small files, asked for when the copy of the data is complete. */
@@ -85,7 +85,7 @@ export async function writeSnapshot(
     const lineage = lineageOf(kept().state.provenance.clusterId);
     await writeIdentity(components, part, { ...identity, snapshotMs, ...(lineage && { lineage }) });
     const { state, ring } = kept();
-    const keptRing = { ...noKeptRing, ring };
+    const keptRing = { ...noStoredRing, ring };
     DiskStateFile.create(ringFormat, join(directory, ringFileName), identity.dataId, keptRing);
     DiskStateFile.create(nodeStateFormat, join(directory, stateFileName), identity.dataId, {
       ...state,
@@ -121,15 +121,15 @@ export function snapshotBytes(directory: string): number {
 export async function restoreSnapshot(
   components: { readonly clock: Clock; readonly random: Random },
   directory: string,
-  { snapshotMs: _, ...identity }: Identity,
-): Promise<Identity> {
+  { snapshotMs: _, ...identity }: DirectoryIdentity,
+): Promise<DirectoryIdentity> {
   const statePath = join(directory, stateFileName);
   const salvaged = DiskStateFile.salvage(nodeStateFormat, statePath);
   if (salvaged === undefined) throw damaged(directory, `the file ${stateFileName} is missing`);
   const dataId = drawId(components.random);
   const ringPath = join(directory, ringFileName);
   // There is none in a snapshot of an older version.
-  const kept = DiskStateFile.salvage(ringFormat, ringPath)?.state ?? noKeptRing;
+  const kept = DiskStateFile.salvage(ringFormat, ringPath)?.state ?? noStoredRing;
   // The restored nodes agree on a new baseline before they serve clients.
   const ring = kept.ring && new Ring({ ...kept.ring, versionBaseline: 0n });
   replaceFile(ringFormat, ringPath, dataId, { ...kept, ring });
@@ -157,7 +157,7 @@ function replaceFile<State>(
 async function writeIdentity(
   components: { readonly clock: Clock },
   path: string,
-  identity: Identity,
+  identity: DirectoryIdentity,
 ): Promise<void> {
   const tables = new LmdbTables(components, path);
   const peers: Uint8Array[] = [];
@@ -173,8 +173,8 @@ async function writeIdentity(
     tables.writeNow([
       ...metaChanges(metaKeys.identity, encodeIdentity(identity)),
       // The floors of snapshots of different moments would contradict each other.
-      { table: 'meta', key: floorsKey, value: undefined },
-      ...movedMark(undefined),
+      { table: 'meta', key: thresholdsKey, value: undefined },
+      ...checkpointChanges(undefined),
       ...(identity.snapshotMs === undefined ? [RestoreMarker.change] : []),
       ...peers.map((key) => ({ table: 'meta', key, value: undefined }) as const),
     ]);
@@ -192,7 +192,7 @@ function makeOrdinary(tables: Tables): void {
   const rewrite = (table: TableName, rewritten: (entry: Entry) => Uint8Array | undefined) => {
     for (let start: Uint8Array | undefined = new Uint8Array(); start !== undefined; ) {
       const found = tables.range(table, { start, limit: walkedAtOnce, bytesMax: walkedBytes });
-      const changes = found.flatMap((entry): Change | readonly [] => {
+      const changes = found.flatMap((entry): TableChange | readonly [] => {
         const value = rewritten(entry);
         return value === undefined ? [] : { table, key: entry.key, value };
       });

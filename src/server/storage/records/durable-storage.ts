@@ -1,7 +1,6 @@
 import { bytesToMapKey, mapKeyToBytes } from '../../../base/bytes.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import { isWithin, type KeyRange } from '../../../model/key-range.ts';
-import type { KeyedVersion, Proposal } from '../../protocol/replica-messages.ts';
 import { compareVersions, type Version } from '../../../model/version.ts';
 import {
   dropped,
@@ -10,6 +9,8 @@ import {
   recordBytes,
   type VersionedValue,
 } from '../../../model/versioned-value.ts';
+import type { KeyedVersion, Proposal } from '../../protocol/replica-messages.ts';
+import type { Entry, RangeSlice, TableChange, Tables } from '../tables/tables.ts';
 import {
   enterFlight,
   type InFlight,
@@ -19,9 +20,8 @@ import {
 } from './known-keys.ts';
 import { NewestClock } from './newest-clock.ts';
 import { Proposals } from './proposals.ts';
-import { decodeRecord, decodeVersion, encodeRecord, isUndamaged } from './record-format.ts';
+import { decodeRecord, decodeVersion, encodeRecord, isIntact } from './record-format.ts';
 import type { ProposalSlice, RecordWalk, Storage } from './storage.ts';
-import type { Change, Entry, RangeSlice, Tables } from '../tables/tables.ts';
 import { visitRecords } from './visit-records.ts';
 
 /**
@@ -76,7 +76,7 @@ export class DurableStorage implements Storage {
   }
 
   view(key: Uint8Array): VersionedValue | undefined {
-    this.#checkUndamaged(key);
+    this.#checkIntact(key);
     const moving = this.#movingOf(key);
     if (moving !== undefined) return moving;
     const bytes = this.#tables.view('data', key);
@@ -85,7 +85,7 @@ export class DurableStorage implements Storage {
   }
 
   versionOf(key: Uint8Array): Version | undefined {
-    this.#checkUndamaged(key);
+    this.#checkIntact(key);
     const moving = this.#movingOf(key);
     if (moving !== undefined) return moving.version;
     const bytes = this.#tables.view('data', key);
@@ -94,7 +94,7 @@ export class DurableStorage implements Storage {
   }
 
   newestVersionOf(key: Uint8Array): Version | undefined {
-    this.#checkUndamaged(key);
+    this.#checkIntact(key);
     const known = this.#known.of(bytesToMapKey(key));
     const version = known.flight?.version ?? known.durable;
     if (version === undefined) known.durable = this.versionOf(key);
@@ -107,11 +107,11 @@ export class DurableStorage implements Storage {
   }
 
   async applyBatch(records: readonly KeyedRecord[]): Promise<readonly Version[]> {
-    const changes: Change[] = [];
+    const changes: TableChange[] = [];
     const own: InFlight[] = [];
     const others = new Set<Promise<void>>();
     const held: Version[] = [];
-    let isHeldUp = false;
+    let isBlocked = false;
     try {
       for (const { key, record } of records) {
         const known = this.#known.of(bytesToMapKey(key));
@@ -124,7 +124,7 @@ export class DurableStorage implements Storage {
         }
         const flight = this.#isMoving(key, known.flight?.version) ? undefined : known.flight;
         if (flight?.flushed !== undefined) others.add(flight.flushed);
-        isHeldUp ||= flight?.waiting !== undefined;
+        isBlocked ||= flight?.waiting !== undefined;
       }
     } catch (error: unknown) {
       // The disk could not be read, so nothing that was entered is written.
@@ -133,7 +133,7 @@ export class DurableStorage implements Storage {
       throw error;
     }
     // What moves behind an answer begins now if somebody waits for it.
-    if (changes.length > 0 || isHeldUp) others.add(this.#write(changes, own));
+    if (changes.length > 0 || isBlocked) others.add(this.#write(changes, own));
     const [first] = others;
     await (others.size === 1 ? first : Promise.all(others));
     return held;
@@ -147,7 +147,7 @@ export class DurableStorage implements Storage {
     this.#tables.scan('data', slice.start, ({ key, value }: Entry) => {
       const record = decodeRecord(key, value);
       if (record === undefined) damaged.push(key);
-      else if (!this.#isDamaged(key)) {
+      else if (!this.#isCorrupt(key)) {
         found.push({ key, record });
         bytes += recordBytes(key, record);
       }
@@ -183,8 +183,8 @@ export class DurableStorage implements Storage {
     let [keysLeft, last]: [number, Uint8Array | undefined] = [keysMax, undefined];
     const look = (key: Uint8Array, record: Uint8Array) => {
       let isEnough = --keysLeft <= 0;
-      if (isWanted(key) && !this.#isDamaged(key)) {
-        if (!isUndamaged(key, record)) damaged.push(key);
+      if (isWanted(key) && !this.#isCorrupt(key)) {
+        if (!isIntact(key, record)) damaged.push(key);
         else if (!visit(key, record)) isEnough = true;
       }
       if (isEnough) last = key;
@@ -203,12 +203,12 @@ export class DurableStorage implements Storage {
     return [...this.#damaged].map(mapKeyToBytes);
   }
 
-  async markDamaged(keys: readonly Uint8Array[]): Promise<void> {
+  async markCorrupt(keys: readonly Uint8Array[]): Promise<void> {
     await this.#write(keys.map(damageMark), []);
     for (const key of keys) this.#foundDamaged(key);
   }
 
-  onDamage(listener: (key: Uint8Array) => void): void {
+  onCorruption(listener: (key: Uint8Array) => void): void {
     this.#damageListeners.push(listener);
   }
 
@@ -226,7 +226,7 @@ export class DurableStorage implements Storage {
     }
     const bytes = this.#tables.view('data', key);
     const held = bytes && decodeVersion(key, bytes);
-    const changes: Change[] = [];
+    const changes: TableChange[] = [];
     const own: InFlight[] = [];
     if (newest !== undefined && compareVersions(held, newest.version) < 0) {
       this.#enter(key, newest, known, changes, own);
@@ -242,7 +242,7 @@ export class DurableStorage implements Storage {
   }
 
   proposalOf(key: Uint8Array): Proposal | undefined {
-    this.#checkUndamaged(key);
+    this.#checkIntact(key);
     const proposal = this.#proposals.of(key);
     if (proposal === 'damaged') return this.#throwDamaged(key);
     const isStored = proposal && this.#isMoving(key, proposal.record.version);
@@ -312,7 +312,7 @@ export class DurableStorage implements Storage {
     bytesOf: (key: Uint8Array) => Uint8Array | undefined,
   ): Promise<void> {
     const own: InFlight[] = [];
-    const changes: Change[] = [];
+    const changes: TableChange[] = [];
     for (const { key, version } of keyed) {
       const mapKey = bytesToMapKey(key);
       const known = this.#known.of(mapKey);
@@ -337,19 +337,19 @@ export class DurableStorage implements Storage {
     key: Uint8Array,
     record: VersionedValue,
     known: KnownKey,
-    changes: Change[],
+    changes: TableChange[],
     own: InFlight[],
   ): void {
-    const isDamaged = this.#isDamaged(key);
-    if (isDamaged) changes.push(damageMark(key));
+    const isCorrupt = this.#isCorrupt(key);
+    if (isCorrupt) changes.push(damageMark(key));
     const isAccepted = this.#proposals.hasAccepted(key, record.version) === true;
-    if (isAccepted && !isDamaged) this.#move(key, record, known);
+    if (isAccepted && !isCorrupt) this.#move(key, record, known);
     else this.#enter(key, record, known, changes, own);
   }
 
   /** Shows an accepted record from now on, and stores it behind the answer. */
   #move(key: Uint8Array, record: VersionedValue, known: KnownKey): void {
-    const changes: Change[] = [];
+    const changes: TableChange[] = [];
     const own: InFlight[] = [];
     this.#moving.set(bytesToMapKey(key), record);
     this.#enter(key, record, known, changes, own);
@@ -378,7 +378,7 @@ export class DurableStorage implements Storage {
     key: Uint8Array,
     record: VersionedValue,
     known: KnownKey,
-    changes: Change[],
+    changes: TableChange[],
     own: InFlight[],
   ): void {
     const mark = this.#newestClock.cover(madeAt(record));
@@ -399,7 +399,11 @@ export class DurableStorage implements Storage {
   }
 
   /** Writes; the records are in flight until that is durable or has failed. */
-  #write(changes: readonly Change[], own: readonly InFlight[], isPatient = false): Promise<void> {
+  #write(
+    changes: readonly TableChange[],
+    own: readonly InFlight[],
+    isPatient = false,
+  ): Promise<void> {
     this.#flushes++;
     const onBegin = () => {
       for (const entered of own) entered.waiting = undefined;
@@ -460,12 +464,12 @@ export class DurableStorage implements Storage {
     return known.durable;
   }
 
-  #isDamaged(key: Uint8Array): boolean {
+  #isCorrupt(key: Uint8Array): boolean {
     return this.#damaged.size > 0 && this.#damaged.has(bytesToMapKey(key));
   }
 
-  #checkUndamaged(key: Uint8Array): void {
-    if (this.#isDamaged(key)) throw new QuorateError('RECORD_DAMAGED');
+  #checkIntact(key: Uint8Array): void {
+    if (this.#isCorrupt(key)) throw new QuorateError('RECORD_DAMAGED');
   }
 
   #throwDamaged(key: Uint8Array): never {
@@ -495,6 +499,6 @@ function copyValue(record: VersionedValue): VersionedValue {
     : { ...record, value: { ...value, bytes: Buffer.from(value.bytes) } };
 }
 
-function damageMark(key: Uint8Array): Change {
+function damageMark(key: Uint8Array): TableChange {
   return { table: 'damaged', key, value: new Uint8Array(0) };
 }

@@ -1,5 +1,5 @@
 import type { Version } from '../../../model/version.ts';
-import type { Change } from '../tables/tables.ts';
+import type { TableChange } from '../tables/tables.ts';
 
 /** What is known of a key without a look at the disk. */
 export interface KnownKey {
@@ -23,7 +23,7 @@ export interface InFlight {
 }
 
 /** A store, whose record may be replaced until its transaction begins. */
-export interface StoringChange extends Change {
+export interface StoringChange extends TableChange {
   value: Uint8Array;
 }
 

@@ -1,7 +1,7 @@
 import { encodeText } from '../../../base/bytes.ts';
 import { clockAtMs, laterClock } from '../../../model/version.ts';
+import type { TableChange, Tables } from '../tables/tables.ts';
 import { decodeVersion, encodeRecord } from './record-format.ts';
-import type { Change, Tables } from '../tables/tables.ts';
 
 /**
  * An upper bound on the clocks of everything that is, ever was or is about to be in the table
@@ -27,7 +27,7 @@ export class NewestClock {
   }
 
   /** A version is to be stored. @returns what has to become durable with it, if anything has. */
-  cover(clock: bigint): Change | undefined {
+  cover(clock: bigint): TableChange | undefined {
     if (this.#clock === undefined) return undefined;
     this.#clock = laterClock(this.#clock, clock);
     if (clock <= this.#mark) return undefined;

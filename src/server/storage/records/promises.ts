@@ -1,8 +1,8 @@
 import { bytesToMapKey, encodeText } from '../../../base/bytes.ts';
 import { RecentMap } from '../../../base/recent-map.ts';
 import { clockAtMs, compareVersions, laterClock, type Version } from '../../../model/version.ts';
-import { decodeVersion, encodeRecord } from './record-format.ts';
 import type { Tables } from '../tables/tables.ts';
+import { decodeVersion, encodeRecord } from './record-format.ts';
 
 /**
  * The greatest ballot that this replica has promised for each key. Promises live in memory; what

@@ -1,10 +1,10 @@
-import { isSucceededBy } from '../../paxos/acceptor.ts';
 import { bytesToMapKey, keyAfter, mapKeyToBytes } from '../../../base/bytes.ts';
-import { byVersion, type Proposal } from '../../protocol/replica-messages.ts';
 import { compareVersions, type Version } from '../../../model/version.ts';
+import { isSucceededBy } from '../../paxos/acceptor.ts';
+import { byVersion, type Proposal } from '../../protocol/replica-messages.ts';
+import type { TableChange, Tables } from '../tables/tables.ts';
 import { decodeProposal, encodeProposal } from './proposal-row.ts';
 import type { ProposalSlice } from './storage.ts';
-import type { Change, Tables } from '../tables/tables.ts';
 
 /**
  * What this replica has accepted of keys and not stored yet: at most one proposal a key, in the table
@@ -87,7 +87,11 @@ export class Proposals {
   }
 
   /** Keeps a proposal in place of the one before. Settles when it is durable, with other changes. */
-  async keep(key: Uint8Array, proposal: Proposal, others: readonly Change[] = []): Promise<void> {
+  async keep(
+    key: Uint8Array,
+    proposal: Proposal,
+    others: readonly TableChange[] = [],
+  ): Promise<void> {
     const mapKey = bytesToMapKey(key);
     const value = encodeProposal(key, proposal);
     const flushed = this.#tables.write([...others, { table: 'proposals', key, value }]);
@@ -128,7 +132,7 @@ export class Proposals {
   }
 
   /** What has to be written to heal a key, given the proposal of the others; then {@link reload}. */
-  healing(key: Uint8Array, others: Proposal | undefined): readonly Change[] {
+  healing(key: Uint8Array, others: Proposal | undefined): readonly TableChange[] {
     const own = this.of(key);
     if (own !== 'damaged' && (others === undefined || !isSucceededBy(own, others, byVersion)))
       return [];

@@ -3,13 +3,13 @@ import type { KeyRange } from '../../../model/key-range.ts';
 import { murmur3 } from '../../../model/murmur3.ts';
 import { partsOf, type Token, tokenCount } from '../../../model/partitioner.ts';
 import { isLasting } from '../../../model/record-layout.ts';
-import type { DigestRequest, RangeDigest } from '../../protocol/replica-messages.ts';
 import type { RingView } from '../../../model/ring.ts';
 import { TokenSet } from '../../../model/token-set.ts';
 import { isAbsentBefore } from '../../../model/versioned-value.ts';
+import type { DigestRequest, RangeDigest } from '../../protocol/replica-messages.ts';
+import type { GcThresholdStore } from '../state/gc-threshold-store.ts';
 import { decodeRecord } from './record-format.ts';
 import type { Storage } from './storage.ts';
-import type { TokenFloors } from '../state/token-floors.ts';
 import { VersionSums } from './version-sums.ts';
 
 /**
@@ -23,7 +23,7 @@ import { VersionSums } from './version-sums.ts';
 export interface RangeDigestsContext {
   readonly ring: RingView;
   readonly storage: Pick<Storage, 'isUnsettled' | 'skim'>;
-  readonly floors: Pick<TokenFloors, 'floorOf'>;
+  readonly floors: Pick<GcThresholdStore, 'gcThresholdOf'>;
 }
 
 /** Digests of the same range for several sets of tokens. */
@@ -131,7 +131,7 @@ export class RangeDigests {
 
   /** Whether a record says "absent" since before the floor of its token, as if it were not there. */
   #isGone(token: Token, key: Uint8Array, bytes: Uint8Array): boolean {
-    const floor = this.#context.floors.floorOf(token);
+    const floor = this.#context.floors.gcThresholdOf(token);
     if (floor === 0n || isLasting(bytes)) return false;
     const record = decodeRecord(key, bytes);
     return record !== undefined && isAbsentBefore(record, floor);

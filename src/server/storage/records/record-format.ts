@@ -1,4 +1,10 @@
-import { isRecord, layOutRecord, recordIn, sumBytes, versionIn } from '../../../model/record-layout.ts';
+import {
+  isRecord,
+  layOutRecord,
+  recordIn,
+  sumBytes,
+  versionIn,
+} from '../../../model/record-layout.ts';
 import type { Version } from '../../../model/version.ts';
 import type { VersionedValue } from '../../../model/versioned-value.ts';
 import { recordChecksum } from '../tables/checksum.ts';
@@ -18,7 +24,7 @@ export function encodeRecord(key: Uint8Array, record: VersionedValue): Uint8Arra
  * is a view of those bytes, not a copy.
  */
 export function decodeRecord(key: Uint8Array, bytes: Uint8Array): VersionedValue | undefined {
-  return isUndamaged(key, bytes) ? recordIn(bytes) : undefined;
+  return isIntact(key, bytes) ? recordIn(bytes) : undefined;
 }
 
 /**
@@ -26,11 +32,11 @@ export function decodeRecord(key: Uint8Array, bytes: Uint8Array): VersionedValue
  * damaged. The whole record is checked; only its value is not decoded.
  */
 export function decodeVersion(key: Uint8Array, bytes: Uint8Array): Version | undefined {
-  return isUndamaged(key, bytes) ? versionIn(bytes) : undefined;
+  return isIntact(key, bytes) ? versionIn(bytes) : undefined;
 }
 
 /** Whether bytes are what was stored under a key. */
-export function isUndamaged(key: Uint8Array, bytes: Uint8Array): boolean {
+export function isIntact(key: Uint8Array, bytes: Uint8Array): boolean {
   if (bytes.length < sumBytes) return false;
   const sum = ((bytes[0] ?? 0) << 24) | ((bytes[1] ?? 0) << 16) | ((bytes[2] ?? 0) << 8);
   const isSame = (sum | (bytes[3] ?? 0)) >>> 0 === recordChecksum(key, bytes, sumBytes);

@@ -1,7 +1,7 @@
 import type { KeyRange } from '../../../model/key-range.ts';
-import type { KeyedProposal, KeyedVersion, Proposal } from '../../protocol/replica-messages.ts';
 import type { Version } from '../../../model/version.ts';
 import type { KeyedRecord, VersionedValue } from '../../../model/versioned-value.ts';
+import type { KeyedProposal, KeyedVersion, Proposal } from '../../protocol/replica-messages.ts';
 import type { RangeSlice } from '../tables/tables.ts';
 
 /**
@@ -101,9 +101,9 @@ export interface Storage {
    *
    * @throws StorageError when it is not.
    */
-  markDamaged(keys: readonly Uint8Array[]): Promise<void>;
+  markCorrupt(keys: readonly Uint8Array[]): Promise<void>;
   /** Calls back once for each key that is found damaged, in the same turn of the event loop. */
-  onDamage(listener: (key: Uint8Array) => void): void;
+  onCorruption(listener: (key: Uint8Array) => void): void;
   /**
    * Heals a damaged key with the newest record of ALL other replicas, `undefined` if none has one,
    * and with the proposal among theirs that has the greatest ballot. Newer ones that were stored or

@@ -1,4 +1,4 @@
-import { compareVersions, floorVersion, type Version } from '../../../model/version.ts';
+import { compareVersions, thresholdVersion, type Version } from '../../../model/version.ts';
 import { isAbsentBefore } from '../../../model/versioned-value.ts';
 import type { Storage } from './storage.ts';
 
@@ -13,7 +13,7 @@ export function visibleVersion(
   key: Uint8Array,
   gcThreshold: bigint,
 ): Version | undefined {
-  const absent = floorVersion(gcThreshold);
+  const absent = thresholdVersion(gcThreshold);
   const held = storage.versionOf(key);
   if (compareVersions(held, absent) > 0) return held;
   const record = held && storage.view(key);

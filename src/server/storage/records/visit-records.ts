@@ -2,8 +2,8 @@ import { compareBytes, mapKeyToBytes } from '../../../base/bytes.ts';
 import { isWithin, type KeyRange } from '../../../model/key-range.ts';
 import type { VersionedValue } from '../../../model/versioned-value.ts';
 import { type NewerEntry, visitMerged } from '../tables/merged-visit.ts';
-import { encodeRecord } from './record-format.ts';
 import type { Tables } from '../tables/tables.ts';
+import { encodeRecord } from './record-format.ts';
 
 /**
  * Visits the records of a range in the table `data`, until the visitor says false. Those that are moving

@@ -1,21 +1,21 @@
-import { mayAccept, mayPromise } from '../../paxos/acceptor.ts';
 import { decodeText, encodeText } from '../../../base/bytes.ts';
 import type { QuorateError } from '../../../base/quorate-error.ts';
+import type { Ring, RingKeeper } from '../../../model/ring.ts';
+import { formatVersion, parseVersion, type Version } from '../../../model/version.ts';
+import { mayAccept, mayPromise } from '../../paxos/acceptor.ts';
 import {
   type ReplicaReply,
   type RingRequest,
   type RingVote,
   refused,
 } from '../../protocol/replica-messages.ts';
-import type { Ring, RingKeeper } from '../../../model/ring.ts';
 import { formatRing, parseRing } from '../../ring/ring-text.ts';
-import { formatVersion, parseVersion, type Version } from '../../../model/version.ts';
 import type { StateFormat } from './disk-state-file.ts';
 import { DurableState } from './durable-state.ts';
 import type { StateFile } from './state-file.ts';
 
 /** What is kept of the ring. */
-export interface KeptRing {
+export interface StoredRing {
   /** `undefined` as long as it is the first one, which the replicas file describes. */
   readonly ring: Ring | undefined;
   /** The greatest ballot that is promised for the next one. */
@@ -26,7 +26,7 @@ export interface KeptRing {
   readonly votesFrom: number;
 }
 
-export const noKeptRing: KeptRing = {
+export const noStoredRing: StoredRing = {
   ring: undefined,
   promised: undefined,
   accepted: undefined,
@@ -34,8 +34,8 @@ export const noKeptRing: KeptRing = {
 };
 
 /** What a node begins with that has lost its disk, and with it what it had promised. */
-export function lostRing(ring: Ring | undefined): KeptRing {
-  return { ...noKeptRing, ring, votesFrom: Number.MAX_SAFE_INTEGER };
+export function lostRing(ring: Ring | undefined): StoredRing {
+  return { ...noStoredRing, ring, votesFrom: Number.MAX_SAFE_INTEGER };
 }
 
 /**
@@ -44,12 +44,12 @@ export function lostRing(ring: Ring | undefined): KeptRing {
  */
 export class DurableRing implements RingKeeper {
   readonly #first: Ring;
-  readonly #state: DurableState<KeptRing>;
+  readonly #state: DurableState<StoredRing>;
   readonly #listeners: ((ring: Ring, before: Ring) => void)[] = [];
   #current: Ring;
 
   /** @param first the first ring of the cluster. */
-  constructor(file: StateFile<KeptRing>, first: Ring, onFailure: (error: QuorateError) => void) {
+  constructor(file: StateFile<StoredRing>, first: Ring, onFailure: (error: QuorateError) => void) {
     this.#first = first;
     this.#state = new DurableState(file, onFailure);
     this.#current = this.#state.durable.ring ?? first;
@@ -62,7 +62,7 @@ export class DurableRing implements RingKeeper {
   adopt(ring: Ring): Promise<void> | undefined {
     if (ring.epoch <= this.#current.epoch) return undefined;
     // What was voted on is decided.
-    const after = ({ votesFrom }: KeptRing) => ({ ...noKeptRing, ring, votesFrom });
+    const after = ({ votesFrom }: StoredRing) => ({ ...noStoredRing, ring, votesFrom });
     return this.#state
       .update((kept) => (this.#ringIn(kept).epoch >= ring.epoch ? kept : after(kept)))
       .then(() => this.#follow());
@@ -117,7 +117,7 @@ export class DurableRing implements RingKeeper {
     return this.#state.stop();
   }
 
-  #ringIn({ ring }: KeptRing): Ring {
+  #ringIn({ ring }: StoredRing): Ring {
     return ring ?? this.#first;
   }
 
@@ -131,7 +131,7 @@ export class DurableRing implements RingKeeper {
 }
 
 /** How the ring is kept on disk. Many nodes that own single tokens need the most room. */
-export const ringFormat: StateFormat<KeptRing> = {
+export const ringFormat: StateFormat<StoredRing> = {
   slotBytes: 512 * 1024,
   encode: ({ ring, promised, accepted, votesFrom }) =>
     encodeText(
@@ -143,7 +143,7 @@ export const ringFormat: StateFormat<KeptRing> = {
       }),
     ),
   decode: (bytes) => {
-    if (bytes.length === 0) return { state: noKeptRing };
+    if (bytes.length === 0) return { state: noStoredRing };
     try {
       const { ring, promised, accepted, votesFrom } = JSON.parse(decodeText(bytes) ?? '');
       const [ballot, next] = accepted ?? [];

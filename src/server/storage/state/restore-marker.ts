@@ -1,5 +1,5 @@
 import { encodeText } from '../../../base/bytes.ts';
-import type { Change, Tables } from '../tables/tables.ts';
+import type { TableChange, Tables } from '../tables/tables.ts';
 
 const row = { table: 'meta', key: encodeText('restoring') } as const;
 
@@ -9,7 +9,7 @@ const row = { table: 'meta', key: encodeText('restoring') } as const;
  */
 export class RestoreMarker {
   /** The change that sets the marker. */
-  static readonly change: Change = { ...row, value: Uint8Array.of(1) };
+  static readonly change: TableChange = { ...row, value: Uint8Array.of(1) };
   readonly #tables: Tables;
 
   constructor(tables: Tables) {

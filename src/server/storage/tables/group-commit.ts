@@ -1,7 +1,7 @@
 import { Latencies } from '../../../base/latencies.ts';
 import { type Clock, sleep, type Timer } from '../../../runtime/clock.ts';
 import { StorageError } from './storage-error.ts';
-import type { Change, StateListener, TablesState } from './tables.ts';
+import type { StateListener, TableChange, TablesState } from './tables.ts';
 
 /**
  * Turns many writes into few transactions, one at a time: while one is flushed the next gathers. It
@@ -13,13 +13,13 @@ import type { Change, StateListener, TablesState } from './tables.ts';
  */
 export interface GroupCommitOptions {
   /** Makes changes durable, all or none; rejects with NO_SPACE only if none of it is there. */
-  readonly commit: (changes: readonly Change[]) => Promise<void>;
+  readonly commit: (changes: readonly TableChange[]) => Promise<void>;
   /** Checks whether there is space again; a rejection counts like a commit's. */
   readonly probe: () => Promise<void>;
 }
 
 interface PendingWrite {
-  readonly changes: readonly Change[];
+  readonly changes: readonly TableChange[];
   readonly onBegin: (() => void) | undefined;
   readonly resolve: () => void;
   readonly reject: (error: StorageError) => void;
@@ -55,7 +55,7 @@ export class GroupCommit {
   }
 
   /** @param isPatient whether it may wait for the next transaction that somebody needs. */
-  write(changes: readonly Change[], onBegin?: () => void, isPatient = false): Promise<void> {
+  write(changes: readonly TableChange[], onBegin?: () => void, isPatient = false): Promise<void> {
     if (this.#error !== undefined) return Promise.reject(this.#error);
     return new Promise((resolve, reject) => {
       this.#pending.push({ changes, onBegin, resolve, reject });
@@ -145,8 +145,8 @@ export class GroupCommit {
   }
 }
 
-function changesOf(group: readonly PendingWrite[]): readonly Change[] {
-  const all: Change[] = [];
+function changesOf(group: readonly PendingWrite[]): readonly TableChange[] {
+  const all: TableChange[] = [];
   for (const { changes } of group) for (const change of changes) all.push(change);
   return all;
 }

@@ -1,7 +1,7 @@
 import { assert } from '../../../base/assert.ts';
 import { asBuffer } from '../../../base/bytes.ts';
 import { recordChecksum } from './checksum.ts';
-import { type Change, tableNames } from './tables.ts';
+import { type TableChange, tableNames } from './tables.ts';
 
 /** Where a journal is kept: a file that has its full size from the start. */
 export interface JournalFile {
@@ -64,14 +64,14 @@ export class Journal {
     file: JournalFile,
     owner: Uint8Array,
     oldest: number,
-  ): { readonly journal: Journal; readonly changes: readonly Change[] } | undefined {
+  ): { readonly journal: Journal; readonly changes: readonly TableChange[] } | undefined {
     const bytes = asBuffer(file.read());
     const pages = bytes.length / pageBytes;
     const frameAt = (page: number) =>
       decodeFrame({ page, pages, owner }, bytes.subarray((page % pages) * pageBytes));
     const first = frameAt(oldest);
     if (first === undefined) return undefined;
-    const changes: Change[] = [];
+    const changes: TableChange[] = [];
     let [newest, next] = [oldest, oldest + first.pages];
     for (;;) {
       const frame = frameAt(next) ?? frameAt(roundAfter(next, pages));
@@ -95,12 +95,12 @@ export class Journal {
   }
 
   /** Whether there is room for changes. */
-  fits(changes: readonly Change[]): boolean {
+  fits(changes: readonly TableChange[]): boolean {
     return this.#placeOf(pagesOf(changes)) !== undefined;
   }
 
   /** Adds changes that fit; one call at a time. */
-  async append(changes: readonly Change[]): Promise<void> {
+  async append(changes: readonly TableChange[]): Promise<void> {
     const pages = pagesOf(changes);
     const place = this.#placeOf(pages);
     assert(place !== undefined, 'what is added to a journal fits');
@@ -147,7 +147,7 @@ interface Frame {
   readonly pages: number;
   /** How many pages are unused between it and the frame before. */
   readonly skipped: number;
-  readonly changes: readonly Change[];
+  readonly changes: readonly TableChange[];
 }
 
 /** What a frame must say, beside its changes. */
@@ -168,12 +168,12 @@ const headerBytes = 4 + 4 + 2 + 2 + 6;
 const changeHeaderBytes = 1 + 2 + 4;
 const removal = 0x80;
 
-function pagesOf(changes: readonly Change[]): number {
+function pagesOf(changes: readonly TableChange[]): number {
   return Math.ceil((headerBytes + changesBytes(changes)) / pageBytes);
 }
 
 /** How many bytes changes take in a frame. */
-export function changesBytes(changes: readonly Change[]): number {
+export function changesBytes(changes: readonly TableChange[]): number {
   let bytes = 0;
   for (const { key, value } of changes) {
     bytes += changeHeaderBytes + key.length + (value?.length ?? 0);
@@ -183,7 +183,7 @@ export function changesBytes(changes: readonly Change[]): number {
 
 function encodeFrame(
   { page, pages, owner }: Place,
-  changes: readonly Change[],
+  changes: readonly TableChange[],
   skipped = 0,
 ): Buffer {
   const end = headerBytes + changesBytes(changes);
@@ -215,7 +215,7 @@ function decodeFrame({ page, pages, owner }: Place, bytes: Buffer): Frame | unde
   if (!isHere || end < headerBytes || end > bytes.length) return undefined;
   const frame = bytes.subarray(0, end);
   if (recordChecksum(owner, frame, 4) !== frame.readUInt32LE(0)) return undefined;
-  const changes: Change[] = [];
+  const changes: TableChange[] = [];
   for (let at = headerBytes; at < end; ) {
     const kind = frame.readUInt8(at);
     const keyAt = at + changeHeaderBytes;

@@ -11,7 +11,6 @@ import { checkpointKey, metaChanges, readMeta } from './meta-rows.ts';
 import { emptySortedMap, entriesWithin, type SortedMap } from './sorted-map.ts';
 import type { StorageError } from './storage-error.ts';
 import {
-  type Change,
   checkChanges,
   collectKeys,
   collectRange,
@@ -19,6 +18,7 @@ import {
   type RangeSlice,
   type StateListener,
   scanByVisits,
+  type TableChange,
   type TableName,
   type Tables,
   type TablesState,
@@ -57,7 +57,7 @@ export class JournaledTables implements Tables {
   constructor(
     components: { readonly clock: Clock; readonly reserve?: DiskReserve },
     base: Tables,
-    { journal, changes }: { readonly journal: Journal; readonly changes: readonly Change[] },
+    { journal, changes }: { readonly journal: Journal; readonly changes: readonly TableChange[] },
   ) {
     this.#clock = components.clock;
     this.reserve = components.reserve;
@@ -143,12 +143,12 @@ export class JournaledTables implements Tables {
     return Math.max(1, count + Math.round((added * recent.size) / looked));
   }
 
-  write(changes: readonly Change[], onBegin?: () => void, isPatient?: boolean): Promise<void> {
+  write(changes: readonly TableChange[], onBegin?: () => void, isPatient?: boolean): Promise<void> {
     checkChanges(changes);
     return this.#commits.write(changes, onBegin, isPatient);
   }
 
-  writeNow(changes: readonly Change[]): void {
+  writeNow(changes: readonly TableChange[]): void {
     for (const { table, key } of changes) {
       const isOther = !this.#recentOf(table).has(bytesToMapKey(key));
       assert(isOther, 'what is written at once is never written otherwise');
@@ -170,7 +170,7 @@ export class JournaledTables implements Tables {
     await this.#journal.close();
   }
 
-  async #commit(changes: readonly Change[]): Promise<void> {
+  async #commit(changes: readonly TableChange[]): Promise<void> {
     this.#checkBase();
     // A journaled write that does not fit in the tables would block every later checkpoint, deletes included.
     if (changesBytes(changes) > largeBytes || this.reserve?.isNearlyFull)
@@ -184,7 +184,7 @@ export class JournaledTables implements Tables {
     if (this.#baseError !== undefined) throw this.#baseError;
   }
 
-  #show(changes: readonly Change[]): void {
+  #show(changes: readonly TableChange[]): void {
     this.#appliedFrame = this.#journal.newest;
     for (const { table, key, value } of changes) {
       this.#recentOf(table).set(bytesToMapKey(key), value);
@@ -209,22 +209,22 @@ export class JournaledTables implements Tables {
    * Writes all that is recent to the tables beneath, and other changes behind it. One move at a time: a second
    * one would write what was recent before the first over what the first has brought.
    */
-  #move(others: readonly Change[]): Promise<void> {
+  #move(others: readonly TableChange[]): Promise<void> {
     const moved = this.#lastMove.then(() => this.#moveNow(others));
     this.#lastMove = moved.catch(() => undefined);
     return moved;
   }
 
-  async #moveNow(others: readonly Change[]): Promise<void> {
+  async #moveNow(others: readonly TableChange[]): Promise<void> {
     const newest = this.#appliedFrame;
-    const recent: Change[] = [];
+    const recent: TableChange[] = [];
     for (const [table, map] of this.#recent) {
       map.forEachPair((mapKey, value) => {
         recent.push({ table, key: mapKeyToBytes(mapKey), value });
       });
     }
     if (recent.length + others.length === 0) return;
-    await this.#base.write([...recent, ...others, ...movedMark(newest)]);
+    await this.#base.write([...recent, ...others, ...checkpointChanges(newest)]);
     this.#journal.release(newest);
     for (const { table, key, value } of recent) {
       const map = this.#recentOf(table);
@@ -241,13 +241,13 @@ export class JournaledTables implements Tables {
 }
 
 /** The newest frame of a journal whose changes, and those of all before it, are in some tables. */
-export function movedFrame(base: Pick<Tables, 'get'>): number {
+export function checkpointedFrame(base: Pick<Tables, 'get'>): number {
   const bytes = readMeta(base, checkpointKey);
   return bytes === undefined ? 0 : asBuffer(bytes).readUIntLE(0, frameNumberBytes);
 }
 
 /** @param frame `undefined` for tables that begin with a new journal. */
-export function movedMark(frame: number | undefined): readonly Change[] {
+export function checkpointChanges(frame: number | undefined): readonly TableChange[] {
   const value = frame === undefined ? undefined : Buffer.alloc(frameNumberBytes);
   value?.writeUIntLE(frame ?? 0, 0, frameNumberBytes);
   return metaChanges(checkpointKey, value);

@@ -11,13 +11,13 @@ import { DiskReserve, type PageUsage } from './disk-reserve.ts';
 import { GroupCommit } from './group-commit.ts';
 import { StorageError } from './storage-error.ts';
 import {
-  type Change,
   checkChanges,
   collectRange,
   type Entry,
   type RangeSlice,
   type StateListener,
   scanByVisits,
+  type TableChange,
   type TableName,
   type Tables,
   type TablesState,
@@ -166,12 +166,12 @@ export class LmdbTables implements Tables {
     }
   }
 
-  write(changes: readonly Change[], onBegin?: () => void, isPatient?: boolean): Promise<void> {
+  write(changes: readonly TableChange[], onBegin?: () => void, isPatient?: boolean): Promise<void> {
     checkChanges(changes);
     return this.#commits.write(changes, onBegin, isPatient);
   }
 
-  writeNow(changes: readonly Change[]): void {
+  writeNow(changes: readonly TableChange[]): void {
     checkChanges(changes);
     this.#commits.check();
     try {
@@ -205,7 +205,7 @@ export class LmdbTables implements Tables {
     await this.#root.close();
   }
 
-  async #commit(changes: readonly Change[]): Promise<void> {
+  async #commit(changes: readonly TableChange[]): Promise<void> {
     try {
       await this.#root.batch(() => this.#apply(changes));
     } catch (thrown: unknown) {
@@ -214,7 +214,7 @@ export class LmdbTables implements Tables {
     this.#reserve?.check();
   }
 
-  #commitNow(changes: readonly Change[]): void {
+  #commitNow(changes: readonly TableChange[]): void {
     try {
       this.#root.transactionSync(() => this.#apply(changes));
     } catch (thrown: unknown) {
@@ -245,7 +245,7 @@ export class LmdbTables implements Tables {
     }
   }
 
-  #apply(changes: readonly Change[]): void {
+  #apply(changes: readonly TableChange[]): void {
     // Inside a transaction these are steps of it; its own promise or error stands for them all.
     for (const { table, key, value } of changes) {
       // LMDB merges sparse pages after a removal, but not after a tombstone has overwritten a larger value.

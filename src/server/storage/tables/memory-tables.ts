@@ -5,7 +5,6 @@ import type { Clock } from '../../../runtime/clock.ts';
 import { GroupCommit } from './group-commit.ts';
 import { emptySortedMap, entriesWithin, type SortedMap } from './sorted-map.ts';
 import {
-  type Change,
   checkChanges,
   collectKeys,
   collectRange,
@@ -13,6 +12,7 @@ import {
   type RangeSlice,
   type StateListener,
   scanByVisits,
+  type TableChange,
   type TableName,
   type Tables,
   type TablesState,
@@ -25,7 +25,7 @@ import {
  */
 export interface MemoryTablesOptions {
   /** Waits as long as a disk would, and rejects as it would; without it a flush takes no time. */
-  readonly flush?: (changes: readonly Change[]) => Promise<void>;
+  readonly flush?: (changes: readonly TableChange[]) => Promise<void>;
   /** Closed tables whose contents these take over, like a disk that is opened again. */
   readonly from?: MemoryTables;
 }
@@ -94,12 +94,12 @@ export class MemoryTables implements Tables {
     return this.#map(table).size;
   }
 
-  write(changes: readonly Change[], onBegin?: () => void, isPatient?: boolean): Promise<void> {
+  write(changes: readonly TableChange[], onBegin?: () => void, isPatient?: boolean): Promise<void> {
     checkChanges(changes);
     return this.#commits.write(changes, onBegin, isPatient);
   }
 
-  writeNow(changes: readonly Change[]): void {
+  writeNow(changes: readonly TableChange[]): void {
     checkChanges(changes);
     this.#commits.check();
     this.#apply(changes);
@@ -109,7 +109,7 @@ export class MemoryTables implements Tables {
     return this.#commits.close();
   }
 
-  #apply(changes: readonly Change[]): void {
+  #apply(changes: readonly TableChange[]): void {
     for (const { table, key, value } of changes) {
       const map = this.#map(table);
       if (value === undefined) map.delete(bytesToMapKey(key));

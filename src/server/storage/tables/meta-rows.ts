@@ -11,7 +11,7 @@
 import { asBuffer, encodeText } from '../../../base/bytes.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import { recordChecksum } from './checksum.ts';
-import type { Change, Entry, Tables } from './tables.ts';
+import type { Entry, TableChange, Tables } from './tables.ts';
 
 const checksumLength = 32;
 const checkpointRow = 'moved from the journal';
@@ -34,7 +34,10 @@ const knownRows = [...jsonRows, ...recoverableRows, checkpointRow, ringRow];
 export const checkpointKey: Uint8Array = encodeText(checkpointRow);
 
 /** Returns the changes that store a row with its checksum, or remove the row if `value` is `undefined`. */
-export function metaChanges(key: Uint8Array, value: Uint8Array | undefined): readonly Change[] {
+export function metaChanges(
+  key: Uint8Array,
+  value: Uint8Array | undefined,
+): readonly TableChange[] {
   if (latin1(key) === ringRow) {
     return [{ table: 'meta', key, value }, ...metaChanges(encodeText(ringCopyRow), value)];
   }
@@ -74,7 +77,7 @@ export function findCorruptRow(rows: readonly Entry[]): string | undefined {
 }
 
 /** Returns the changes that add a checksum to a row of an earlier release; none for any other row. */
-export function upgradeRow({ key, value }: Entry): readonly Change[] {
+export function upgradeRow({ key, value }: Entry): readonly TableChange[] {
   const name = latin1(key);
   const isMissing = name === ringRow || (usesInlineChecksum(name) && !hasChecksum(value));
   return isMissing ? metaChanges(key, value) : [];

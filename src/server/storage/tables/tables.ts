@@ -56,14 +56,14 @@ export interface Tables {
    * @param isPatient whether nobody waits: it goes with the next transaction, or on its own after 100 ms.
    * @throws StorageError when they are not durable.
    */
-  write(changes: readonly Change[], onBegin?: () => void, isPatient?: boolean): Promise<void>;
+  write(changes: readonly TableChange[], onBegin?: () => void, isPatient?: boolean): Promise<void>;
   /**
    * The same, but durable on return. It blocks the process, so use it rarely, and it overtakes
    * writes that are still under way.
    *
    * @throws StorageError when they are not durable.
    */
-  writeNow(changes: readonly Change[]): void;
+  writeNow(changes: readonly TableChange[]): void;
   readonly state: TablesState;
   /** While this alarm is raised, callers must not store new values: the remaining space is for deletes. */
   readonly reserve?: SpaceAlarm | undefined;
@@ -101,7 +101,7 @@ export interface Entry {
 }
 
 /** A value for a key, or its removal where `value` is `undefined`. */
-export interface Change {
+export interface TableChange {
   readonly table: TableName;
   readonly key: Uint8Array;
   readonly value: Uint8Array | undefined;
@@ -118,7 +118,7 @@ export interface RangeSlice {
 }
 
 /** Stops a process that would write a key that no table can hold. */
-export function checkChanges(changes: readonly Change[]): void {
+export function checkChanges(changes: readonly TableChange[]): void {
   for (const { key } of changes) {
     const isKey = key.length > 0 && key.length <= tableKeyBytesMax;
     assert(isKey, 'the key of a table has 1 to 1,978 bytes');

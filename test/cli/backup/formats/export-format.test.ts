@@ -5,7 +5,7 @@ import { after, describe, it } from 'node:test';
 import fc from 'fast-check';
 import { ExportFile } from '../../../../src/cli/backup/export-file.ts';
 import { exportLines } from '../../../../src/cli/backup/formats/export-format.ts';
-import type { EntryAnswer } from '../../../../src/client/transport/answers.ts';
+import type { EntryAnswer } from '../../../../src/client/transport/responses.ts';
 import { temporaryFolder } from '../../../support/processes.ts';
 import { readImport } from '../../../support/read-import.ts';
 

@@ -9,16 +9,16 @@ import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { gzipSync } from 'node:zlib';
 import { GetRequest, PutRequest } from '../../../../generated/quorate/v1/key_value.ts';
-import { Doors } from '../../../../src/server/api/workers/doors.ts';
-import { Front } from '../../../../src/server/api/front.ts';
-import { GrpcServer } from '../../../../src/server/api/grpc/grpc-server.ts';
-import { envelope } from '../../../../src/server/api/request/envelopes.ts';
-import { Outbox } from '../../../../src/server/api/request/outbox.ts';
 import { requestBytesMax } from '../../../../src/base/limits.ts';
 import { QuorateError } from '../../../../src/base/quorate-error.ts';
 import { silentLogger } from '../../../../src/runtime/logger.ts';
 import { SystemClock } from '../../../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../../../src/runtime/system-random.ts';
+import { ClientListener } from '../../../../src/server/api/client-listener.ts';
+import { GrpcServer } from '../../../../src/server/api/grpc/grpc-server.ts';
+import { envelope } from '../../../../src/server/api/request/envelopes.ts';
+import { ResponseQuota } from '../../../../src/server/api/request/response-quota.ts';
+import { WorkerPool } from '../../../../src/server/api/workers/worker-pool.ts';
 import { OneCopyEngine } from '../../../support/http-door.ts';
 import { until } from '../../../support/processes.ts';
 
@@ -79,23 +79,29 @@ const calls: Readonly<Record<string, Sent>> = {
 
 describe('a call that is answered directly', () => {
   const engines = [new OneCopyEngine(), new OneCopyEngine(), new OneCopyEngine()];
-  const outbox = new Outbox(clock, { cutOff: () => undefined });
-  const fronts: Front[] = [];
+  const responseQuota = new ResponseQuota(clock, { cutOff: () => undefined });
+  const fronts: ClientListener[] = [];
   const sessions: ClientHttp2Session[] = [];
-  let doors: Doors | undefined;
+  let doors: WorkerPool | undefined;
   before(async () => {
     for (const [index, engine] of engines.entries()) {
-      const components = { clock, transportClock: clock, logger: silentLogger, outbox, engine };
+      const components = {
+        clock,
+        transportClock: clock,
+        logger: silentLogger,
+        responseQuota,
+        engine,
+      };
       const { server, direct } = new GrpcServer(components);
-      const front: Front = new Front({
+      const front: ClientListener = new ClientListener({
         ...{ clock, server, logger: silentLogger, onRequest: () => undefined },
         ...(index === 0 && { direct }),
         ...(index === 2 && { handOn: (socket) => doors?.take(socket) ?? assert.fail() }),
       });
       if (index === 2) {
         const parts = { clock, logger: silentLogger, random: new SystemRandom(), tls: undefined };
-        const onPassage = front.takePassed.bind(front);
-        doors = new Doors({ ...parts, methods: direct.methods, onPassage }, 1);
+        const onTunnel = front.takePassed.bind(front);
+        doors = new WorkerPool({ ...parts, methods: direct.methods, onTunnel }, 1);
         await doors.start();
       }
       fronts.push(front);
@@ -173,7 +179,7 @@ describe('a call that is answered directly', () => {
       await answerTo(sessions[index] ?? assert.fail(), { pieces: split, status: '0' });
       assert.equal(engine.asked.length, 1);
     }
-    await until('the quota is released', () => outbox.bytes === 0);
+    await until('the quota is released', () => responseQuota.bytes === 0);
   });
 
   it('tells its handler when the client is gone', async () => {

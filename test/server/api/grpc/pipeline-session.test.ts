@@ -7,13 +7,17 @@ import {
   PipelineRequest,
   PipelineResponse,
 } from '../../../../generated/quorate/v1/key_value.ts';
-import { Delivery, Outbox } from '../../../../src/server/api/request/outbox.ts';
-import { PipelineSession } from '../../../../src/server/api/grpc/pipeline-session.ts';
-import { outboxBytesMax, pipelineBytesMax, pipelineCallsMax } from '../../../../src/base/limits.ts';
+import {
+  pipelineBytesMax,
+  pipelineCallsMax,
+  responseQuotaBytesMax,
+} from '../../../../src/base/limits.ts';
 import { QuorateError } from '../../../../src/base/quorate-error.ts';
 import type { ReadRequest, ReadResult, WriteRequest } from '../../../../src/model/request.ts';
-import { keyHandlers } from '../../../../src/server/handlers/key-handlers.ts';
 import { silentLogger } from '../../../../src/runtime/logger.ts';
+import { PipelineSession } from '../../../../src/server/api/grpc/pipeline-session.ts';
+import { Delivery, ResponseQuota } from '../../../../src/server/api/request/response-quota.ts';
+import { keyHandlers } from '../../../../src/server/handlers/key-handlers.ts';
 import { errorFromStatus } from '../../../../src/wire/error-status.ts';
 import { SimulatedHost, SimulatedTime, settlePromises } from '../../../support/simulated-time.ts';
 
@@ -65,7 +69,9 @@ class ToldPipeline {
   isReading = true;
   /** To call when the client reads again. */
   readonly untaken: (() => void)[] = [];
-  readonly outbox = new Outbox(new SimulatedHost(this.time), { cutOff: () => undefined });
+  readonly responseQuota = new ResponseQuota(new SimulatedHost(this.time), {
+    cutOff: () => undefined,
+  });
   readonly session: PipelineSession;
 
   constructor() {
@@ -87,7 +93,7 @@ class ToldPipeline {
         clock: new SimulatedHost(this.time),
         handlers: keyHandlers(coordinator),
         logger: silentLogger,
-        outbox: this.outbox,
+        responseQuota: this.responseQuota,
       },
       client,
       {
@@ -273,11 +279,11 @@ describe('a pipeline', () => {
   it('reads no further while others leave no room, and goes on once they do', async () => {
     const pipeline = new ToldPipeline();
     const greedy = new Delivery(client);
-    pipeline.outbox.add(greedy, outboxBytesMax);
+    pipeline.responseQuota.add(greedy, responseQuotaBytesMax);
     pipeline.send(get(1));
     await pipeline.time.advance(1_000);
     assert.deepEqual([pipeline.reads.length, pipeline.log], [0, ['pause']]);
-    pipeline.outbox.close(greedy);
+    pipeline.responseQuota.close(greedy);
     await pipeline.time.advance(1_000);
     assert.deepEqual([pipeline.reads.length, pipeline.log], [1, ['pause', 'resume']]);
   });
@@ -289,10 +295,10 @@ describe('a pipeline', () => {
       pipeline.send(get(1), get(2));
       for (const { resolve } of pipeline.reads) resolve(absent);
       await pipeline.time.advance(0);
-      assert.equal(pipeline.outbox.bytes > 0, end !== 'taken', end);
+      assert.equal(pipeline.responseQuota.bytes > 0, end !== 'taken', end);
       if (end === 'stopped') pipeline.session.stop();
       pipeline.session.onClosed();
-      assert.equal(pipeline.outbox.bytes, 0, end);
+      assert.equal(pipeline.responseQuota.bytes, 0, end);
     }
   });
 });

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import type { Handlers } from '../../../../src/server/api/request/engine.ts';
+import { QuorateError } from '../../../../src/base/quorate-error.ts';
 import { ActivityHistory } from '../../../../src/server/api/metrics/activity-history.ts';
 import { CallCounts } from '../../../../src/server/api/metrics/call-counts.ts';
-import { QuorateError } from '../../../../src/base/quorate-error.ts';
+import type { Handlers } from '../../../../src/server/api/request/engine.ts';
 import type { Activity } from '../../../../src/server/protocol/activity.ts';
 import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
 

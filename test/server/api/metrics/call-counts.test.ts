@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import type { Handlers } from '../../../../src/server/api/request/engine.ts';
-import { CallCounts } from '../../../../src/server/api/metrics/call-counts.ts';
 import { percentileMs, sum } from '../../../../src/base/latencies.ts';
 import { QuorateError } from '../../../../src/base/quorate-error.ts';
 import type { CallContext, KeyRequest } from '../../../../src/model/request.ts';
+import { CallCounts } from '../../../../src/server/api/metrics/call-counts.ts';
+import type { Handlers } from '../../../../src/server/api/request/engine.ts';
 import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
 
 const context: CallContext = { timeoutMs: 100 };

@@ -2,12 +2,12 @@ import assert from 'node:assert/strict';
 import { EventEmitter } from 'node:events';
 import { describe, it } from 'node:test';
 import type { ServerUnaryCall, StatusObject } from '@grpc/grpc-js';
-import { unary } from '../../../../src/server/api/grpc/bind-methods.ts';
-import { Outbox } from '../../../../src/server/api/request/outbox.ts';
 import { messageBytesMax, valueBytesMax } from '../../../../src/base/limits.ts';
 import { QuorateError } from '../../../../src/base/quorate-error.ts';
 import type { CallContext } from '../../../../src/model/request.ts';
 import { silentLogger } from '../../../../src/runtime/logger.ts';
+import { unary } from '../../../../src/server/api/grpc/bind-methods.ts';
+import { ResponseQuota } from '../../../../src/server/api/request/response-quota.ts';
 import { errorFromWire, statusDetailsKey } from '../../../../src/wire/error-status.ts';
 import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
 
@@ -15,7 +15,7 @@ type Handle = (request: string, context: CallContext) => Promise<string> | strin
 type Answer = { error: Partial<StatusObject> | null; response: string | null | undefined };
 
 const transportClock = new SimulatedHost(new SimulatedTime());
-const outbox = new Outbox(transportClock, { cutOff: () => undefined });
+const responseQuota = new ResponseQuota(transportClock, { cutOff: () => undefined });
 
 /** Calls a handler as gRPC does. */
 function call(handle: Handle, deadline: Date | number, request = 'request') {
@@ -23,7 +23,11 @@ function call(handle: Handle, deadline: Date | number, request = 'request') {
   const fields = { request, getDeadline: () => deadline, getPeer: () => '' };
   const fake = Object.assign(emitter, fields) as unknown as ServerUnaryCall<string, Buffer>;
   const answer = new Promise<Answer>((resolve) => {
-    const handler = unary({ transportClock, logger: silentLogger, outbox }, handle, Buffer.from);
+    const handler = unary(
+      { transportClock, logger: silentLogger, responseQuota },
+      handle,
+      Buffer.from,
+    );
     handler(fake, (error, response) => resolve({ error, response: response?.toString() }));
   });
   return { answer, emitter };

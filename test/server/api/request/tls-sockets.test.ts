@@ -5,20 +5,20 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { after, before, describe, it } from 'node:test';
-import { createServer } from '../../../../src/server/api/grpc/create-server.ts';
-import { Front } from '../../../../src/server/api/front.ts';
-import { CertificateFolder } from '../../../../src/tls/certificate-folder.ts';
-import { parseIdentity } from '../../../../src/tls/identity.ts';
 import { silentLogger } from '../../../../src/runtime/logger.ts';
 import { SystemClock } from '../../../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../../../src/runtime/system-random.ts';
 import { readTextFile } from '../../../../src/runtime/text-file.ts';
+import { ClientListener } from '../../../../src/server/api/client-listener.ts';
+import { createServer } from '../../../../src/server/api/grpc/create-server.ts';
+import { CertificateFolder } from '../../../../src/tls/certificate-folder.ts';
+import { parseIdentity } from '../../../../src/tls/tls-identity.ts';
 import { temporaryFolder } from '../../../support/processes.ts';
 
 describe('a port that speaks only TLS', () => {
   const folder = temporaryFolder();
   const clock = new SystemClock();
-  let front: Front;
+  let front: ClientListener;
   let port: number;
   before(async () => {
     const certificates = new CertificateFolder(
@@ -28,7 +28,7 @@ describe('a port that speaks only TLS', () => {
     );
     certificates.complete([{ name: 'a', host: '127.0.0.1', port: 1 }], []);
     const path = join(folder.path, 'nodes', 'a.pem');
-    front = new Front({
+    front = new ClientListener({
       clock,
       server: createServer({}),
       logger: silentLogger,

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { after, before, describe, it } from 'node:test';
-import { FrameSocket, frameKinds } from '../../../../src/server/api/workers/frame-socket.ts';
 import { SystemClock } from '../../../../src/runtime/system-clock.ts';
+import { FrameSocket, frameKinds } from '../../../../src/server/api/workers/frame-socket.ts';
 import { until } from '../../../support/processes.ts';
 
 describe('frames between an engine and a door', () => {

@@ -1,11 +1,15 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { encodeText } from '../../../../src/base/bytes.ts';
-import { applyChange, type Outcome } from '../../../../src/server/coordinator/cas/change.ts';
-import type { Base } from '../../../../src/server/coordinator/cas/prepare-core.ts';
 import type { Condition } from '../../../../src/model/condition.ts';
 import { clockAtMs, clockMax } from '../../../../src/model/version.ts';
-import { droppedValue, type Value, type VersionedValue } from '../../../../src/model/versioned-value.ts';
+import {
+  droppedValue,
+  type Value,
+  type VersionedValue,
+} from '../../../../src/model/versioned-value.ts';
+import { applyChange, type Outcome } from '../../../../src/server/coordinator/cas/change.ts';
+import type { Base } from '../../../../src/server/coordinator/cas/prepare-core.ts';
 import { textRecord, versionAt } from '../../../model/samples.ts';
 
 const version = versionAt(1);

@@ -3,10 +3,13 @@ import { beforeEach, describe, it } from 'node:test';
 import { encodeText } from '../../../../src/base/bytes.ts';
 import { QuorateError } from '../../../../src/base/quorate-error.ts';
 import { type Attempt, parseAttempt } from '../../../../src/model/attempt.ts';
-import type { ReplicaReply, TryKnowledge } from '../../../../src/server/protocol/replica-messages.ts';
-import type { Change, ConditionalResult } from '../../../../src/model/request.ts';
+import type { ConditionalChange, ConditionalResult } from '../../../../src/model/request.ts';
 import { clockAtMs, versionAfter } from '../../../../src/model/version.ts';
 import { madeAt, type VersionedValue } from '../../../../src/model/versioned-value.ts';
+import type {
+  ReplicaReply,
+  TryKnowledge,
+} from '../../../../src/server/protocol/replica-messages.ts';
 import { numberKey } from '../../../model/samples.ts';
 import { settlePromises } from '../../../support/simulated-time.ts';
 import { ScriptedReplicas } from '../scripted-replicas.ts';
@@ -18,7 +21,7 @@ describe('a conditional write', () => {
     replicas = new ScriptedReplicas();
   });
 
-  const writeIf = (change: Change, attempt?: Attempt): Promise<ConditionalResult> =>
+  const writeIf = (change: ConditionalChange, attempt?: Attempt): Promise<ConditionalResult> =>
     replicas.coordinator.writeIf({
       key: numberKey(0),
       level: 'QUORUM',

@@ -1,9 +1,13 @@
 import assert from 'node:assert/strict';
 import { beforeEach, describe, it } from 'node:test';
-import { PrepareCore } from '../../../../src/server/coordinator/cas/prepare-core.ts';
-import type { Proposal, ReplicaReply, TryKnowledge } from '../../../../src/server/protocol/replica-messages.ts';
-import { floorVersion, type Version, versionAfter } from '../../../../src/model/version.ts';
+import { thresholdVersion, type Version, versionAfter } from '../../../../src/model/version.ts';
 import type { VersionedValue } from '../../../../src/model/versioned-value.ts';
+import { PrepareCore } from '../../../../src/server/coordinator/cas/prepare-core.ts';
+import type {
+  Proposal,
+  ReplicaReply,
+  TryKnowledge,
+} from '../../../../src/server/protocol/replica-messages.ts';
 import { textRecord, versionAt } from '../../../model/samples.ts';
 import { planOf } from '../plan/plans.ts';
 
@@ -116,7 +120,7 @@ describe('PrepareCore', () => {
     });
 
     const absent = (clock: bigint, known: TryKnowledge) =>
-      holding(floorVersion(clock) ?? v1, { record: undefined, known });
+      holding(thresholdVersion(clock) ?? v1, { record: undefined, known });
 
     it('tries again while a floor that passes it has not been raised everywhere', () => {
       const [before, after] = [next.clock - 1n, next.clock + 1n];

@@ -1,7 +1,10 @@
-import { planReplicas, type ReplicaPlan } from '../../../../src/server/coordinator/plan/replica-plan.ts';
 import type { ConsistencyLevel } from '../../../../src/model/consistency-level.ts';
 import { byteOrderedPartitioner } from '../../../../src/model/partitioner.ts';
 import { evenOwners, Ring } from '../../../../src/model/ring.ts';
+import {
+  planReplicas,
+  type ReplicaPlan,
+} from '../../../../src/server/coordinator/plan/replica-plan.ts';
 import { numberKey } from '../../../model/samples.ts';
 
 /** Plans for key 0, whose replicas are a, b, c and so on, in this order. */

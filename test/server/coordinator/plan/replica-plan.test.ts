@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { firstAsked, planReplicas } from '../../../../src/server/coordinator/plan/replica-plan.ts';
 import { byteOrderedPartitioner } from '../../../../src/model/partitioner.ts';
 import { evenOwners, Ring } from '../../../../src/model/ring.ts';
+import { firstAsked, planReplicas } from '../../../../src/server/coordinator/plan/replica-plan.ts';
 import { numberKey } from '../../../model/samples.ts';
 import { jointPlanOf, planOf } from './plans.ts';
 

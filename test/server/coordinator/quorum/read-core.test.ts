@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { ReadCore } from '../../../../src/server/coordinator/quorum/read-core.ts';
 import type { ConsistencyLevel } from '../../../../src/model/consistency-level.ts';
+import { ReadCore } from '../../../../src/server/coordinator/quorum/read-core.ts';
 import { textRecord, versionAt } from '../../../model/samples.ts';
 import { jointPlanOf, planOf } from '../plan/plans.ts';
 

@@ -1,12 +1,15 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { readClock } from '../../../../src/runtime/clock.ts';
 import { Coordinator } from '../../../../src/server/coordinator/coordinator.ts';
-import type { ReplicaDirectory } from '../../../../src/server/protocol/ports.ts';
 import { ReadRepair } from '../../../../src/server/coordinator/read-repair/read-repair.ts';
 import { ClockMonitor } from '../../../../src/server/protocol/clock-monitor.ts';
 import { HybridClock } from '../../../../src/server/protocol/hybrid-clock.ts';
-import type { ReplicaReply, ReplicaRequest } from '../../../../src/server/protocol/replica-messages.ts';
-import { readClock } from '../../../../src/runtime/clock.ts';
+import type { ReplicaDirectory } from '../../../../src/server/protocol/ports.ts';
+import type {
+  ReplicaReply,
+  ReplicaRequest,
+} from '../../../../src/server/protocol/replica-messages.ts';
 import { numberKey, textRecord, versionAt } from '../../../model/samples.ts';
 import { contextOf } from '../../../support/node-context.ts';
 import { SimulatedHost, SimulatedTime, settlePromises } from '../../../support/simulated-time.ts';
@@ -32,7 +35,7 @@ describe('a QUORUM get at a replica', () => {
       takesWrites: () => true,
       distanceMs: (node) => ['a', 'b', 'c'].indexOf(node),
       clientOf: (node) => ({
-        hasRoom: () => true,
+        hasCapacity: () => true,
         send: (request, _deadlineMs, reply) => {
           if (node !== 'a') asked.push({ node, request, reply });
           else if (++ownReads > 100) throw new Error('the own replica was read 100 times');

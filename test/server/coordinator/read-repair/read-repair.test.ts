@@ -1,14 +1,17 @@
 import assert from 'node:assert/strict';
 import { beforeEach, describe, it } from 'node:test';
+import { thresholdVersion } from '../../../../src/model/version.ts';
+import type { VersionedValue } from '../../../../src/model/versioned-value.ts';
+import {
+  type ReadFinding,
+  ReadRepair,
+} from '../../../../src/server/coordinator/read-repair/read-repair.ts';
 import type { ReplicaDirectory } from '../../../../src/server/protocol/ports.ts';
-import { type ReadFinding, ReadRepair } from '../../../../src/server/coordinator/read-repair/read-repair.ts';
 import {
   type ReplicaReply,
   refused,
   type VersionDifference,
 } from '../../../../src/server/protocol/replica-messages.ts';
-import { floorVersion } from '../../../../src/model/version.ts';
-import type { VersionedValue } from '../../../../src/model/versioned-value.ts';
 import { numberKey, textRecord, versionAt } from '../../../model/samples.ts';
 import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
 import type { Asked } from '../scripted-replicas.ts';
@@ -32,7 +35,7 @@ describe('read repair', () => {
       takesWrites: () => isWritable,
       distanceMs: () => 0,
       clientOf: (node) => ({
-        hasRoom: () => true,
+        hasCapacity: () => true,
         send: (request, _deadlineMs, reply) => asked.push({ node, request, reply }),
       }),
     };
@@ -141,7 +144,7 @@ describe('read repair', () => {
   });
 
   it('brings a floor without fetching it, since there is no record of it', async () => {
-    const version = floorVersion(9n);
+    const version = thresholdVersion(9n);
     assert.ok(version);
     found(7, { newest: { version, value: undefined } });
     await time.advance(100);

@@ -12,6 +12,14 @@ import {
   type Record as WireRecord,
 } from '../../../../generated/quorate/internal/v1/peer.ts';
 import { asBuffer } from '../../../../src/base/bytes.ts';
+import type { Version } from '../../../../src/model/version.ts';
+import type { VersionedValue } from '../../../../src/model/versioned-value.ts';
+import {
+  decodeRequestFrame,
+  decodeResponseFrame,
+  encodeRequestFrame,
+  encodeResponseFrame,
+} from '../../../../src/server/peers/codecs/frame-codec.ts';
 import type {
   LinkReply,
   LinkRequest,
@@ -24,17 +32,9 @@ import type {
   ReplicaReply,
   ReplicaRequest,
   RingVote,
-  WatchQuestion,
+  WatchPoll,
 } from '../../../../src/server/protocol/replica-messages.ts';
 import { formatRing } from '../../../../src/server/ring/ring-text.ts';
-import type { Version } from '../../../../src/model/version.ts';
-import type { VersionedValue } from '../../../../src/model/versioned-value.ts';
-import {
-  decodeRequestFrame,
-  decodeResponseFrame,
-  encodeRequestFrame,
-  encodeResponseFrame,
-} from '../../../../src/server/peers/codecs/frame-codec.ts';
 import { versionAt } from '../../../model/samples.ts';
 import {
   arbitraryReplies,
@@ -207,7 +207,7 @@ function wireRequest({ id, timeoutMs, request }: LinkRequest) {
   return { id, operation, timeoutMs, epoch, key, record, isHeld, ...range, ...rare };
 }
 
-function wireWatched({ end, since, isPatient }: WatchQuestion) {
+function wireWatched({ end, since, isPatient }: WatchPoll) {
   return { end: Buffer.from(end ?? []), since: since && wirePosition(since), isPatient };
 }
 

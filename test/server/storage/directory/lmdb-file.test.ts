@@ -3,7 +3,10 @@ import { closeSync, openSync, readFileSync, writeFileSync, writeSync } from 'nod
 import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { SystemClock } from '../../../../src/runtime/system-clock.ts';
-import { type LookResult, lookAtLmdbFile } from '../../../../src/server/storage/directory/lmdb-file.ts';
+import {
+  type LookResult,
+  lookAtLmdbFile,
+} from '../../../../src/server/storage/directory/lmdb-file.ts';
 import { LmdbTables } from '../../../../src/server/storage/tables/lmdb-tables.ts';
 import { temporaryFolder } from '../../../support/processes.ts';
 

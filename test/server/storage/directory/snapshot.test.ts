@@ -4,8 +4,8 @@ import { after, describe, it } from 'node:test';
 import { SystemClock } from '../../../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../../../src/runtime/system-random.ts';
 import { DataDirectory } from '../../../../src/server/storage/directory/data-directory.ts';
-import { initialNodeState } from '../../../../src/server/storage/state/node-state.ts';
 import { encodeRecord } from '../../../../src/server/storage/records/record-format.ts';
+import { initialNodeState } from '../../../../src/server/storage/state/node-state.ts';
 import { textRecord, versionAt } from '../../../model/samples.ts';
 import { temporaryFolder } from '../../../support/processes.ts';
 

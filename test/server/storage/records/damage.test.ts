@@ -21,7 +21,7 @@ describe('a damaged record', () => {
   function reopen(): void {
     storage = new DurableStorage(disk.tables);
     alarms = [];
-    storage.onDamage((found) => alarms.push(formatHex(found)));
+    storage.onCorruption((found) => alarms.push(formatHex(found)));
   }
 
   beforeEach(async () => {
@@ -49,7 +49,7 @@ describe('a damaged record', () => {
 
   it('is also one that was only marked, over a restart too, until it is healed', async () => {
     await heal(textRecord(v2, 'two'));
-    await time.settle(storage.markDamaged([key]));
+    await time.settle(storage.markCorrupt([key]));
     assertDamaged();
     reopen();
     assert.throws(() => storage.get(key), damaged);

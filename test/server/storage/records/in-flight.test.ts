@@ -6,7 +6,7 @@ import { clockAtMs, compareVersions, type Version } from '../../../../src/model/
 import type { VersionedValue } from '../../../../src/model/versioned-value.ts';
 import { DurableStorage } from '../../../../src/server/storage/records/durable-storage.ts';
 import { MemoryTables } from '../../../../src/server/storage/tables/memory-tables.ts';
-import type { Change } from '../../../../src/server/storage/tables/tables.ts';
+import type { TableChange } from '../../../../src/server/storage/tables/tables.ts';
 import { numberKey, textRecord, versionAt } from '../../../model/samples.ts';
 import { PowerCutTables } from '../../../support/power-cut-tables.ts';
 import {
@@ -104,8 +104,8 @@ describe('DurableStorage with records in flight', () => {
   });
 
   it('writes the newest of the records of a key that wait for one transaction, and only that', async () => {
-    const written: (readonly Change[])[] = [];
-    const flush = async (changes: readonly Change[]) => {
+    const written: (readonly TableChange[])[] = [];
+    const flush = async (changes: readonly TableChange[]) => {
       written.push(changes.filter(({ table }) => table === 'data'));
       await new Promise<void>((resolve) => new SimulatedHost(time).schedule(10, resolve));
     };

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { encodeText } from '../../../../src/base/bytes.ts';
-import { MemoryTables } from '../../../../src/server/storage/tables/memory-tables.ts';
 import { Proposals } from '../../../../src/server/storage/records/proposals.ts';
+import { MemoryTables } from '../../../../src/server/storage/tables/memory-tables.ts';
 import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
 
 const key = encodeText('a');

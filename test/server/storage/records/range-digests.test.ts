@@ -6,8 +6,8 @@ import type { Version } from '../../../../src/model/version.ts';
 import type { VersionedValue } from '../../../../src/model/versioned-value.ts';
 import { SystemClock } from '../../../../src/runtime/system-clock.ts';
 import { DurableStorage } from '../../../../src/server/storage/records/durable-storage.ts';
-import { MemoryTables } from '../../../../src/server/storage/tables/memory-tables.ts';
 import { RangeDigests } from '../../../../src/server/storage/records/range-digests.ts';
+import { MemoryTables } from '../../../../src/server/storage/tables/memory-tables.ts';
 import { textRecord, versionAt } from '../../../model/samples.ts';
 import { contextOf, ringOf } from '../../../support/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
@@ -29,7 +29,7 @@ class Replica {
     this.digests = new RangeDigests({
       ...contextOf(clock, ringOf('a', 'b', 'c')),
       storage: this.storage,
-      floors: { floorOf: (token) => this.floors.get(token) ?? 0n },
+      floors: { gcThresholdOf: (token) => this.floors.get(token) ?? 0n },
     });
   }
 
@@ -107,7 +107,7 @@ describe('RangeDigests', () => {
   });
 
   it('do not exist where a record is damaged, or is not in its table yet', async () => {
-    await left.storage.markDamaged([k2]);
+    await left.storage.markCorrupt([k2]);
     assert.deepEqual(
       left.make({ partKeys: 1 }).map(({ sum }) => sum === undefined),
       [false, true, false],

@@ -3,8 +3,12 @@ import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import { encodeText, formatHex } from '../../../../src/base/bytes.ts';
 import type { VersionedValue } from '../../../../src/model/versioned-value.ts';
+import {
+  decodeRecord,
+  decodeVersion,
+  encodeRecord,
+} from '../../../../src/server/storage/records/record-format.ts';
 import { checksum, recordChecksum } from '../../../../src/server/storage/tables/checksum.ts';
-import { decodeRecord, decodeVersion, encodeRecord } from '../../../../src/server/storage/records/record-format.ts';
 import { arbitraryKey, arbitraryRecord, textRecord, versionAt } from '../../../model/samples.ts';
 
 const key = encodeText('key');

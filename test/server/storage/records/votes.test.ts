@@ -4,9 +4,9 @@ import { encodeText } from '../../../../src/base/bytes.ts';
 import { compareVersions, type Version } from '../../../../src/model/version.ts';
 import type { VersionedValue } from '../../../../src/model/versioned-value.ts';
 import { SystemClock } from '../../../../src/runtime/system-clock.ts';
-import { MemoryTables } from '../../../../src/server/storage/tables/memory-tables.ts';
 import { Outcomes } from '../../../../src/server/storage/records/outcomes.ts';
 import { Promises } from '../../../../src/server/storage/records/promises.ts';
+import { MemoryTables } from '../../../../src/server/storage/tables/memory-tables.ts';
 import { numberKey, textRecord, versionAt } from '../../../model/samples.ts';
 
 function tablesOf(flushes: { count: number } = { count: 0 }, from?: MemoryTables): MemoryTables {

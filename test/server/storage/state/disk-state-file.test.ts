@@ -3,7 +3,10 @@ import { readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
 import { DiskStateFile } from '../../../../src/server/storage/state/disk-state-file.ts';
-import { type NodeState, nodeStateFormat } from '../../../../src/server/storage/state/node-state.ts';
+import {
+  type NodeState,
+  nodeStateFormat,
+} from '../../../../src/server/storage/state/node-state.ts';
 import { temporaryFolder } from '../../../support/processes.ts';
 import { plain, sampleState } from './states.ts';
 

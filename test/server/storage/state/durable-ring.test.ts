@@ -1,7 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { nextEpoch } from '../../../../src/server/ring/ring-change.ts';
-import { DurableRing, noKeptRing, ringFormat } from '../../../../src/server/storage/state/durable-ring.ts';
+import {
+  DurableRing,
+  noStoredRing,
+  ringFormat,
+} from '../../../../src/server/storage/state/durable-ring.ts';
 import { ringOf } from '../../../support/node-context.ts';
 import { PowerCutStateFile } from '../../../support/power-cut-state-file.ts';
 import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
@@ -13,7 +17,7 @@ const third = nextEpoch(second, {});
 describe('the ring of a node', () => {
   const open = () => {
     const time = new SimulatedTime();
-    const file = new PowerCutStateFile(new SimulatedHost(time), () => 5, noKeptRing);
+    const file = new PowerCutStateFile(new SimulatedHost(time), () => 5, noStoredRing);
     return { time, file, ring: new DurableRing(file, first, assert.fail) };
   };
 
@@ -42,7 +46,7 @@ describe('the ring of a node', () => {
 
   it('has room on the disk for the largest cluster', () => {
     const nodes = Array.from({ length: 256 }, (_, index) => `${index}`.padStart(64, 'n'));
-    const bytes = ringFormat.encode({ ...noKeptRing, ring: ringOf(...nodes) });
+    const bytes = ringFormat.encode({ ...noStoredRing, ring: ringOf(...nodes) });
     assert.ok(bytes.length < ringFormat.slotBytes, `${bytes.length} bytes`);
     assert.equal(ringFormat.decode(bytes)?.state.ring?.nodes.length, 256);
   });

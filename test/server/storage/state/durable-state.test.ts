@@ -2,8 +2,14 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { QuorateError } from '../../../../src/base/quorate-error.ts';
 import { DurableState } from '../../../../src/server/storage/state/durable-state.ts';
-import { initialNodeState, type NodeState } from '../../../../src/server/storage/state/node-state.ts';
-import { MemoryStateFile, type StateFile } from '../../../../src/server/storage/state/state-file.ts';
+import {
+  initialNodeState,
+  type NodeState,
+} from '../../../../src/server/storage/state/node-state.ts';
+import {
+  MemoryStateFile,
+  type StateFile,
+} from '../../../../src/server/storage/state/state-file.ts';
 import { settlePromises } from '../../../support/simulated-time.ts';
 
 /** A file whose writes end when the test says so. */

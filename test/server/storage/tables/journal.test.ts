@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { beforeEach, describe, it } from 'node:test';
 import { encodeText } from '../../../../src/base/bytes.ts';
 import { Journal } from '../../../../src/server/storage/tables/journal.ts';
-import type { Change } from '../../../../src/server/storage/tables/tables.ts';
+import type { TableChange } from '../../../../src/server/storage/tables/tables.ts';
 import { PowerCutJournalFile } from '../../../support/power-cut-journal-file.ts';
 import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
 
@@ -21,7 +21,7 @@ describe('a journal', () => {
   const found = (oldest = 0) =>
     open(oldest)?.changes.map(({ key, value }) => [Buffer.from(key).toString(), value?.length]);
 
-  async function append(journal: Journal | undefined, ...changes: readonly Change[]) {
+  async function append(journal: Journal | undefined, ...changes: readonly TableChange[]) {
     assert(journal !== undefined);
     await time.settle(journal.append(changes));
   }
@@ -101,7 +101,7 @@ describe('a journal', () => {
 
 const pageBytes = 4_096;
 
-function change(key: string, length: number | undefined): Change {
+function change(key: string, length: number | undefined): TableChange {
   const value = length === undefined ? undefined : new Uint8Array(length).fill(7);
   return { table: 'data', key: encodeText(key), value };
 }

@@ -6,7 +6,10 @@ import { encodeText } from '../../../../src/base/bytes.ts';
 import { SystemClock } from '../../../../src/runtime/system-clock.ts';
 import { DiskJournalFile } from '../../../../src/server/storage/tables/disk-journal-file.ts';
 import { Journal, type JournalFile } from '../../../../src/server/storage/tables/journal.ts';
-import { JournaledTables, movedFrame } from '../../../../src/server/storage/tables/journaled-tables.ts';
+import {
+  checkpointedFrame,
+  JournaledTables,
+} from '../../../../src/server/storage/tables/journaled-tables.ts';
 import { LmdbTables } from '../../../../src/server/storage/tables/lmdb-tables.ts';
 import { MemoryTables } from '../../../../src/server/storage/tables/memory-tables.ts';
 import type { Tables } from '../../../../src/server/storage/tables/tables.ts';
@@ -23,7 +26,7 @@ let opened = 0;
 const owner = new Uint8Array(16).fill(7);
 
 function open(clock: SystemClock | SimulatedHost, file: JournalFile, base: Tables) {
-  const journal = Journal.open(file, owner, movedFrame(base));
+  const journal = Journal.open(file, owner, checkpointedFrame(base));
   assert(journal !== undefined, 'the journal can be read');
   return new JournaledTables({ clock }, base, journal);
 }

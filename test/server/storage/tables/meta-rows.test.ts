@@ -1,6 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { findCorruptRow, readMeta, upgradeRow } from '../../../../src/server/storage/tables/meta-rows.ts';
+import {
+  findCorruptRow,
+  readMeta,
+  upgradeRow,
+} from '../../../../src/server/storage/tables/meta-rows.ts';
 import type { Entry } from '../../../../src/server/storage/tables/tables.ts';
 
 const row = (key: string, value: string) => ({ key: Buffer.from(key), value: Buffer.from(value) });

@@ -2,9 +2,9 @@ import type { IncomingMessage } from 'node:http';
 import { timeoutMsMax } from '../../../../base/limits.ts';
 import { QuorateError } from '../../../../base/quorate-error.ts';
 import type { Clock } from '../../../../runtime/clock.ts';
-import type { Inbox } from '../../request/inbox.ts';
-import { errorAnswer, refusal } from './errors.ts';
-import type { HttpAnswer } from './route.ts';
+import type { RequestQuota } from '../../request/request-quota.ts';
+import { errorResponse, refusal } from './errors.ts';
+import type { HttpResponse } from './route.ts';
 
 /**
  * How long the rest of a refused body is read and thrown away: a client that is cut off while it still
@@ -15,11 +15,11 @@ const lingerMs = 5_000;
 /** Reads the bodies of requests, each up to a limit. */
 export class Bodies {
   readonly #clock: Clock;
-  readonly #inbox: Inbox;
+  readonly #requestQuota: RequestQuota;
 
-  constructor(clock: Clock, inbox: Inbox) {
+  constructor(clock: Clock, requestQuota: RequestQuota) {
     this.#clock = clock;
-    this.#inbox = inbox;
+    this.#requestQuota = requestQuota;
   }
 
   /**
@@ -32,7 +32,7 @@ export class Bodies {
     request: IncomingMessage,
     bytesMax: number,
     goOn: () => void,
-  ): Promise<Buffer | HttpAnswer | undefined> {
+  ): Promise<Buffer | HttpResponse | undefined> {
     if (Number(request.headers['content-length'] ?? 0) > bytesMax) {
       return Promise.resolve(this.#refuse(request, tooLong(bytesMax)));
     }
@@ -40,12 +40,12 @@ export class Bodies {
     return new Promise((resolve) => {
       const chunks: Buffer[] = [];
       let isOver = false;
-      const end = (outcome: Buffer | HttpAnswer | undefined) => {
+      const end = (outcome: Buffer | HttpResponse | undefined) => {
         if (isOver) return;
         isOver = true;
         // The request refers to them until its connection is free again.
         chunks.length = 0;
-        this.#inbox.close(upload);
+        this.#requestQuota.close(upload);
         timer.cancel();
         resolve(outcome);
       };
@@ -54,7 +54,7 @@ export class Bodies {
       request.on('data', (chunk: Buffer) => {
         if (isOver) return;
         chunks.push(chunk);
-        this.#inbox.add(upload, chunk.length);
+        this.#requestQuota.add(upload, chunk.length);
         if (upload.bytes > bytesMax) end(this.#refuse(request, tooLong(bytesMax)));
       });
       request.on('end', () => end(Buffer.concat(chunks)));
@@ -62,7 +62,7 @@ export class Bodies {
     });
   }
 
-  #refuse(request: IncomingMessage, answer: HttpAnswer): HttpAnswer {
+  #refuse(request: IncomingMessage, answer: HttpResponse): HttpResponse {
     const cut = this.#clock.schedule(lingerMs, () => request.destroy());
     request.on('close', () => cut.cancel());
     request.resume();
@@ -70,15 +70,17 @@ export class Bodies {
   }
 }
 
-function tooLong(bytesMax: number): HttpAnswer {
+function tooLong(bytesMax: number): HttpResponse {
   return refusal(413, 'INVALID_VALUE', `the body may have ${bytesMax} bytes at most`);
 }
 
-function tooSlow(): HttpAnswer {
+function tooSlow(): HttpResponse {
   const message = `the body was not here after ${timeoutMsMax / 1_000} s`;
   return refusal(408, 'INVALID_ARGUMENT', message);
 }
 
-function tooMany(): HttpAnswer {
-  return errorAnswer(QuorateError.overloaded({}, 'Too many bodies are on their way to this node'));
+function tooMany(): HttpResponse {
+  return errorResponse(
+    QuorateError.overloaded({}, 'Too many bodies are on their way to this node'),
+  );
 }

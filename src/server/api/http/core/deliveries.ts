@@ -1,19 +1,19 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { Delivery, type Outbox } from '../../request/outbox.ts';
 import { peerOf } from '../../request/peer-of.ts';
+import { Delivery, type ResponseQuota } from '../../request/response-quota.ts';
 
 /** What waits to be sent over plain HTTP, until it is taken or its connection ends. */
 export class Deliveries {
-  readonly #outbox: Outbox;
+  readonly #responseQuota: ResponseQuota;
   /**
    * Node says nothing of answers that were still behind others when their connection ended: only the
    * connection does.
    */
   readonly #open = new WeakMap<Socket, Set<Delivery>>();
 
-  constructor(outbox: Outbox) {
-    this.#outbox = outbox;
+  constructor(responseQuota: ResponseQuota) {
+    this.#responseQuota = responseQuota;
   }
 
   open({ socket }: IncomingMessage, response: ServerResponse): Delivery {
@@ -23,7 +23,7 @@ export class Deliveries {
     all.add(delivery);
     response.on('close', () => {
       all.delete(delivery);
-      this.#outbox.close(delivery);
+      this.#responseQuota.close(delivery);
     });
     return delivery;
   }
@@ -32,7 +32,7 @@ export class Deliveries {
     const all = new Set<Delivery>();
     this.#open.set(socket, all);
     socket.on('close', () => {
-      for (const delivery of all) this.#outbox.close(delivery);
+      for (const delivery of all) this.#responseQuota.close(delivery);
     });
     return all;
   }

@@ -1,18 +1,18 @@
 import type { QuorateError } from '../../../../base/quorate-error.ts';
 import { errorToConnect } from './connect-error.ts';
-import { type HttpAnswer, jsonAnswer } from './route.ts';
+import { type HttpResponse, jsonResponse } from './route.ts';
 
 /** Errors as answers: JSON with `code`, `reason`, `message` and `mayHaveApplied`. */
 
 /** The answer for an error of the engine. */
-export function errorAnswer(error: QuorateError): HttpAnswer {
+export function errorResponse(error: QuorateError): HttpResponse {
   const { status, body } = errorToConnect(error);
   const { code, message } = body;
   return errorJson(plainStatus(error, status), error.code, { code, message }, error);
 }
 
 /** The same for clients of the Connect protocol, which also read the details. */
-export function connectErrorAnswer(error: QuorateError): HttpAnswer {
+export function connectErrorResponse(error: QuorateError): HttpResponse {
   const { status, body } = errorToConnect(error);
   return errorJson(status, error.code, body, error);
 }
@@ -27,8 +27,11 @@ export function refusal(
   status: keyof typeof codes,
   reason: string,
   message: string,
-  { headers, ...more }: { readonly headers?: HttpAnswer['headers'] } & Record<string, unknown> = {},
-): HttpAnswer {
+  {
+    headers,
+    ...more
+  }: { readonly headers?: HttpResponse['headers'] } & Record<string, unknown> = {},
+): HttpResponse {
   const body = { code: codes[status], message, ...more };
   const answer = errorJson(status, reason, body, { mayHaveApplied: false });
   return { ...answer, headers: { ...answer.headers, ...headers } };
@@ -57,9 +60,9 @@ function errorJson(
   reason: string,
   { code, message, ...rest }: { readonly code: string; readonly message: string },
   { mayHaveApplied }: { readonly mayHaveApplied: boolean },
-): HttpAnswer {
+): HttpResponse {
   // Indented, since people read it in terminals.
-  const answer = jsonAnswer(status, { code, reason, message, mayHaveApplied, ...rest }, 2);
+  const answer = jsonResponse(status, { code, reason, message, mayHaveApplied, ...rest }, 2);
   if (status === 401) {
     // A browser then asks for name and secret by itself, and keeps them.
     return {

@@ -5,20 +5,20 @@ import { QuorateError } from '../../../../base/quorate-error.ts';
 import type { CallContext } from '../../../../model/request.ts';
 import type { Clock } from '../../../../runtime/clock.ts';
 import type { Logger } from '../../../../runtime/logger.ts';
-import type { Guard } from '../../auth/guard.ts';
+import type { Authorizer } from '../../auth/authorizer.ts';
 import { answerWithinMs, narrowed } from '../../request/call-context.ts';
-import type { Inbox } from '../../request/inbox.ts';
-import type { Outbox } from '../../request/outbox.ts';
 import { peerOf } from '../../request/peer-of.ts';
+import type { RequestQuota } from '../../request/request-quota.ts';
+import type { ResponseQuota } from '../../request/response-quota.ts';
 import { Bodies } from './bodies.ts';
 import { Deliveries } from './deliveries.ts';
-import { errorAnswer, refusal } from './errors.ts';
+import { errorResponse, refusal } from './errors.ts';
 import type { KnownHosts } from './known-hosts.ts';
 import { parseQuery } from './query.ts';
 import { RequestLine } from './request-line.ts';
-import type { HttpAnswer, PostType, Route } from './route.ts';
+import type { HttpResponse, PostType, Route } from './route.ts';
 import { RouteTable } from './route-table.ts';
-import { sendAnswer } from './send-answer.ts';
+import { sendResponse } from './send-response.ts';
 
 /**
  * Answers plain HTTP, whatever version it came in: finds the route, keeps foreign web pages out, reads
@@ -34,19 +34,19 @@ export interface HttpComponents {
   readonly transportClock: Clock;
   readonly logger: Logger;
   readonly hosts: KnownHosts;
-  readonly guard: Pick<Guard, 'requireUser'>;
+  readonly guard: Pick<Authorizer, 'requireUser'>;
   readonly routes: readonly Route[];
-  readonly inbox: Inbox;
-  readonly outbox: Outbox;
+  readonly requestQuota: RequestQuota;
+  readonly responseQuota: ResponseQuota;
 }
 
 /** The front calls it with each request that is not gRPC, and with those that expect `100-continue`. */
 export type HttpHandler = (request: IncomingMessage, response: ServerResponse) => void;
 
 export function httpHandler(components: HttpComponents): HttpHandler {
-  const { logger, hosts, guard, outbox, transportClock: clock } = components;
-  const bodies = new Bodies(components.transportClock, components.inbox);
-  const deliveries = new Deliveries(outbox);
+  const { logger, hosts, guard, responseQuota, transportClock: clock } = components;
+  const bodies = new Bodies(components.transportClock, components.requestQuota);
+  const deliveries = new Deliveries(responseQuota);
   const table = new RouteTable(components.routes);
   const lines = new WeakMap<Socket, RequestLine>();
   return (request, response) => {
@@ -58,9 +58,9 @@ export function httpHandler(components: HttpComponents): HttpHandler {
     lines.set(socket, line);
     line
       .enter(response)
-      .then(() => answer({ clock, hosts, guard, bodies, table, outbox }, request, response))
-      .catch((thrown: unknown) => errorAnswer(narrowed(thrown, logger)))
-      .then((ready) => ready && sendAnswer(request, response, ready, outbox, delivery))
+      .then(() => answer({ clock, hosts, guard, bodies, table, responseQuota }, request, response))
+      .catch((thrown: unknown) => errorResponse(narrowed(thrown, logger)))
+      .then((ready) => ready && sendResponse(request, response, ready, responseQuota, delivery))
       .catch((thrown: unknown) => {
         narrowed(thrown, logger);
         response.destroy();
@@ -74,15 +74,15 @@ interface Parts {
   readonly guard: HttpComponents['guard'];
   readonly bodies: Bodies;
   readonly table: RouteTable;
-  readonly outbox: Outbox;
+  readonly responseQuota: ResponseQuota;
 }
 
 /** @returns the answer; `undefined` if nobody waits for one. */
 async function answer(
-  { clock, hosts, guard, bodies, table, outbox }: Parts,
+  { clock, hosts, guard, bodies, table, responseQuota }: Parts,
   request: IncomingMessage,
   response: ServerResponse,
-): Promise<HttpAnswer | undefined> {
+): Promise<HttpResponse | undefined> {
   const { method = '', headers } = request;
   const { host, path, search } = targetOf(request);
   const routes = table.find(path);
@@ -103,7 +103,7 @@ async function answer(
   if (wrongBody !== undefined) return wrongBody;
   const query = parseQuery(search, route.parameters);
   const timeoutMs = timeoutIn(headers['connect-timeout-ms']);
-  let body: Buffer | HttpAnswer | undefined = Buffer.alloc(0);
+  let body: Buffer | HttpResponse | undefined = Buffer.alloc(0);
   if (route.bodyBytesMax !== undefined) {
     const goOn = () => {
       if (headers.expect !== undefined) response.writeContinue();
@@ -118,7 +118,7 @@ async function answer(
   };
   const rest = path.slice(route.path.indexOf('{') >>> 0);
   // Whoever asks whether the node is alive must not take a crowd for its death.
-  if (route.isForAnyHost !== true) outbox.requireRoom();
+  if (route.isForAnyHost !== true) responseQuota.requireCapacity();
   const onDeadline = (callback: () => void): void => {
     if (timeoutMs === undefined) return;
     const timer = clock.schedule(Math.min(timeoutMs, timerMsMax), callback);
@@ -136,7 +136,7 @@ async function answer(
     onDeadline,
   };
   const ready = await route.handle(asked);
-  if (ready.body instanceof Uint8Array) outbox.requireRoomFor(ready.body.length);
+  if (ready.body instanceof Uint8Array) responseQuota.requireCapacityFor(ready.body.length);
   return ready;
 }
 
@@ -174,7 +174,7 @@ function checkBody(
   { method, accepts = json }: Route,
   mediaType: string,
   encoding = 'identity',
-): HttpAnswer | undefined {
+): HttpResponse | undefined {
   if (!/^(identity)?$/i.test(encoding)) {
     const message = `the body is compressed (${encoding}): send it as it is`;
     const headers = { 'accept-encoding': 'identity' };
@@ -188,7 +188,7 @@ function checkBody(
   });
 }
 
-function foreignHost(host: string | undefined): HttpAnswer {
+function foreignHost(host: string | undefined): HttpResponse {
   const message = `this node does not know the name "${host}" as its own: use its address, or start the nodes with --allowed-hosts ${host?.replace(/:\d*$/, '')}`;
   return refusal(403, 'PERMISSION_DENIED', message);
 }
@@ -199,7 +199,7 @@ function noRoute(
   path: string,
   method: string,
   routes: readonly Route[],
-): HttpAnswer {
+): HttpResponse {
   if (routes.length === 0) {
     const message = `there is nothing at ${path}; see paths for what there is`;
     const more = { code: 'unimplemented', paths: table.lines };

@@ -7,9 +7,9 @@ import {
   parseConsistencyLevel,
 } from '../../../../model/consistency-level.ts';
 import { parseDuration } from '../../../../model/duration.ts';
+import { checkKeyLength } from '../../../../wire/key-proto.ts';
+import { wholeTtl } from '../../../../wire/ttl-proto.ts';
 import { parseKey } from '../../../config/key-spelling.ts';
-import { checkKeyLength } from '../../../../wire/key-form.ts';
-import { wholeTtl } from '../../../../wire/ttl-form.ts';
 
 /** What stands behind the `?` of a path, by name. */
 export type Query = ReadonlyMap<string, string>;

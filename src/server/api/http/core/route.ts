@@ -29,7 +29,7 @@ export interface Route {
   readonly isForAnyHost?: boolean;
   /** Whether to answer those who do not say who they are: for what anybody may know. */
   readonly isPublic?: boolean;
-  readonly handle: (request: HttpRequest) => Promise<HttpAnswer> | HttpAnswer;
+  readonly handle: (request: HttpRequest) => Promise<HttpResponse> | HttpResponse;
 }
 
 /** No browser sends these to a foreign address without asking first. */
@@ -58,7 +58,7 @@ export interface HttpRequest {
   readonly onDeadline: (callback: () => void) => void;
 }
 
-export interface HttpAnswer {
+export interface HttpResponse {
   readonly status: number;
   readonly headers?: Readonly<Record<string, string>>;
   /** A stream is read no faster than the client takes it, and ended when the client goes away. */
@@ -66,7 +66,7 @@ export interface HttpAnswer {
 }
 
 /** An answer in JSON. It ends with a newline, for terminals. */
-export function jsonAnswer(status: number, json: unknown, indent?: number): HttpAnswer {
+export function jsonResponse(status: number, json: unknown, indent?: number): HttpResponse {
   const headers = { 'content-type': 'application/json' };
   return { status, headers, body: `${JSON.stringify(json, undefined, indent)}\n` };
 }

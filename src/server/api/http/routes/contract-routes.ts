@@ -1,13 +1,13 @@
 import { requestBytesMax } from '../../../../base/limits.ts';
 import { QuorateError } from '../../../../base/quorate-error.ts';
 import type { Logger } from '../../../../runtime/logger.ts';
-import { errorToConnect } from '../core/connect-error.ts';
 import { narrowed } from '../../request/call-context.ts';
 import type { Handlers } from '../../request/engine.ts';
-import { type ContractMethod, contractMethods } from './contract-method.ts';
 import { endOfStream, envelope, messageIn } from '../../request/envelopes.ts';
-import { connectErrorAnswer, refusal } from '../core/errors.ts';
-import type { HttpAnswer, HttpRequest, PostType, Route } from '../core/route.ts';
+import { errorToConnect } from '../core/connect-error.ts';
+import { connectErrorResponse, refusal } from '../core/errors.ts';
+import type { HttpRequest, HttpResponse, PostType, Route } from '../core/route.ts';
+import { type ContractMethod, contractMethods } from './contract-method.ts';
 
 interface ContractComponents {
   readonly handlers: Handlers;
@@ -41,7 +41,7 @@ export function contractRoutes(components: ContractComponents): readonly Route[]
   }));
 }
 
-function noMethod(path: string, methods: ReadonlyMap<string, ContractMethod>): HttpAnswer {
+function noMethod(path: string, methods: ReadonlyMap<string, ContractMethod>): HttpResponse {
   const message = `there is no method ${path} that takes one request; see paths for what there is`;
   const more = { code: 'unimplemented', paths: [...methods.keys()] };
   return refusal(404, 'UNIMPLEMENTED', message, more);
@@ -52,7 +52,7 @@ async function answerMethod(
   method: ContractMethod,
   request: HttpRequest,
   logger: Logger,
-): Promise<HttpAnswer> {
+): Promise<HttpResponse> {
   const { mediaType, headers, body, context } = request;
   const types = method.isStream ? streamTypes : plainTypes;
   if (!types.includes(mediaType as PostType)) {
@@ -72,7 +72,7 @@ async function answerMethod(
     const answer = await method.handle(method.decode(body, isJson), context);
     return { status: 200, headers: contentType, body: method.encode(answer, isJson) };
   } catch (thrown: unknown) {
-    return connectErrorAnswer(narrowed(thrown, logger));
+    return connectErrorResponse(narrowed(thrown, logger));
   }
 }
 

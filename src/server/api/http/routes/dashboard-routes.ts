@@ -1,8 +1,8 @@
 import type { CallContext } from '../../../../model/request.ts';
-import { clusterAnswer } from '../../../../wire/cluster-form.ts';
-import type { EngineService } from '../../request/engine.ts';
-import { jsonAnswer, type Route } from '../core/route.ts';
+import { clusterAnswer } from '../../../../wire/cluster-proto.ts';
 import type { ActivityHistory } from '../../metrics/activity-history.ts';
+import type { EngineService } from '../../request/engine.ts';
+import { jsonResponse, type Route } from '../core/route.ts';
 import { dashboardState } from './dashboard-state.ts';
 import { assetFile, pageFile } from './page-files.ts';
 
@@ -37,7 +37,10 @@ export function dashboardRoutes({ engine, activity }: DashboardComponents): read
       parameters: ['after'],
       answers: { 200: 'The cluster, and the seconds that began after a time in milliseconds.' },
       handle: async ({ query, context, user }) =>
-        jsonAnswer(200, { ...(await stateAfter(Number(query.get('after') ?? 0), context)), user }),
+        jsonResponse(200, {
+          ...(await stateAfter(Number(query.get('after') ?? 0), context)),
+          user,
+        }),
     },
     {
       method: 'GET',

@@ -1,10 +1,10 @@
-import { changeObstacle, changeSentence } from '../../../status/change-sentence.ts';
-import type { Headline } from '../../../status/cluster-sight.ts';
-import { headlineOf, type QuorumReach, quorumReach } from '../../../status/headline.ts';
-import { failureLines } from '../../../status/request-failures.ts';
 import { type ZoneTolerance, zoneTolerance } from '../../../../model/zone-tolerance.ts';
-import type { ClusterAnswer } from '../../../../wire/cluster-form.ts';
-import { roundMs } from '../../../../wire/explanation-form.ts';
+import type { ClusterAnswer } from '../../../../wire/cluster-proto.ts';
+import { roundMs } from '../../../../wire/explanation-proto.ts';
+import { changeObstacle, changeSummary } from '../../../status/change-summary.ts';
+import type { Headline } from '../../../status/cluster-sight.ts';
+import { headlineOf, type QuorumReach, quorumReach } from '../../../status/health-summary.ts';
+import { failureLines } from '../../../status/request-failures.ts';
 
 /** What the page asks for once a second. The page is compiled against these types too. */
 export interface DashboardState extends ClusterAnswer {
@@ -65,7 +65,7 @@ function changeState(change: ClusterAnswer['ringChange']): ChangeState | undefin
   if (change === undefined) return undefined;
   const { tokensLeft, tokensTotal } = change;
   return {
-    sentence: changeSentence(change),
+    sentence: changeSummary(change),
     obstacle: changeObstacle(change),
     done: tokensTotal === 0 ? undefined : 1 - tokensLeft / tokensTotal,
   };

@@ -3,12 +3,12 @@ import { QuorateError } from '../../../../base/quorate-error.ts';
 import { defaultConsistencyLevel } from '../../../../model/consistency-level.ts';
 import type { ReadResult } from '../../../../model/request.ts';
 import type { Value } from '../../../../model/versioned-value.ts';
-import { type KeySpelling, keyFromWire, spellingToWire } from '../../../../wire/key-form.ts';
-import { plainFromWire, valueFromWire, valueToWire } from '../../../../wire/value-form.ts';
+import { keyFromWire, spellingToWire, type WireKeySpelling } from '../../../../wire/key-proto.ts';
+import { plainFromWire, valueFromWire, valueToWire } from '../../../../wire/value-proto.ts';
 import { refusal } from '../core/errors.ts';
 import { parseJsonBody } from '../core/json-body.ts';
+import { type HttpResponse, jsonResponse, type Route } from '../core/route.ts';
 import type { KeyHandlers } from './key-routes.ts';
-import { type HttpAnswer, jsonAnswer, type Route } from '../core/route.ts';
 
 /**
  * `/put`, `/get` and `/delete`: the endpoints of the hash-ring store that Quorate succeeds, so that its
@@ -28,7 +28,7 @@ export function hashRingRoutes(handlers: KeyHandlers): readonly Route[] {
         const { key, value } = parsePair(body);
         const put = { ...baseOf(key), value: storedValue(value) };
         await handlers.put({ kind: 'put', ...put }, context);
-        return jsonAnswer(200, { key, value });
+        return jsonResponse(200, { key, value });
       },
     },
     {
@@ -52,7 +52,7 @@ export function hashRingRoutes(handlers: KeyHandlers): readonly Route[] {
       handle: async ({ query, context }) => {
         const key = query.get('key') ?? '';
         await handlers.delete({ kind: 'delete', ...baseOf(key), value: undefined }, context);
-        return jsonAnswer(200, { key });
+        return jsonResponse(200, { key });
       },
     },
   ];
@@ -65,7 +65,7 @@ const pairSchema = {
   additionalProperties: false,
 };
 
-function baseOf(key: KeySpelling) {
+function baseOf(key: WireKeySpelling) {
   const bytes = keyFromWire(spellingToWire(key));
   return { key: bytes, level: defaultConsistencyLevel, isExplained: false };
 }
@@ -76,11 +76,11 @@ function storedValue(value: unknown): Value {
   );
 }
 
-function pairAnswer(key: string, value: Value | undefined): HttpAnswer {
+function pairAnswer(key: string, value: Value | undefined): HttpResponse {
   const plain = value && plainFromWire(valueToWire(value));
   if (plain === undefined) return refusal(404, 'NOT_FOUND', 'the key has no value');
-  if (plain.kind === 'text') return jsonAnswer(200, { key, value: plain.text });
-  if (plain.kind === 'json') return jsonAnswer(200, { key, value: plain.json });
+  if (plain.kind === 'text') return jsonResponse(200, { key, value: plain.text });
+  if (plain.kind === 'json') return jsonResponse(200, { key, value: plain.json });
   const message = `the value is bytes, which JSON does not have: GET /v1/keys/${encodeURIComponent(key)}`;
   return refusal(406, 'UNIMPLEMENTED', message);
 }

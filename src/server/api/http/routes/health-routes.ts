@@ -1,6 +1,6 @@
 import { QuorateError } from '../../../../base/quorate-error.ts';
 import type { EngineService } from '../../request/engine.ts';
-import { errorAnswer } from '../core/errors.ts';
+import { errorResponse } from '../core/errors.ts';
 import { levelIn } from '../core/query.ts';
 import type { Route } from '../core/route.ts';
 
@@ -31,7 +31,7 @@ export function healthRoutes(
         const error = engine.health.isReady
           ? level && engine.unavailability(level)
           : new QuorateError('NODE_NOT_READY');
-        return error === undefined ? isFine : { ...errorAnswer(error), status: 503 };
+        return error === undefined ? isFine : { ...errorResponse(error), status: 503 };
       },
     },
   ];

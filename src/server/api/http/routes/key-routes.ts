@@ -11,14 +11,14 @@ import type {
 import { formatVersion, type Version } from '../../../../model/version.ts';
 import type { Value, ValueKind } from '../../../../model/versioned-value.ts';
 import { formatTime } from '../../../../runtime/format-time.ts';
-import { checkLevel } from '../../../../wire/conditional-form.ts';
-import { keyFromPath } from '../../../../wire/key-form.ts';
-import { valueFromJsonText } from '../../../../wire/value-form.ts';
+import { checkLevel } from '../../../../wire/conditional-proto.ts';
+import { keyFromPath } from '../../../../wire/key-proto.ts';
+import { valueFromJsonText } from '../../../../wire/value-proto.ts';
 import type { Handlers } from '../../request/engine.ts';
-import { conditionsIn, etagOf, listsVersion } from './conditions.ts';
 import { refusal } from '../core/errors.ts';
 import { keyIn, levelIn, ttlIn } from '../core/query.ts';
-import type { HttpAnswer, HttpRequest, Route } from '../core/route.ts';
+import type { HttpRequest, HttpResponse, Route } from '../core/route.ts';
+import { conditionsIn, etagOf, listsVersion } from './conditions.ts';
 
 /** What reads and writes single keys. */
 export type KeyHandlers = Pick<Handlers, 'get' | 'put' | 'delete'>;
@@ -73,7 +73,7 @@ async function write(
   kind: 'put' | 'delete',
   request: HttpRequest,
   written: Pick<WriteRequest, 'value' | 'ttlMs'>,
-): Promise<HttpAnswer> {
+): Promise<HttpResponse> {
   const base = baseOf(request);
   const conditions = conditionsIn(request);
   if (conditions === undefined) {
@@ -97,7 +97,7 @@ async function write(
   return refusal(412, unmet, 'If-Match contains no ETag that this store issued');
 }
 
-function conditionalAnswer({ kind }: Condition, result: ConditionalResult): HttpAnswer {
+function conditionalAnswer({ kind }: Condition, result: ConditionalResult): HttpResponse {
   if (result.isApplied) {
     const { version, value } = result.record;
     const isCreated = kind === 'absent' && value !== undefined;
@@ -108,7 +108,7 @@ function conditionalAnswer({ kind }: Condition, result: ConditionalResult): Http
   return versionMismatch(record.version);
 }
 
-function versionMismatch(version: Version): HttpAnswer {
+function versionMismatch(version: Version): HttpResponse {
   const headers = { etag: etagOf(version) };
   const message = `the key has a value of version ${formatVersion(version)}`;
   return refusal(412, unmet, message, { headers });
@@ -131,7 +131,7 @@ const contentTypes: Readonly<Record<ValueKind, string>> = {
   bytes: 'application/octet-stream',
 };
 
-function readAnswer(request: HttpRequest, { record, expireTimeMs }: ReadResult): HttpAnswer {
+function readAnswer(request: HttpRequest, { record, expireTimeMs }: ReadResult): HttpResponse {
   if (record?.value === undefined) return refusal(404, 'NOT_FOUND', 'the key has no value');
   const { kind, bytes } = record.value;
   const headers = {

@@ -1,5 +1,5 @@
-import type { Route } from '../core/route.ts';
 import type { Metrics } from '../../metrics/metrics.ts';
+import type { Route } from '../core/route.ts';
 
 /** `/metrics`: what Prometheus asks for every few seconds. */
 export function metricsRoute(metrics: Pick<Metrics, 'text'>): Route {

@@ -1,14 +1,14 @@
 import { consistencyLevels } from '../../../../model/consistency-level.ts';
 import { contractSchemas, type Schema, type SchemaMethod } from '../core/contract-schemas.ts';
+import { jsonResponse, type Route } from '../core/route.ts';
 import { detailsOf } from './openapi-details.ts';
-import { jsonAnswer, type Route } from '../core/route.ts';
 
 /**
  * `/openapi.json`: what there is, for programs that make clients, forms and tests. The methods of the
  * contract come from its descriptors, everything else from the table of routes.
  */
 export function openapiRoute(routes: readonly Route[]): Route {
-  let answer: ReturnType<typeof jsonAnswer> | undefined;
+  let answer: ReturnType<typeof jsonResponse> | undefined;
   return {
     method: 'GET',
     path: '/openapi.json',
@@ -16,7 +16,7 @@ export function openapiRoute(routes: readonly Route[]): Route {
     isPublic: true,
     answers: { 200: 'This document.' },
     handle: () => {
-      answer ??= jsonAnswer(200, openapiDocument(routes));
+      answer ??= jsonResponse(200, openapiDocument(routes));
       return answer;
     },
   };

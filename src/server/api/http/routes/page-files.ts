@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import type { IncomingHttpHeaders } from 'node:http';
 import { refusal } from '../core/errors.ts';
-import type { HttpAnswer } from '../core/route.ts';
+import type { HttpResponse } from '../core/route.ts';
 
 /**
  * The files of the page, as `scripts/build-page.js` has made them. They are read when they are asked
@@ -13,7 +13,7 @@ const typeOf: Readonly<Record<string, string>> = { js: 'text/javascript', css: '
 const assetPattern = /^[a-z]+-[A-Z0-9]{8}\.(js|css)$/;
 
 /** The page itself. Nothing in it may come from elsewhere, and no other page may show it in a frame. */
-export function pageFile(headers: IncomingHttpHeaders): Promise<HttpAnswer> {
+export function pageFile(headers: IncomingHttpHeaders): Promise<HttpResponse> {
   return fileAnswer('index.html', headers, {
     'content-type': 'text/html; charset=utf-8',
     'content-security-policy': `default-src 'self'; img-src 'self' data:; base-uri 'none'; frame-ancestors 'none'`,
@@ -23,7 +23,7 @@ export function pageFile(headers: IncomingHttpHeaders): Promise<HttpAnswer> {
 }
 
 /** What the page loads. */
-export async function assetFile(name: string, headers: IncomingHttpHeaders): Promise<HttpAnswer> {
+export async function assetFile(name: string, headers: IncomingHttpHeaders): Promise<HttpResponse> {
   const [, ending = ''] = assetPattern.exec(name) ?? [];
   if (ending === '') return missing(name);
   return fileAnswer(name, headers, {
@@ -37,7 +37,7 @@ async function fileAnswer(
   name: string,
   { 'accept-encoding': encodings = '' }: IncomingHttpHeaders,
   headers: Readonly<Record<string, string>>,
-): Promise<HttpAnswer> {
+): Promise<HttpResponse> {
   const isZipped = /\bgzip\b/.test(String(encodings));
   const encoding = isZipped ? { 'content-encoding': 'gzip' } : {};
   try {
@@ -48,6 +48,6 @@ async function fileAnswer(
   }
 }
 
-function missing(name: string): HttpAnswer {
+function missing(name: string): HttpResponse {
   return refusal(404, 'NOT_FOUND', `the dashboard has no file "${name}": load the page again`);
 }

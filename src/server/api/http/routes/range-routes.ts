@@ -1,9 +1,9 @@
 import { rangeBehind, rangeOfKey, rangeOfPrefix } from '../../../../model/key-range.ts';
-import { formatKey } from '../../../config/key-spelling.ts';
 import type { WatchQuery } from '../../../../model/range-request.ts';
+import { formatKey } from '../../../config/key-spelling.ts';
 import type { Handlers } from '../../request/engine.ts';
 import { keyIn, levelIn, type Query, switchIn, wholeIn } from '../core/query.ts';
-import { type HttpRequest, jsonAnswer, type Route } from '../core/route.ts';
+import { type HttpRequest, jsonResponse, type Route } from '../core/route.ts';
 import { type WatchEventComponents, watchEvents } from './watch-events.ts';
 
 const limitDefault = 100;
@@ -22,7 +22,7 @@ export function rangeRoutes(components: WatchEventComponents): readonly Route[] 
       summary: 'the keys under a prefix, in pages',
       parameters: ['prefix', 'limit', 'after', 'reverse', 'consistency'],
       answers: { 200: 'The `keys`, in order, and the path of the `next` page if there is one.' },
-      handle: async (request) => jsonAnswer(200, await pageOf(handlers, request), 2),
+      handle: async (request) => jsonResponse(200, await pageOf(handlers, request), 2),
     },
     {
       method: 'GET',

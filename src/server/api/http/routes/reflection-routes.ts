@@ -1,10 +1,10 @@
 import { EventEmitter } from 'node:events';
 import type { ServiceDefinition, UntypedServiceImplementation } from '@grpc/grpc-js';
 import type { Logger } from '../../../../runtime/logger.ts';
-import { errorToConnect } from '../core/connect-error.ts';
-import { narrowed } from '../../request/call-context.ts';
 import { reflectionService } from '../../grpc/reflection.ts';
+import { narrowed } from '../../request/call-context.ts';
 import { endOfStream, envelope, messagesIn } from '../../request/envelopes.ts';
+import { errorToConnect } from '../core/connect-error.ts';
 import type { Route } from '../core/route.ts';
 
 /** A question names a file or a symbol. */

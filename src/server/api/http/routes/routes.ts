@@ -1,17 +1,17 @@
 import type { Logger } from '../../../../runtime/logger.ts';
-import { dashboardRoutes } from './dashboard-routes.ts';
-import type { EngineService } from '../../request/engine.ts';
 import type { ActivityHistory } from '../../metrics/activity-history.ts';
 import type { Metrics } from '../../metrics/metrics.ts';
-import { metricsRoute } from './metrics-route.ts';
+import type { EngineService } from '../../request/engine.ts';
+import type { Route } from '../core/route.ts';
 import { contractRoutes } from './contract-routes.ts';
+import { dashboardRoutes } from './dashboard-routes.ts';
 import { hashRingRoutes } from './hash-ring-routes.ts';
 import { healthRoutes } from './health-routes.ts';
 import { keyRoutes } from './key-routes.ts';
+import { metricsRoute } from './metrics-route.ts';
 import { openapiRoute } from './openapi.ts';
 import { rangeRoutes } from './range-routes.ts';
 import { reflectionRoutes } from './reflection-routes.ts';
-import type { Route } from '../core/route.ts';
 
 interface RouteComponents {
   readonly engine: EngineService;

@@ -3,12 +3,12 @@
  * in `Last-Event-ID`. An id is never empty, because that would make the browser forget its position.
  */
 import { asBuffer } from '../../../../base/bytes.ts';
-import type { WatchNews, WatchQuery } from '../../../../model/range-request.ts';
+import type { WatchEvents, WatchQuery } from '../../../../model/range-request.ts';
 import type { Logger } from '../../../../runtime/logger.ts';
 import { narrowed } from '../../request/call-context.ts';
 import type { Handlers } from '../../request/engine.ts';
-import { contractMethods } from './contract-method.ts';
 import type { HttpRequest } from '../core/route.ts';
+import { contractMethods } from './contract-method.ts';
 
 export interface WatchEventComponents {
   readonly handlers: Handlers;
@@ -38,7 +38,7 @@ export function watchEvents(
     context,
   );
   let isResumable = position !== undefined;
-  const format = (response: WatchNews): string => {
+  const format = (response: WatchEvents): string => {
     isResumable = response.isCurrent || (isResumable && !response.isRestart);
     const id = (isResumable && asBuffer(response.position).toString('base64url')) || restartId;
     return `id: ${id}\ndata: ${method?.encode(response, true)}\n`;

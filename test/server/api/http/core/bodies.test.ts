@@ -4,7 +4,7 @@ import type { IncomingMessage } from 'node:http';
 import { PassThrough } from 'node:stream';
 import { describe, it } from 'node:test';
 import { Bodies } from '../../../../../src/server/api/http/core/bodies.ts';
-import { Inbox } from '../../../../../src/server/api/request/inbox.ts';
+import { RequestQuota } from '../../../../../src/server/api/request/request-quota.ts';
 import { SimulatedHost, SimulatedTime } from '../../../../support/simulated-time.ts';
 
 const mebibyte = 1024 * 1024;
@@ -17,7 +17,7 @@ function requestOf(headers = {}) {
 
 function setUp() {
   const time = new SimulatedTime();
-  const bodies = new Bodies(new SimulatedHost(time), new Inbox());
+  const bodies = new Bodies(new SimulatedHost(time), new RequestQuota());
   const read = (request: IncomingMessage) => bodies.read(request, mebibyte, () => undefined);
   return { time, read };
 }

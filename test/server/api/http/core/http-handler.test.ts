@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { after, afterEach, before, describe, it } from 'node:test';
 import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
-import { Delivery } from '../../../../../src/server/api/request/outbox.ts';
-import { outboxBytesMax } from '../../../../../src/base/limits.ts';
+import { responseQuotaBytesMax } from '../../../../../src/base/limits.ts';
 import { QuorateError } from '../../../../../src/base/quorate-error.ts';
+import { Delivery } from '../../../../../src/server/api/request/response-quota.ts';
 import { HttpDoor } from '../../../../support/http-door.ts';
 
 const door = new HttpDoor();
@@ -144,24 +144,24 @@ describe('an answer', () => {
     socket.on('error', () => undefined);
     await once(socket, 'readable');
     // The system takes some of them for a client that does not read.
-    while (door.outbox.bytes < large.length) await setImmediate();
+    while (door.responseQuota.bytes < large.length) await setImmediate();
     socket.destroy();
-    while (door.outbox.bytes > 0) await setImmediate();
+    while (door.responseQuota.bytes > 0) await setImmediate();
     assert.equal((await (await door.fetch(path)).arrayBuffer()).byteLength, large.length);
-    while (door.outbox.bytes > 0) await setImmediate();
+    while (door.responseQuota.bytes > 0) await setImmediate();
   });
 
   it('is refused if it is large and others have left no room for it', async () => {
     await door.fetch(path, { method: 'PUT', body: large });
     const others = new Delivery({ getPeer: () => '' });
-    door.outbox.add(others, outboxBytesMax - large.length);
+    door.responseQuota.add(others, responseQuotaBytesMax - large.length);
     const refused = await door.fetch(path);
     assert.equal(refused.status, 429);
     assert.ok(refused.headers.get('retry-after'));
     assert.match(await refused.text(), /clients have not read yet/);
-    door.outbox.add(others, large.length);
+    door.responseQuota.add(others, large.length);
     assert.equal((await door.fetch('/healthz')).status, 200);
-    door.outbox.close(others);
+    door.responseQuota.close(others);
   });
 });
 

@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
-import { contractRoutes } from '../../../../../src/server/api/http/routes/contract-routes.ts';
-import { envelope } from '../../../../../src/server/api/request/envelopes.ts';
-import { rangeRoutes } from '../../../../../src/server/api/http/routes/range-routes.ts';
 import { QuorateError } from '../../../../../src/base/quorate-error.ts';
+import { rangeOfPrefix } from '../../../../../src/model/key-range.ts';
+import type { WatchEvents } from '../../../../../src/model/range-request.ts';
+import { silentLogger } from '../../../../../src/runtime/logger.ts';
+import { contractRoutes } from '../../../../../src/server/api/http/routes/contract-routes.ts';
+import { rangeRoutes } from '../../../../../src/server/api/http/routes/range-routes.ts';
+import { envelope } from '../../../../../src/server/api/request/envelopes.ts';
+import { rangeHandlers } from '../../../../../src/server/handlers/range-handlers.ts';
 import { encodePosition } from '../../../../../src/server/watch/watch-position.ts';
 import type { Watches } from '../../../../../src/server/watch/watches.ts';
-import { rangeOfPrefix } from '../../../../../src/model/key-range.ts';
-import type { WatchNews } from '../../../../../src/model/range-request.ts';
-import { rangeHandlers } from '../../../../../src/server/handlers/range-handlers.ts';
-import { silentLogger } from '../../../../../src/runtime/logger.ts';
 import { HttpDoor } from '../../../../support/http-door.ts';
 
 const positionAt = (timeMs: number) =>
@@ -20,7 +20,7 @@ const record = {
   value: { kind: 'text', bytes: Buffer.alloc(900_000, 'x') },
 } as const;
 /** Needs three events. */
-const large: WatchNews = {
+const large: WatchEvents = {
   changes: ['a', 'b', 'c'].map((key) => ({
     key: Buffer.from(key),
     record,

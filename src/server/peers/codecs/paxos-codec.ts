@@ -1,0 +1,167 @@
+/**
+ * Vote and Promise of peer.proto: what requests and replies about conditional writes have beyond a key
+ * and a record.
+ */
+
+import type { BinaryWriter } from '@bufbuild/protobuf/wire';
+import {
+  Promise_Known,
+  Vote,
+  Vote_Requires,
+  type Version as WireVersion,
+} from '../../../../generated/quorate/internal/v1/peer.ts';
+import { isRequestId } from '../../../model/attempt.ts';
+import type { Condition } from '../../../model/condition.ts';
+import { type Version, versionWith } from '../../../model/version.ts';
+import type { VersionedValue } from '../../../model/versioned-value.ts';
+import { enumWords } from '../../../wire/enum-words.ts';
+import { bytes, varint } from '../../../wire/protobuf.ts';
+import type {
+  EarlierTry,
+  ReplicaReply,
+  TryKnowledge,
+  VoteRequest,
+} from '../../protocol/replica-messages.ts';
+import {
+  check,
+  endOf,
+  type PeerReader,
+  readRecord,
+  readVersionMessage,
+  writeRecord,
+  writeVersionMessage,
+} from './peer-record-codec.ts';
+
+type Ballot = Extract<VoteRequest, { readonly ballot: Version }>;
+type Prepare = Extract<VoteRequest, { readonly operation: 'prepare' }>;
+type Promised = Extract<ReplicaReply, { readonly outcome: 'prepared' | 'outvoted' }>;
+
+const requirements = enumWords(Vote_Requires);
+const knowledge = enumWords(Promise_Known);
+
+export function writeVote(writer: BinaryWriter, request: Ballot): void {
+  if (request.operation === 'prepare') {
+    const vote = { ...noVote, ...voteToWire(request), ballot: versionToWire(request.ballot) };
+    Vote.encode(vote, writer.fork()).join();
+  } else {
+    writeVersionMessage(writer.fork().uint32(bytes(1)), request.ballot);
+    if (request.isDecisive === true) writer.uint32(varint(10)).bool(true);
+    writer.join();
+  }
+}
+
+const noVote = Vote.decode(new Uint8Array());
+
+function voteToWire({ condition, judgedAtMs, isValueWanted, attempt }: Prepare): Partial<Vote> {
+  return {
+    requires: condition === undefined ? 0 : requirements.values[condition.kind],
+    version: condition?.kind === 'version' ? versionToWire(condition.version) : undefined,
+    olderThan: condition?.kind === 'older' ? condition.than : 0n,
+    judgedAtMs: BigInt(Math.floor(judgedAtMs ?? 0)),
+    wantsValue: isValueWanted,
+    ...(attempt !== undefined && {
+      attempted: versionToWire(attempt.version),
+      requestId: attempt.requestId,
+      attemptedAt: attempt.madeAt,
+    }),
+  };
+}
+
+function versionToWire({ clock, node, number = 0 }: Version): WireVersion {
+  return { clock, node, number: BigInt(number) };
+}
+
+function versionFromWire({ clock, node, number }: WireVersion): Version {
+  check(node !== '' && number <= Number.MAX_SAFE_INTEGER, 'a version that is none');
+  return versionWith(clock, node, Number(number));
+}
+
+/** What a vote says besides its operation and its key. */
+export type VoteParts = Pick<
+  Prepare,
+  'ballot' | 'condition' | 'judgedAtMs' | 'isValueWanted' | 'attempt'
+> & { readonly isDecisive: boolean | undefined };
+
+export function readVote(reader: PeerReader): VoteParts {
+  const vote = Vote.decode(reader, reader.uint32());
+  check(vote.ballot !== undefined, 'a vote without a ballot');
+  return {
+    ballot: versionFromWire(vote.ballot),
+    condition: conditionOf(vote),
+    judgedAtMs: vote.judgedAtMs === 0n ? undefined : Number(vote.judgedAtMs),
+    isValueWanted: vote.wantsValue,
+    isDecisive: vote.isDecisive || undefined,
+    attempt: vote.attempted && tryOf(vote, versionFromWire(vote.attempted)),
+  };
+}
+
+function tryOf({ requestId, attemptedAt }: Vote, version: Version): EarlierTry {
+  check(version.number !== undefined && isRequestId(requestId), 'an earlier try of no request');
+  return { version, requestId, madeAt: attemptedAt };
+}
+
+function conditionOf({ requires, version, olderThan }: Vote): Condition | undefined {
+  if (requires === 0) return undefined;
+  const kind = requirements.words[requires];
+  check(kind !== undefined, 'an unknown condition');
+  if (kind === 'older') return { kind, than: olderThan };
+  if (kind !== 'version') return { kind };
+  check(version !== undefined, 'a condition without its version');
+  return { kind, version: versionFromWire(version) };
+}
+
+export function writePromise(writer: BinaryWriter, reply: Promised): void {
+  writer.fork();
+  if (reply.outcome === 'outvoted') writeVersionMessage(writer.uint32(bytes(1)), reply.promised);
+  else {
+    const { isPromised, proposal, known, isWhole } = reply;
+    if (proposal !== undefined) {
+      writeRecord(writer.uint32(bytes(2)), proposal.record);
+      writeVersionMessage(writer.uint32(bytes(3)), proposal.ballot);
+    }
+    if (known !== undefined) writer.uint32(varint(4)).uint32(knowledge.values[known]);
+    if (!isWhole) writer.uint32(varint(5)).bool(true);
+    if (isPromised) writer.uint32(varint(6)).bool(true);
+  }
+  writer.join();
+}
+
+/** What a promise says, or the refusal to give one. */
+export interface PromiseParts {
+  readonly isPromised: boolean;
+  readonly promised: Version | undefined;
+  readonly proposal: { readonly ballot: Version; readonly record: VersionedValue } | undefined;
+  readonly known: TryKnowledge | undefined;
+  readonly isWhole: boolean;
+}
+
+export const noPromise: PromiseParts = {
+  isPromised: false,
+  promised: undefined,
+  proposal: undefined,
+  known: undefined,
+  isWhole: true,
+};
+
+export function readPromise(reader: PeerReader): PromiseParts {
+  const end = endOf(reader);
+  let promised: Version | undefined;
+  let record: VersionedValue | undefined;
+  let ballot: Version | undefined;
+  let known: TryKnowledge | undefined;
+  let isWhole = true;
+  let isPromised = false;
+  while (reader.pos < end) {
+    const tag = reader.uint32();
+    if (tag === bytes(1)) promised = readVersionMessage(reader);
+    else if (tag === bytes(2)) record = readRecord(reader);
+    else if (tag === bytes(3)) ballot = readVersionMessage(reader);
+    else if (tag === varint(4)) known = knowledge.words[reader.uint32()];
+    else if (tag === varint(5)) isWhole = !reader.bool();
+    else if (tag === varint(6)) isPromised = reader.bool();
+    else reader.skip(tag & 7, tag >>> 3);
+  }
+  check((record === undefined) === (ballot === undefined), 'a proposal without its ballot');
+  const proposal = record && ballot && { ballot, record };
+  return { isPromised, promised, proposal, known, isWhole };
+}

@@ -1,0 +1,251 @@
+import { requiredAcks } from '../../model/consistency-level.ts';
+import { tokenCount } from '../../model/partitioner.ts';
+import type { HeldRange } from '../../model/ring.ts';
+import { zoneTolerance } from '../../model/zone-tolerance.ts';
+import { clockApartMsMax } from '../protocol/clock-monitor.ts';
+import type { ClusterSight, Headline, NodeSight } from './cluster-sight.ts';
+import { failureHeadline } from './request-failures.ts';
+
+/** Finds the sentence for what a node sees. */
+export function headlineOf(sight: ClusterSight): Headline {
+  return (
+    ownStart(sight) ??
+    outage(sight) ??
+    wrongClock(sight) ??
+    failureHeadline(sight) ??
+    absence(sight) ??
+    healing(sight) ??
+    allWell(sight)
+  );
+}
+
+/** This node serves nobody: what it sees of the others matters less. */
+function ownStart({ node, status, nodes }: ClusterSight): Headline | undefined {
+  if (status === 'ready') return undefined;
+  if (status === 'draining') {
+    return { tone: 'warning', state: `${node} is stopping`, effect: 'it takes no new requests' };
+  }
+  const missing = nodes.filter(({ name, liveness }) => name !== node && liveness !== 'up');
+  const state = `${node} is starting`;
+  if (missing.length === 0)
+    return { tone: 'healing', state, effect: 'it takes requests in a moment' };
+  return { tone: 'warning', state, effect: `it has not met ${list(missing)} yet` };
+}
+
+/** Some keys have too few replicas for QUORUM. */
+function outage(sight: ClusterSight): Headline | undefined {
+  const lost = { reads: 0, writes: 0 };
+  const areas: { readonly first: number; last: number }[] = [];
+  for (const range of sight.tokenRanges) {
+    const { first, last } = range;
+    const reach = quorumReach(range, sight.nodes);
+    if (reach === 'all') continue;
+    const tokens = last - first + 1;
+    lost.writes += tokens;
+    if (reach === 'none') lost.reads += tokens;
+    const area = areas.at(-1);
+    if (area?.last === first - 1) area.last = last;
+    else areas.push({ first, last });
+  }
+  if (lost.writes === 0) return undefined;
+  // On a byte-ordered ring a quarter of the tokens may have nearly all keys.
+  const keys =
+    sight.partitioner === 'hash' || lost.writes === tokenCount
+      ? portionOfKeys(lost.writes / tokenCount)
+      : `the keys of tokens ${areas.map(({ first, last }) => `${first}–${last}`).join(' and ')}`;
+  const what = lost.reads === lost.writes ? 'reads or writes' : 'writes';
+  const effect = `${keys} take no ${what} at QUORUM`;
+  return { tone: 'bad', state: causes(sight), effect, advice: remedy(sight) };
+}
+
+/** Which calls at QUORUM enough replicas can take: reads and writes, reads alone, or none. */
+export type QuorumReach = 'all' | 'reads' | 'none';
+
+/** The requests that a token range can serve. */
+export function quorumReach(range: HeldRange, nodes: readonly NodeSight[]): QuorumReach {
+  const { readers, writers } = sparesOfRange(range, nodes);
+  // Such a write begins with a question to a quorum, so what cannot be read cannot be written.
+  if (readers < 0) return 'none';
+  return writers < 0 ? 'reads' : 'all';
+}
+
+/** A joint range needs a quorum of both its old and its new replicas. */
+function sparesOfRange({ preferenceList, next }: HeldRange, nodes: readonly NodeSight[]) {
+  const old = sparesOf(preferenceList, nodes);
+  const { readers, writers } = next.length === 0 ? old : sparesOf(next, nodes);
+  return { readers: Math.min(old.readers, readers), writers: Math.min(old.writers, writers) };
+}
+
+/** How many more of some nodes can be read, and written, than QUORUM needs. */
+function sparesOf(holders: readonly string[], nodes: readonly NodeSight[]) {
+  const up = nodes.filter(({ name, liveness }) => holders.includes(name) && liveness === 'up');
+  const required = requiredAcks('QUORUM', holders.length);
+  return {
+    readers: up.filter(({ servesReads }) => servesReads).length - required,
+    writers: up.filter(({ takesWrites }) => takesWrites).length - required,
+  };
+}
+
+function portionOfKeys(fraction: number): string {
+  if (fraction === 1) return 'all keys';
+  const isClose = ([value]: readonly [number, string]) => Math.abs(value - fraction) < 0.005;
+  const name = portions.find(isClose)?.[1] ?? `${Math.max(1, Math.round(fraction * 100))} %`;
+  return `${name} of the keys`;
+}
+
+const portions: readonly (readonly [number, string])[] = [
+  [1 / 5, 'a fifth'],
+  [1 / 4, 'a quarter'],
+  [1 / 3, 'a third'],
+  [1 / 2, 'half'],
+  [2 / 3, 'two thirds'],
+  [3 / 4, 'three quarters'],
+];
+
+/** The nodes that do not answer. One that was just added holds nothing, and may have yet to come. */
+function absentNodes({ node, nodes, tokenRanges }: ClusterSight): readonly NodeSight[] {
+  const holds = (name: string) =>
+    tokenRanges.some(({ preferenceList, next }) => [...preferenceList, ...next].includes(name));
+  return nodes.filter(
+    ({ name, liveness }) =>
+      name !== node && (liveness === 'down' || (liveness === 'unknown' && holds(name))),
+  );
+}
+
+/** A node that hears nobody is more likely to be cut off than the only one left. */
+function isAlone({ node, nodes }: ClusterSight): boolean {
+  const others = nodes.filter(({ name }) => name !== node);
+  return others.length > 1 && others.every(({ liveness }) => liveness !== 'up');
+}
+
+/** All that keeps nodes from doing their part, as one clause. */
+function causes(sight: ClusterSight): string {
+  const { node, nodes } = sight;
+  const down = absentNodes(sight);
+  if (isAlone(sight)) return `${node} reaches no other node`;
+  const up = nodes.filter(({ liveness }) => liveness === 'up');
+  const rebuilding = up.filter((each) => !each.servesReads);
+  const full = up.filter((each) => !each.takesWrites);
+  const clauses = [
+    down.length > 0 && `${list(down)} ${are(down)} down`,
+    rebuilding.length > 0 && `${list(rebuilding)} ${are(rebuilding)} rebuilding`,
+    full.length > 0 && `${list(full)} ${full.length === 1 ? 'has a full disk' : 'have full disks'}`,
+  ].filter((clause) => clause !== false);
+  return clauses.join(', ');
+}
+
+/** Clocks are wrong so seldom, and do so much harm, that a node that is down comes second. */
+function wrongClock({ node, nodes, clock }: ClusterSight): Headline | undefined {
+  const aheadMs = nodes.map((each) => (each.name === node ? 0 : each.clockAheadMs));
+  const known = aheadMs.filter((ms) => ms !== undefined).sort((left, right) => left - right);
+  const medianMs = known[Math.floor(known.length / 2)] ?? 0;
+  if (clock === 'apart') return clockHeadline(node, -medianMs);
+  // Of two clocks nobody can tell which one is wrong.
+  if (known.length < 3) return undefined;
+  const wrong = nodes.find(({ health }, index) => {
+    // Offsets are imprecise on slow links, so the node's own report takes precedence.
+    if (health?.failing.every(({ code }) => code !== 'CLOCK_SKEW')) return false;
+    const ms = aheadMs[index];
+    return ms !== undefined && Math.abs(ms - medianMs) > clockApartMsMax;
+  });
+  return wrong && clockHeadline(wrong.name, (wrong.clockAheadMs ?? 0) - medianMs);
+}
+
+function clockHeadline(node: string, aheadMs: number): Headline {
+  const distance = `${formatSpan(Math.abs(aheadMs))} ${aheadMs > 0 ? 'ahead' : 'behind'}`;
+  const state =
+    aheadMs === 0 ? `The clock of ${node} is wrong` : `The clock of ${node} is ${distance}`;
+  return { tone: 'warning', state, effect: 'it coordinates no writes until that is corrected' };
+}
+
+function formatSpan(ms: number): string {
+  if (ms < 60_000) return `${(ms / 1_000).toFixed(1)} s`;
+  if (ms < 3_600_000) return `${Math.round(ms / 60_000)} min`;
+  return `${Math.round(ms / 3_600_000)} h`;
+}
+
+/** Nodes are missing, and no request fails for it. */
+function absence(sight: ClusterSight): Headline | undefined {
+  const rebuild = ownRebuild(sight);
+  if (rebuild !== undefined) return rebuild;
+  const state = causes(sight);
+  if (state === '') return undefined;
+  const advice = remedy(sight);
+  const tone = advice === undefined ? 'healing' : 'warning';
+  return { tone, state, effect: 'reads and writes at QUORUM go on', advice };
+}
+
+/** What to do about nodes that are down or have a full disk; `undefined` if none is. */
+function remedy(sight: ClusterSight): string | undefined {
+  const { node, nodes } = sight;
+  const down = absentNodes(sight);
+  const full = nodes.filter(({ liveness, takesWrites }) => liveness === 'up' && !takesWrites);
+  const steps: string[] = [];
+  if (isAlone(sight)) {
+    steps.push(`See whether the others run: if they do, mend the network of ${node}.`);
+  } else if (down.length === 1) {
+    steps.push('Start it again or mend its network; if its disk is lost, start it with --rebuild.');
+  } else if (down.length > 1) {
+    steps.push('Start them again or mend their network.');
+  }
+  if (full.length > 0) steps.push(`Free some space for ${list(full)}.`);
+  if (steps.length === 0) return undefined;
+  if (spareNodes(sight) === 0) steps.push('Until then, no other node may fail.');
+  return steps.join(' ');
+}
+
+/** How many more nodes may fail, whichever they are, before some keys are out of reach at QUORUM. */
+function spareNodes({ tokenRanges, nodes }: ClusterSight): number {
+  const spares = tokenRanges.map((range) => sparesOfRange(range, nodes));
+  return Math.min(...spares.flatMap(({ readers, writers }) => [readers, writers]));
+}
+
+function ownRebuild({ node, rebuild, nodes }: ClusterSight): Headline | undefined {
+  if (rebuild === undefined || nodes.some(({ liveness }) => liveness !== 'up')) return undefined;
+  const { sources, sourcesDone, keysCopied } = rebuild;
+  const effect = `${count(keysCopied, 'key')} copied, ${sourcesDone} of ${sources} nodes done`;
+  return { tone: 'healing', state: `${node} is rebuilding`, effect };
+}
+
+/** All nodes are there, and some still lack what they missed. */
+function healing({ node, nodes, damagedKeys }: ClusterSight): Headline | undefined {
+  const tone = 'healing';
+  const behind = nodes.filter((each) => each.missedWrites > 0 || each.dirtyTokens > 0);
+  if (behind.length > 0) {
+    const missed = sum(behind.map(({ missedWrites }) => missedWrites));
+    const effect =
+      missed > 0
+        ? `${count(missed, 'missed write')} on ${missed === 1 ? 'its' : 'their'} way`
+        : `${count(sum(behind.map(({ dirtyTokens }) => dirtyTokens)), 'token')} being compared with the other nodes`;
+    return { tone, state: `${list(behind)} ${are(behind)} catching up`, effect };
+  }
+  if (damagedKeys === 0) return undefined;
+  const state = `${node} found ${count(damagedKeys, 'damaged key')}`;
+  return { tone, state, effect: 'the other copies are good, and heal it' };
+}
+
+function allWell(sight: ClusterSight): Headline {
+  const spare = spareNodes(sight);
+  const state = 'All is well';
+  if (sight.nodes.length === 1)
+    return { tone: 'good', state, effect: 'one node holds the only copy' };
+  if (spare === 0) return { tone: 'good', state, effect: 'QUORUM needs every node' };
+  const zones = zoneTolerance(sight);
+  if (zones?.isTolerant) return { tone: 'good', state, effect: zones.message };
+  const effect = spare === 1 ? 'any one node may fail' : `any ${spare} nodes may fail`;
+  return { tone: 'good', state, effect };
+}
+
+function list(nodes: readonly NodeSight[]): string {
+  const names = nodes.map(({ name }) => name);
+  if (names.length > 3) return `${names.length} nodes`;
+  return [names.slice(0, -1).join(', '), names.at(-1)].filter(Boolean).join(' and ');
+}
+
+const are = ({ length }: readonly unknown[]) => (length === 1 ? 'is' : 'are');
+
+const sum = (counts: readonly number[]) => counts.reduce((total, each) => total + each, 0);
+
+function count(items: number, noun: string): string {
+  return `${items.toLocaleString('en')} ${noun}${items === 1 ? '' : 's'}`;
+}

@@ -1,0 +1,134 @@
+import { type Entry, ImportEntriesRequest } from '../../generated/quorate/v1/cluster.ts';
+import { jsonGrowth, requestsInFlightMax } from '../base/limits.ts';
+import { QuorateError } from '../base/quorate-error.ts';
+import { PackedRecord } from '../model/packed-records.ts';
+import type { Ring } from '../model/ring.ts';
+import { clockAtMs, formatVersion, isThresholdVersion, parseVersion } from '../model/version.ts';
+import {
+  droppedValue,
+  expiringValue,
+  type KeyedRecord,
+  recordBytes,
+  type Value,
+  type VersionedValue,
+} from '../model/versioned-value.ts';
+import { keyFromWire, keyToWire } from './key-proto.ts';
+import { requestShapes } from './message-shapes.ts';
+import { decodeStrictly } from './protobuf.ts';
+import { exactFromWire, exactToWire } from './value-proto.ts';
+import { timestampToMs, timestampToWire, writeTimeToWire } from './version-proto.ts';
+
+/** A key with its record, to and from the contract's Entry. */
+
+/** The latest time that a calendar has. */
+const expireTimeMsMax = 8_640_000_000_000_000;
+
+/** The largest message of entries, unless a single entry is longer. */
+const messageBytes = 512 * 1024;
+
+/**
+ * The first of these records that fit in one message as entries. A long one goes alone.
+ */
+export function firstMessageOf<
+  Keyed extends Pick<KeyedRecord, 'key'> & { readonly record: VersionedValue | undefined },
+>(records: readonly Keyed[]): readonly Keyed[] {
+  let bytes = 0;
+  const end = records.findIndex((keyed, index) => {
+    bytes += keyed instanceof PackedRecord ? packedBytes(keyed) : keyedBytes(keyed);
+    return index > 0 && bytes > messageBytes;
+  });
+  return end === -1 ? records : records.slice(0, end);
+}
+
+function packedBytes({ length, kind }: PackedRecord): number {
+  return length * (kind === 'json' ? jsonGrowth : 1);
+}
+
+function keyedBytes({
+  key,
+  record,
+}: Pick<KeyedRecord, 'key'> & { record: VersionedValue | undefined }): number {
+  return recordBytes(key, record) * (record?.value?.kind === 'json' ? jsonGrowth : 1);
+}
+
+/** The entry that shows a record. */
+export function entryToWire({ key, record }: KeyedRecord, ring: Ring): Entry {
+  const isGone = record.value === undefined || record.value.isDropped === true;
+  return {
+    keyForm: keyToWire(key),
+    valueForm: isGone ? undefined : exactToWire(record.value),
+    tombstone: isGone,
+    version: formatVersion(record.version),
+    writeTime: writeTimeToWire(record),
+    expireTime: timestampToWire(record.value?.expireTimeMs),
+    token: ring.partitioner.tokenOf(key),
+  };
+}
+
+/**
+ * The record that an entry shows.
+ *
+ * @throws QuorateError INVALID_KEY, INVALID_VALUE or INVALID_ARGUMENT naming the field.
+ */
+export function entryFromWire(entry: Entry): KeyedRecord {
+  const key = keyFromWire(entry.keyForm);
+  const version = parseVersion(entry.version);
+  if (version === undefined || isThresholdVersion(version)) {
+    throw QuorateError.invalid('version', `"${entry.version}" is no version as entries show it`);
+  }
+  const record = { version, value: recordValue(entry) };
+  if (version.number === undefined) return { key, record };
+  const writeTimeMs = timestampToMs(entry.writeTime);
+  if (writeTimeMs === undefined || writeTimeMs < 0) {
+    throw QuorateError.invalid(
+      'write_time',
+      'the version of a conditional write needs its write_time',
+    );
+  }
+  const madeAt = clockAtMs(writeTimeMs);
+  return {
+    key,
+    record: { ...record, origin: { madeAt, requestId: 'import', restsOn: undefined } },
+  };
+}
+
+/**
+ * Decodes an import request. It counts the entries first: a message has room for two million empty
+ * ones, which would exhaust the heap.
+ *
+ * @throws QuorateError INVALID_ARGUMENT
+ */
+export function decodeImport(message: Buffer): ImportEntriesRequest {
+  return decodeStrictly(
+    (reader) => {
+      let entries = 0;
+      while (reader.pos < reader.len) {
+        const [field, wireType] = reader.tag();
+        reader.skip(wireType, field);
+        if (field === 1 && ++entries > requestsInFlightMax) {
+          throw new RangeError(`an import request may have ${requestsInFlightMax} entries at most`);
+        }
+      }
+      reader.pos = 0;
+      return ImportEntriesRequest.decode(reader);
+    },
+    message,
+    requestShapes.importEntries,
+  );
+}
+
+function recordValue({ tombstone, valueForm, expireTime }: Entry): Value | undefined {
+  const expireTimeMs = timestampToMs(expireTime);
+  checkExpiry(expireTimeMs);
+  if (!tombstone) return expiringValue(exactFromWire(valueForm), expireTimeMs);
+  if (valueForm !== undefined) throw QuorateError.invalid('tombstone', 'a tombstone has no value');
+  return expireTimeMs === undefined ? undefined : droppedValue(expireTimeMs);
+}
+
+function checkExpiry(ms: number | undefined): void {
+  if (ms === undefined || (Number.isInteger(ms) && ms > 0 && ms <= expireTimeMsMax)) return;
+  throw QuorateError.invalid(
+    'expire_time',
+    'expire_time is no whole millisecond of the calendar after 1970',
+  );
+}

@@ -1,0 +1,119 @@
+import { asBuffer, decodeText, encodeText } from '../base/bytes.ts';
+import { keyBytesMax } from '../base/limits.ts';
+import { QuorateError } from '../base/quorate-error.ts';
+
+/** A key in one of its three spellings, as the generated types have it. */
+export type KeyForm =
+  | { $case: 'key'; value: number }
+  | { $case: 'textKey'; value: string }
+  | { $case: 'rawKey'; value: Buffer };
+
+/** What a user names a key by: text, bytes, or a whole number, which stands for its decimal text. */
+export type WireKeySpelling = number | PlainKey;
+
+/** A key as text or bytes. */
+export type PlainKey = string | Uint8Array;
+
+/**
+ * The bytes of a key.
+ *
+ * @throws QuorateError INVALID_KEY naming the field.
+ */
+export function keyFromWire(form: KeyForm | undefined): Uint8Array {
+  if (form === undefined) {
+    throw invalidKey('key_form', 'no key: set one of key, text_key and raw_key');
+  }
+  switch (form.$case) {
+    case 'key':
+      return encodeText(String(form.value));
+    case 'textKey':
+      return checkKeyLength('text_key', encodeText(form.value));
+    case 'rawKey':
+      return checkKeyLength('raw_key', form.value);
+  }
+}
+
+/**
+ * The key in a path of HTTP, which has one byte in each character or after each `%`.
+ *
+ * @throws QuorateError INVALID_KEY
+ */
+export function keyFromPath(text: string): Uint8Array {
+  if (/%(?![0-9a-f]{2})/i.test(text)) {
+    throw invalidKey('key', `"${text}" has a % without two hexadecimal digits: write %25 for it`);
+  }
+  const latin1 = text.replace(/%(..)/g, (_, hex) => String.fromCharCode(Number.parseInt(hex, 16)));
+  return checkKeyLength('key', Buffer.from(latin1, 'latin1'));
+}
+
+/** How a key is shown: as text if it is valid UTF-8, otherwise as bytes. */
+export function keyToWire(key: Uint8Array): Exclude<KeyForm, { $case: 'key' }> {
+  const text = decodeText(key);
+  return text === undefined
+    ? { $case: 'rawKey', value: asBuffer(key) }
+    : { $case: 'textKey', value: text };
+}
+
+/**
+ * The form of a spelling. The server judges how long it is.
+ *
+ * @throws QuorateError INVALID_KEY for a number that is no whole one, or not exact.
+ */
+export function spellingToWire(spelling: WireKeySpelling): KeyForm {
+  const key = plainKey(spelling);
+  if (typeof key === 'string') return { $case: 'textKey', value: key };
+  return { $case: 'rawKey', value: asBuffer(key) };
+}
+
+/**
+ * A key as text or bytes: a number becomes its decimal text.
+ *
+ * @throws QuorateError INVALID_KEY for a number that is no whole one, or not exact.
+ */
+export function plainKey(key: WireKeySpelling): PlainKey {
+  if (typeof key !== 'number') return key;
+  // Of -0 this makes 0.
+  if (Number.isSafeInteger(key)) return String(key);
+  const reason = Number.isInteger(key) ? 'too large to be exact' : 'no whole number';
+  throw invalidKey('key', `key is ${key}, which is ${reason}: write it as text`);
+}
+
+/** A key that can be sent. @throws QuorateError INVALID_KEY */
+export function outgoingKey(spelling: WireKeySpelling): PlainKey {
+  const key = plainKey(spelling);
+  // A character takes three bytes at most.
+  const bytesMax = typeof key === 'string' ? key.length * 3 : key.length;
+  if (bytesMax === 0 || bytesMax > keyBytesMax) {
+    checkKeyLength('key', typeof key === 'string' ? encodeText(key) : key);
+  }
+  return key;
+}
+
+/** The key of a form. */
+export function plainKeyFromWire(form: KeyForm | undefined): PlainKey {
+  return form?.$case === 'key' ? String(form.value) : (form?.value ?? new Uint8Array());
+}
+
+/** Whether bytes can be a key. */
+export function isKeyLength(bytes: number): boolean {
+  return bytes >= 1 && bytes <= keyBytesMax;
+}
+
+/** The same key. @throws QuorateError INVALID_KEY naming the field if it is too long or empty. */
+export function checkKeyLength(field: string, key: Uint8Array): Uint8Array {
+  if (isKeyLength(key.length)) return key;
+  throw invalidKey(field, `${field} has ${key.length} bytes, it must have 1 to ${keyBytesMax}`);
+}
+
+function invalidKey(field: string, message: string): QuorateError {
+  return new QuorateError('INVALID_KEY', { field, mayHaveApplied: false }, message);
+}
+
+/** Spells an entry's key as a number if it is the decimal text of 0 to 255. */
+export function withNumberKey<Keyed extends { readonly keyForm?: KeyForm | undefined }>(
+  entry: Keyed,
+): Keyed {
+  const text = entry.keyForm?.$case === 'textKey' ? entry.keyForm.value : '';
+  const value = Number(text) & 0xff;
+  return String(value) === text ? { ...entry, keyForm: { $case: 'key', value } } : entry;
+}

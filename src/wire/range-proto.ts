@@ -1,0 +1,134 @@
+import {
+  type KeyRange as KeyRangeForm,
+  type KeyValue,
+  ListRequest,
+  WatchRequest,
+  WatchResponse,
+} from '../../generated/quorate/v1/key_value.ts';
+import { asBuffer, encodeText } from '../base/bytes.ts';
+import { keyBytesMax } from '../base/limits.ts';
+import { Memo } from '../base/memo.ts';
+import { QuorateError } from '../base/quorate-error.ts';
+import {
+  everything,
+  type KeyRange,
+  rangeBehind,
+  rangeOfKey,
+  rangeOfPrefix,
+} from '../model/key-range.ts';
+import type { KeyedResult, ListQuery, WatchEvents, WatchQuery } from '../model/range-request.ts';
+import { formatVersion } from '../model/version.ts';
+import { keyFromWire, keyToWire } from './key-proto.ts';
+import { levelFromWire } from './level-proto.ts';
+import { requestShapes } from './message-shapes.ts';
+import { decodeStrictly } from './protobuf.ts';
+import { valueToResponse } from './value-proto.ts';
+import { timestampToWire, writeTimeToWire } from './version-proto.ts';
+
+/** Requests for many keys and their answers, to and from the contract. */
+
+/** @throws QuorateError INVALID_ARGUMENT, INVALID_KEY or INVALID_CONSISTENCY naming the field. */
+export function decodeList(bytes: Buffer): ListQuery {
+  const request = decodeStrictly(ListRequest.decode, bytes, requestShapes.list);
+  const { startAfterForm, limit, reverse } = request;
+  const range = listedRange(request.keys);
+  const after = startAfterForm && boundFromWire(startAfterForm);
+  return {
+    range: after === undefined ? range : rangeBehind(range, after, reverse),
+    limit: limit === 0 ? undefined : limit,
+    isKeysOnly: request.keysOnly,
+    isReverse: reverse,
+    level: levelFromWire(request.consistency),
+  };
+}
+
+/** @throws QuorateError INVALID_KEY or INVALID_ARGUMENT naming the field. */
+export function decodeWatch(bytes: Buffer): WatchQuery {
+  const { keys, includeCurrent, position } = decodeStrictly(WatchRequest.decode, bytes);
+  return {
+    range: watchedRange(keys),
+    includesCurrent: includeCurrent,
+    position: position.length === 0 ? undefined : position,
+  };
+}
+
+/** Encodes news once, however many watchers get the same. */
+export function encodeNews(news: WatchEvents): Buffer {
+  return encodedNews.of(news, () => encodeAnew(news));
+}
+
+const encodedNews = new Memo<WatchEvents, Buffer>();
+
+/** Messages of protobuf one after the other are one message, with the fields of all. */
+function encodeAnew({ changes, position, isCurrent, isRestart }: WatchEvents): Buffer {
+  const rest = { changes: [], position: asBuffer(position), isCurrent, restart: isRestart };
+  return Buffer.concat([...changes.map(encodeChange), WatchResponse.encode(rest).finish()]);
+}
+
+/** Encodes a change once, though slow watchers get it together with others than the rest. */
+function encodeChange(change: KeyedResult): Uint8Array {
+  return encodedChanges.of(change, () => {
+    const alone = { changes: [resultToWire(change)], position: noPosition };
+    return WatchResponse.encode({ ...alone, isCurrent: false, restart: false }).finish();
+  });
+}
+
+const noPosition = Buffer.alloc(0);
+const encodedChanges = new Memo<KeyedResult, Uint8Array>();
+
+function listedRange(keys: ListRequest['keys']): KeyRange {
+  if (keys === undefined) return everything;
+  return keys.$case === 'range' ? rangeFromWire(keys.value) : prefixFromWire(keys);
+}
+
+function watchedRange(keys: WatchRequest['keys']): KeyRange {
+  if (keys === undefined) return everything;
+  if (keys.$case === 'textKey' || keys.$case === 'rawKey') return rangeOfKey(keyFromWire(keys));
+  return prefixFromWire(keys);
+}
+
+type BoundForm =
+  | Exclude<ListRequest['startAfterForm'], undefined>
+  | Exclude<KeyRangeForm['startForm' | 'endForm'], undefined>
+  | { readonly $case: 'prefix'; readonly value: string }
+  | { readonly $case: 'rawPrefix'; readonly value: Buffer };
+
+function prefixFromWire(form: Extract<BoundForm, { $case: 'prefix' | 'rawPrefix' }>): KeyRange {
+  return rangeOfPrefix(boundFromWire(form));
+}
+
+function rangeFromWire({ startForm, endForm }: KeyRangeForm): KeyRange {
+  const start = startForm === undefined ? everything.start : boundFromWire(startForm);
+  return { start, end: endForm && boundFromWire(endForm) };
+}
+
+function boundFromWire({ $case, value }: BoundForm): Uint8Array {
+  const bound = typeof value === 'string' ? encodeText(value) : value;
+  if (bound.length <= keyBytesMax) return bound;
+  const field = fieldNames[$case];
+  const message = `${field} has ${bound.length} bytes: no key has more than ${keyBytesMax}`;
+  throw QuorateError.invalid(field, message, 'INVALID_KEY');
+}
+
+const fieldNames: Readonly<Record<BoundForm['$case'], string>> = {
+  prefix: 'prefix',
+  rawPrefix: 'raw_prefix',
+  start: 'start',
+  rawStart: 'raw_start',
+  end: 'end',
+  rawEnd: 'raw_end',
+  startAfter: 'start_after',
+  rawStartAfter: 'raw_start_after',
+};
+
+function resultToWire({ key, record, expireTimeMs }: KeyedResult): KeyValue {
+  const value = record?.value;
+  return {
+    keyForm: keyToWire(key),
+    found: value !== undefined,
+    ...valueToResponse(value),
+    version: formatVersion(record?.version),
+    writeTime: writeTimeToWire(record),
+    expireTime: timestampToWire(expireTimeMs),
+  };
+}

@@ -1,0 +1,32 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { backlogSummary } from '../../../src/cli/commands/backlog-summary.ts';
+import { nodeAnswer } from '../../support/cluster-answer.ts';
+
+const atMs = Date.UTC(2026, 0, 2, 3, 4, 5);
+const whole = nodeAnswer({ name: 'replica0' });
+
+describe('the sentence about copies', () => {
+  it('names the replica that may lack most, and since when any does', () => {
+    const nodes = [
+      whole,
+      nodeAnswer({ name: 'replica1', mayLack: 3, mayLackSinceMs: atMs }),
+      nodeAnswer({ name: 'replica2', mayLack: 1_250_000, mayLackSinceMs: atMs + 5_000 }),
+    ];
+    assert.equal(
+      backlogSummary({ nodes, lastComparisonTimeMs: atMs }),
+      'copies: replica2 may lack up to 1,250,000 keys, since 2026-01-02T03:04:05.000Z',
+    );
+  });
+
+  it('says when all was compared, if nobody lacks anything', () => {
+    assert.equal(
+      backlogSummary({ nodes: [whole], lastComparisonTimeMs: atMs }),
+      'copies: none lacks anything that a node knows of; all keys were last compared at 2026-01-02T03:04:05.000Z',
+    );
+    assert.equal(
+      backlogSummary({ nodes: [whole], lastComparisonTimeMs: undefined }),
+      'copies: none lacks anything that a node knows of',
+    );
+  });
+});

@@ -1,0 +1,31 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { decodeText, encodeText } from '../../../../src/base/bytes.ts';
+import { rangeOfPrefix } from '../../../../src/model/key-range.ts';
+import { readableParts } from '../../../../src/server/api/auth/permissions.ts';
+import { parseUsers } from '../../../../src/server/config/users-file.ts';
+
+describe('what a user may read of a range', () => {
+  const partsOf = (prefixes: readonly string[], range: string) => {
+    const roles = prefixes.map((prefix) => `role some read ${prefix}`).join('\n');
+    const [user] = parseUsers(`${roles}\nuser ada some`, 'users.txt');
+    assert.ok(user !== undefined);
+    return readableParts(user, rangeOfPrefix(encodeText(range))).map(({ start, end }) =>
+      [start, end ?? new Uint8Array()].map(decodeText).join('–'),
+    );
+  };
+
+  it('is in order, and has no key twice', () => {
+    assert.deepEqual(partsOf(['price:', 'cart:', 'cart:7', 'cart:'], ''), [
+      'cart:–cart;',
+      'price:–price;',
+    ]);
+  });
+
+  it('is no more than was asked for', () => {
+    assert.deepEqual(partsOf(['cart:', 'price:'], 'cart:7'), ['cart:7–cart:8']);
+    assert.deepEqual(partsOf(['cart:7'], 'cart:'), ['cart:7–cart:8']);
+    assert.deepEqual(partsOf(['cart:'], 'price:'), []);
+    assert.deepEqual(partsOf([''], 'cart:'), ['cart:–cart;']);
+  });
+});

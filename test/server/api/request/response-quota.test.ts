@@ -1,0 +1,100 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { QuorateError } from '../../../../src/base/quorate-error.ts';
+import {
+  type Client,
+  Delivery,
+  ResponseQuota,
+} from '../../../../src/server/api/request/response-quota.ts';
+import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
+
+const mebibyte = 1024 * 1024;
+const clientAt = (peer: string): Client => ({ getPeer: () => peer });
+
+function open() {
+  const time = new SimulatedTime();
+  const cut: string[][] = [];
+  const responseQuota = new ResponseQuota(new SimulatedHost(time), {
+    bytesMax: 32 * mebibyte,
+    cutOff: (peers) => cut.push([...peers]),
+  });
+  const add = (peer: string, bytes: number) => {
+    const delivery = new Delivery(clientAt(peer));
+    responseQuota.add(delivery, bytes);
+    return delivery;
+  };
+  return { time, cut, responseQuota, add };
+}
+
+function isRefused(check: () => void): boolean {
+  try {
+    check();
+    return false;
+  } catch (error: unknown) {
+    assert.ok(error instanceof QuorateError);
+    assert.deepEqual(
+      [error.code, error.retryable, error.mayHaveApplied],
+      ['OVERLOADED', true, false],
+    );
+    return true;
+  }
+}
+
+describe('what waits to be sent', () => {
+  it('leaves room for small answers when large ones find none', () => {
+    const { responseQuota, add } = open();
+    let large = 0;
+    while (!isRefused(() => responseQuota.requireCapacityFor(mebibyte))) {
+      add(`${large++}`, mebibyte);
+    }
+    assert.ok(large > 20 && large < 28, `${large} large ones`);
+    assert.equal(responseQuota.refused, 1);
+    for (let small = 0; small < 1_000; small++) {
+      responseQuota.requireCapacity();
+      responseQuota.requireCapacityFor(1_000);
+    }
+    assert.equal(responseQuota.refused, 1);
+  });
+
+  it('cuts off who takes nothing for 30 s, and nobody who takes a part', async () => {
+    const { responseQuota, add, time, cut } = open();
+    add('silent', 1_000);
+    const slow = add('slow', 1_000);
+    await time.advance(20_000);
+    responseQuota.taken(slow, 1);
+    await time.advance(9_000);
+    assert.equal(cut.length, 0);
+    await time.advance(2_000);
+    assert.equal(cut.flat()[0], 'silent');
+    assert.ok(!cut.flat().includes('slow'));
+    await time.advance(60_000);
+    assert.deepEqual(cut, [['silent'], ['slow']]);
+    assert.equal(responseQuota.bytes, 0);
+  });
+
+  it('cuts off who has waited for the longest once nobody else has room', async () => {
+    const { responseQuota, add, time, cut } = open();
+    add('first', 16 * mebibyte);
+    add('second', 16 * mebibyte);
+    assert.ok(
+      isRefused(() => responseQuota.requireCapacity()),
+      'both may still be reading',
+    );
+    await time.advance(2_000);
+    assert.ok(!isRefused(() => responseQuota.requireCapacity()));
+    assert.deepEqual(cut, [['first']]);
+  });
+
+  it('counts nothing once all is taken, or added after the client has gone', () => {
+    const { responseQuota, add } = open();
+    const delivery = add('a', 1_000);
+    responseQuota.add(delivery, 500);
+    responseQuota.taken(delivery, 1_000);
+    assert.ok(responseQuota.bytes >= 500);
+    responseQuota.taken(delivery, 500);
+    assert.equal(responseQuota.bytes, 0);
+    responseQuota.close(delivery);
+    responseQuota.add(delivery, 1_000);
+    assert.equal(responseQuota.bytes, 0);
+  });
+});

@@ -1,0 +1,386 @@
+import assert from 'node:assert/strict';
+import { beforeEach, describe, it } from 'node:test';
+import { formatHex } from '../../../src/base/bytes.ts';
+import { TokenSet } from '../../../src/model/token-set.ts';
+import { clockAtMs, type Version } from '../../../src/model/version.ts';
+import { GcParticipant } from '../../../src/server/gc/gc-participant.ts';
+import { GcThresholds, noThresholds } from '../../../src/server/protocol/gc-thresholds.ts';
+import type { GcRequest, ReplicaReply } from '../../../src/server/protocol/replica-messages.ts';
+import { GcThresholdStore } from '../../../src/server/storage/state/gc-threshold-store.ts';
+import { GcVotes } from '../../../src/server/storage/state/gc-votes.ts';
+import { versionAt } from '../../model/samples.ts';
+import { contextOf, noArrivals, ringOf } from '../../support/node-context.ts';
+import { PowerCutTables } from '../../support/power-cut-tables.ts';
+import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
+
+const none = new Uint8Array();
+const none9 = Uint8Array.of(9);
+
+/** Node replica0 of four holds token 7, and not 70. */
+describe('GcParticipant', () => {
+  let time: SimulatedTime;
+  let clock: SimulatedHost;
+  let disk: PowerCutTables;
+  let floors: GcThresholdStore;
+  let member: GcParticipant;
+  let standing: { servesReads: boolean; takesWrites: boolean };
+  let isClear: boolean;
+  let doubted: Uint8Array[];
+  let compared: number;
+  let raised: number;
+  let startMs: number;
+  /** By node: what it answers when it is asked to leave a round; `undefined` if it is away. */
+  let floorsElsewhere: Map<string, GcThresholds | undefined>;
+  let asked: string[];
+  let versions: Map<number, Version>;
+  let copies: string[];
+
+  const restart = (isDurable = true, node = 'replica0') => {
+    floors = new GcThresholdStore(disk.tables);
+    member = new GcParticipant({
+      ...contextOf(clock, ringOf('replica0', 'replica1', 'replica2', 'replica3')),
+      node,
+      tombstoneAgeMs: 60_000,
+      isDurable,
+      gcVotes: new GcVotes(disk.tables),
+      arrivals: noArrivals,
+      floors,
+      storage: { versionOf: ([key = 0]) => versions.get(key), doubtedKeys: () => doubted },
+      copier: {
+        copyNoted: async (source, round, from) => {
+          copies.push(`${source} ${round} ${formatHex(from)}`);
+          return source === 'replica2' && !isClear ? undefined : Uint8Array.of(copies.length);
+        },
+      },
+      replicas: {
+        servesReads: () => true,
+        takesWrites: () => true,
+        distanceMs: () => 1,
+        clientOf: (node) => ({
+          hasCapacity: () => true,
+          send: ({ operation }, _deadlineMs, onReply) => {
+            asked.push(`${node} ${operation}`);
+            const theirs = floorsElsewhere.get(node);
+            onReply(theirs ? { outcome: 'floors', floors: theirs.toBytes() } : notNow);
+          },
+        }),
+      },
+      replica: {
+        get standing() {
+          return standing;
+        },
+      },
+      ledger: { isClear: () => isClear },
+      onRaised: () => raised++,
+      compareFloors: async () => void compared++,
+    });
+  };
+
+  beforeEach(() => {
+    time = new SimulatedTime();
+    clock = new SimulatedHost(time);
+    startMs = clock.realtimeMs();
+    disk = new PowerCutTables(clock);
+    standing = { servesReads: true, takesWrites: true };
+    isClear = true;
+    doubted = [];
+    compared = 0;
+    raised = 0;
+    asked = [];
+    copies = [];
+    versions = new Map();
+    floorsElsewhere = new Map([
+      ['replica1', noThresholds],
+      ['replica2', noThresholds],
+    ]);
+    restart();
+  });
+
+  const ask = (request: GcRequest) => time.settle(member.answer(request));
+  const at = (ms: number) => clockAtMs(startMs + ms);
+  const notNow: ReplicaReply = { outcome: 'refused', reason: 'not-now' };
+  const join = (round: bigint, ms = -60_000, token = 7) =>
+    ask({
+      operation: 'join-reclaim',
+      round,
+      tokens: TokenSet.of([token]).toBytes(),
+      clock: at(ms),
+    });
+  const open = (round: bigint, before = 0n) =>
+    ask({
+      operation: 'open-reclaim',
+      round,
+      floors: noThresholds.with([7], () => before).toBytes(),
+    });
+  const seal = (round: bigint) => ask({ operation: 'seal-reclaim', round });
+  const raise = (round: bigint) => ask({ operation: 'raise-reclaim', round });
+  const isDone = (reply: ReplicaReply) => reply.outcome === 'floors';
+  const floorIn = (reply: ReplicaReply) =>
+    reply.outcome === 'floors' ? GcThresholds.fromBytes(reply.floors).of(7) : undefined;
+  const sealAt = async (round: bigint, ms: number) => {
+    for (const reply of [await join(round, ms), await open(round), await seal(round)]) {
+      assert.ok(isDone(reply));
+    }
+  };
+
+  it('seals, then raises, and both outlive the process', async () => {
+    const clockWanted = at(-60_000);
+    await sealAt(1n, -60_000);
+    assert.deepEqual([floors.closedTimestampOf(7), floors.gcThresholdOf(7)], [clockWanted, 0n]);
+    disk.cut();
+    restart();
+    assert.deepEqual([floors.closedTimestampOf(7), floors.gcThresholdOf(7)], [clockWanted, 0n]);
+    await sealAt(2n, -60_000);
+    assert.equal(floorIn(await raise(2n)), at(-60_000));
+    assert.equal(raised, 1);
+    disk.cut();
+    restart();
+    assert.equal(floorIn(await ask({ operation: 'read-floors' })), floors.closedTimestampOf(7));
+    assert.notEqual(floors.gcThresholdOf(7), 0n);
+  });
+
+  it('takes no step out of turn, nor any of a round that it does not know', async () => {
+    for (const step of [open, seal, raise]) assert.deepEqual(await step(1n), notNow);
+    await join(1n);
+    assert.deepEqual(await seal(1n), notNow);
+    assert.deepEqual(await raise(1n), notNow);
+    await open(1n);
+    assert.deepEqual(await raise(1n), notNow);
+    await seal(1n);
+    disk.cut();
+    restart();
+    assert.deepEqual(await raise(1n), notNow);
+    assert.equal(floors.gcThresholdOf(7), 0n);
+  });
+
+  it('ends a round when another begins for one of its tokens, also one that could raise', async () => {
+    await sealAt(1n, -60_000);
+    await join(2n, -60_000, 8);
+    await join(3n);
+    assert.deepEqual(await raise(1n), notNow);
+    await open(2n);
+    assert.ok(isDone(await seal(2n)));
+  });
+
+  it('tells a floor that was being raised when the next round began', async () => {
+    const clockWanted = at(-60_000);
+    await sealAt(1n, -60_000);
+    const raising = member.answer({ operation: 'raise-reclaim', round: 1n });
+    const joined = await join(2n);
+    await time.settle(raising);
+    assert.equal(floorIn(joined), clockWanted);
+  });
+
+  it('names what was stored below the floor to come while a round was open, of its tokens', async () => {
+    const list = (key: Uint8Array) => ask({ operation: 'list-reclaim', round: 1n, key });
+    await join(1n);
+    member.noteStored(7, Uint8Array.of(1));
+    assert.deepEqual(await list(none), notNow);
+    await open(1n);
+    assert.equal(member.watchedBelow(7), at(-60_000));
+    assert.equal(member.watchedBelow(8), 0n);
+    member.noteStored(8, Uint8Array.of(2));
+    for (const key of [3, 4]) member.noteStored(7, Uint8Array.of(key));
+    versions.set(3, versionAt(3));
+    const first = await list(none);
+    assert.ok(first.outcome === 'listed' && first.next !== undefined);
+    assert.deepEqual(first.keys, [{ key: Buffer.of(3), version: versionAt(3) }]);
+    member.noteStored(7, Uint8Array.of(5));
+    versions.set(5, versionAt(5));
+    await seal(1n);
+    assert.equal(member.watchedBelow(7), 0n);
+    member.noteStored(7, Uint8Array.of(6));
+    const second = await list(first.next);
+    assert.ok(second.outcome === 'listed' && second.next !== undefined);
+    assert.deepEqual(second.keys, [{ key: Buffer.of(5), version: versionAt(5) }]);
+    const last = await list(second.next);
+    assert.deepEqual(last, { outcome: 'listed', keys: [], damaged: [], next: second.next });
+  });
+
+  it('names only what is on the disk, and what came with the same messages', async () => {
+    await join(1n);
+    await open(1n);
+    const listed = member.answer({ operation: 'list-reclaim', round: 1n, key: none });
+    const listedLater = member.answer({ operation: 'list-reclaim', round: 1n, key: none });
+    const stored = disk.tables.write([{ table: 'data', key: none9, value: none }]);
+    void stored.then(() => versions.set(9, versionAt(9)));
+    assert.ok((await time.settle(listed)).outcome === 'listed');
+    assert.ok((await time.settle(listedLater)).outcome === 'listed');
+    assert.deepEqual(versions.get(9), versionAt(9));
+  });
+
+  it('does not seal where too much was stored meanwhile', async () => {
+    await join(1n);
+    await open(1n);
+    for (let count = 0; count <= 250_000; count++) member.noteStored(7, Uint8Array.of(1));
+    assert.deepEqual(await seal(1n), notNow);
+    assert.equal(floors.closedTimestampOf(7), 0n);
+  });
+
+  it('copies what all others have noted, and goes on where it ended', async () => {
+    await sealAt(1n, -60_000);
+    const settle = () => ask({ operation: 'settle-reclaim', round: 1n });
+    assert.ok(isDone(await settle()));
+    assert.ok(isDone(await settle()));
+    assert.deepEqual(copies, ['replica1 1 ', 'replica2 1 ', 'replica1 1 01', 'replica2 1 02']);
+    isClear = false;
+    assert.deepEqual(await settle(), notNow);
+  });
+
+  it('has whoever it refuses wait for the end of a round, but not for long', async () => {
+    await sealAt(1n, -60_000);
+    assert.equal(member.untilReopened(8), undefined);
+    const ended = member.untilReopened(7);
+    assert.ok(ended !== undefined);
+    let floorAtEnd: bigint | undefined;
+    void ended.then(() => {
+      floorAtEnd = floors.gcThresholdOf(7);
+    });
+    await raise(1n);
+    assert.equal(floorAtEnd, at(-60_000));
+    assert.equal(member.untilReopened(7), undefined);
+    await sealAt(2n, -59_900);
+    const beganMs = time.nowMs;
+    await time.settle(member.untilReopened(7) ?? Promise.reject(new Error('nothing to wait for')));
+    assert.ok(time.nowMs - beganMs <= 500);
+    assert.equal(member.untilReopened(7), undefined);
+  });
+
+  it('takes its seal back when the leader says that nobody has raised', async () => {
+    await sealAt(1n, -60_000);
+    assert.ok(isDone(await ask({ operation: 'end-reclaim', round: 1n })));
+    assert.equal(floors.closedTimestampOf(7), 0n);
+    assert.deepEqual(await raise(1n), notNow);
+  });
+
+  it('takes its seal back alone when the leader is silent and no other replica has raised', async () => {
+    restart(true, 'replica1');
+    floorsElsewhere.set('replica2', undefined);
+    await sealAt(1n, -60_000);
+    await time.advance(4_000);
+    assert.notEqual(floors.closedTimestampOf(7), 0n);
+    assert.deepEqual(await raise(1n), notNow);
+    floorsElsewhere.set('replica2', noThresholds);
+    await time.advance(4_000);
+    assert.equal(floors.closedTimestampOf(7), 0n);
+    assert.deepEqual(new Set(asked), new Set(['replica2 leave-reclaim']));
+  });
+
+  it('raises alone when the leader is silent and another replica has raised', async () => {
+    restart(true, 'replica1');
+    await sealAt(1n, -60_000);
+    floorsElsewhere.set(
+      'replica2',
+      noThresholds.with([7], () => at(-60_000)),
+    );
+    await time.advance(4_000);
+    assert.equal(floors.gcThresholdOf(7), at(-60_000));
+    assert.equal(raised, 1);
+  });
+
+  it('takes no step of a round that another one has made it leave', async () => {
+    await sealAt(1n, -60_000);
+    assert.equal(floorIn(await ask({ operation: 'leave-reclaim', round: 1n })), 0n);
+    assert.deepEqual(await raise(1n), notNow);
+    assert.equal(floorIn(await ask({ operation: 'leave-reclaim', round: 9n })), 0n);
+  });
+
+  it('takes back a seal that no replica has raised to', async () => {
+    await sealAt(1n, -60_000);
+    await join(2n);
+    await open(2n, at(-90_000));
+    assert.deepEqual(
+      [floors.closedTimestampOf(7), floors.gcThresholdOf(7)],
+      [at(-90_000), at(-90_000)],
+    );
+  });
+
+  it('never lowers its seal below its floor, whatever a message says', async () => {
+    await sealAt(1n, -60_000);
+    await raise(1n);
+    await join(2n);
+    await open(2n, 0n);
+    assert.equal(floors.closedTimestampOf(7), at(-60_000));
+  });
+
+  it('asks the others about a floor above its seal, and does not take it', async () => {
+    await join(1n);
+    assert.deepEqual(await open(1n, at(-90_000)), notNow);
+    assert.equal(compared, 1);
+    assert.equal(await time.settle(member.raiseTo(7, at(-90_000))), false);
+    assert.equal(compared, 2);
+    assert.equal(floors.gcThresholdOf(7), 0n);
+  });
+
+  it('raises to the floor of another replica that it has sealed', async () => {
+    await sealAt(1n, -60_000);
+    const sealed = floors.closedTimestampOf(7);
+    assert.equal(await time.settle(member.raiseTo(7, sealed)), true);
+    assert.equal(floors.gcThresholdOf(7), sealed);
+    assert.equal(compared, 0);
+  });
+
+  it('joins no round whose floor is too near to now by its own clock', async () => {
+    assert.deepEqual(await join(1n, -59_000), notNow);
+    assert.ok(isDone(await join(1n, -59_600)));
+  });
+
+  it('joins none with hints or DIRTY marks, whether it is a replica or not', async () => {
+    isClear = false;
+    assert.deepEqual(await join(1n), notNow);
+    assert.deepEqual(await join(1n, -60_000, 70), notNow);
+    isClear = true;
+    assert.ok(isDone(await join(1n, -60_000, 70)));
+  });
+
+  it('joins none as a replica that rebuilds, is full, or keeps all in memory', async () => {
+    for (const change of [{ servesReads: false }, { takesWrites: false }]) {
+      standing = { servesReads: true, takesWrites: true, ...change };
+      assert.deepEqual(await join(1n), notNow);
+      assert.ok(isDone(await join(1n, -60_000, 70)));
+    }
+    standing = { servesReads: true, takesWrites: true };
+    restart(false);
+    assert.deepEqual(await join(1n), notNow);
+  });
+
+  it('joins none while it may have shown more than it holds', async () => {
+    doubted = [Uint8Array.of(7)];
+    assert.deepEqual(await join(1n), notNow);
+    doubted = [];
+    assert.ok(isDone(await join(1n)));
+  });
+
+  it('has done nothing where the disk is full', async () => {
+    await join(1n);
+    await open(1n);
+    disk.isFull = true;
+    assert.deepEqual(await seal(1n), notNow);
+    assert.equal(floors.gcThresholdOf(7), 0n);
+  });
+
+  it('tells a floor that a full disk did not take, since the next write takes it along', async () => {
+    const clockWanted = at(-60_000);
+    await sealAt(1n, -60_000);
+    disk.isFull = true;
+    assert.deepEqual(await raise(1n), notNow);
+    assert.equal(floors.gcThresholdOf(7), 0n);
+    disk.isFull = false;
+    await time.advance(2_000);
+    assert.equal(floorIn(await join(2n)), clockWanted);
+    await open(2n, clockWanted);
+    assert.equal(floors.gcThresholdOf(7), clockWanted);
+  });
+
+  it('has no floors where their bytes are damaged', async () => {
+    await sealAt(1n, -60_000);
+    await raise(1n);
+    const { tables } = disk;
+    const [entry] = tables.range('meta', { start: new Uint8Array(), limit: 1, bytesMax: 1 });
+    assert.ok(entry !== undefined);
+    entry.value[100] = (entry.value[100] ?? 0) ^ 1;
+    tables.writeNow([{ table: 'meta', ...entry }]);
+    restart();
+    assert.deepEqual([floors.gcThresholdOf(7), floors.closedTimestampOf(7)], [0n, 0n]);
+  });
+});

@@ -1,0 +1,637 @@
+import assert from 'node:assert/strict';
+import { join } from 'node:path';
+import { after, afterEach, beforeEach, describe, it } from 'node:test';
+import fc from 'fast-check';
+import { encodeText, formatHex } from '../../../src/base/bytes.ts';
+import { byteOrderedPartitioner } from '../../../src/model/partitioner.ts';
+import { TokenSet } from '../../../src/model/token-set.ts';
+import { compareVersions } from '../../../src/model/version.ts';
+import { recordBytes, type VersionedValue } from '../../../src/model/versioned-value.ts';
+import { SystemClock } from '../../../src/runtime/system-clock.ts';
+import {
+  defaultHintLimits,
+  type Hint,
+  type HintLimits,
+  RepairBacklog,
+} from '../../../src/server/hinted-handoff/repair-backlog.ts';
+import { DurableState } from '../../../src/server/storage/state/durable-state.ts';
+import { initialNodeState, type NodeState } from '../../../src/server/storage/state/node-state.ts';
+import { MemoryStateFile } from '../../../src/server/storage/state/state-file.ts';
+import { LmdbTables } from '../../../src/server/storage/tables/lmdb-tables.ts';
+import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
+import type { Entry, Tables } from '../../../src/server/storage/tables/tables.ts';
+import {
+  arbitraryKey,
+  arbitraryRecord,
+  numberKey,
+  textRecord,
+  versionAt,
+} from '../../model/samples.ts';
+import { contextOf, ringOf } from '../../support/node-context.ts';
+import { PowerCutTables } from '../../support/power-cut-tables.ts';
+import { temporaryFolder } from '../../support/processes.ts';
+import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
+
+const [v1, v2, v3] = [versionAt(1), versionAt(2), versionAt(3)];
+
+/** Tokens 0 to 63 are on a, b, c; 64 to 127 on b, c, d; 128 to 191 on c, d, a; then d, a, b. */
+const ring = ringOf('a', 'b', 'c', 'd');
+
+const newState = () =>
+  new DurableState(new MemoryStateFile(initialNodeState), (error) => assert.fail(error));
+
+const folder = temporaryFolder();
+after(folder.remove);
+let files = 0;
+
+/** Where hints may be kept. Both settle by themselves, whatever the clock of the store says. */
+const kinds: readonly { readonly name: string; readonly open: () => Tables }[] = [
+  { name: 'MemoryTables', open: () => new MemoryTables({ clock: new SystemClock() }) },
+  {
+    name: 'LmdbTables',
+    open: () =>
+      new LmdbTables({ clock: new SystemClock() }, join(folder.path, `hints${files++}.mdb`)),
+  },
+];
+
+for (const { name, open } of kinds) {
+  describe(`a RepairBacklog on ${name}`, () => {
+    let time: SimulatedTime;
+    let tables: Tables;
+    let ledger: RepairBacklog;
+
+    /** Opens the store of node a on what the tables hold. */
+    const reopen = (limits: Partial<HintLimits> = {}) => {
+      ledger = new RepairBacklog({
+        ...contextOf(new SimulatedHost(time), ring),
+        state: newState(),
+        tables,
+        limits: { ...defaultHintLimits, ...limits },
+      });
+    };
+
+    beforeEach(() => {
+      time = new SimulatedTime();
+      tables = open();
+      reopen();
+    });
+
+    afterEach(() => tables.close());
+
+    const keep = (key: number, record: VersionedValue, target = 'b') =>
+      ledger.keep(target, numberKey(key), record);
+    const kept = (target = 'b') =>
+      [...ledger.hintsFor(target)].map(({ key, record }) => [key[0], record.version]);
+    const dirtyOf = (target = 'b') => ledger.dirtyTokens(target).tokens();
+
+    it('says whether anybody may lack something of some tokens that is older than a clock', async () => {
+      keep(7, textRecord(v2));
+      const isClear = (token: number, { clock } = v3) =>
+        ledger.isClear(TokenSet.of([token, 9]), clock);
+      assert.deepEqual([isClear(7), isClear(8), isClear(7, v2)], [false, true, true]);
+      ledger.removeHint('b', numberKey(7), v2);
+      assert.equal(isClear(7), true);
+      await ledger.mark('c', TokenSet.of([7]));
+      assert.deepEqual([isClear(7, v1), isClear(8, v1)], [false, true]);
+      ledger.unmark('c', TokenSet.of([7]));
+      // Too many to look through count as if one of them were.
+      for (let index = 0; index <= 10_000; index++) {
+        ledger.keep('b', Uint8Array.of(70, index >> 8, index), textRecord(v2));
+      }
+      assert.equal(isClear(7), false);
+    });
+
+    it('gives hints back with their original record, the longest kept first', () => {
+      keep(3, textRecord(v1, 'one'));
+      keep(1, { version: v2, value: undefined });
+      assert.deepEqual(kept(), [
+        [3, v1],
+        [1, v2],
+      ]);
+      const [first, second] = ledger.hintsFor('b');
+      assert.deepEqual(first?.record, textRecord(v1, 'one'));
+      assert.equal(second?.record.value, undefined);
+    });
+
+    it('keeps the hints of each target apart', () => {
+      keep(1, textRecord(v1), 'b');
+      keep(1, textRecord(v2), 'c');
+      ledger.removeHint('b', numberKey(1), v1);
+      assert.deepEqual(kept('b'), []);
+      assert.deepEqual(kept('c'), [[1, v2]]);
+      assert.equal(ledger.hintSummary('d').count, 0);
+    });
+
+    it('keeps only the newest version of a key, in the place of the first', () => {
+      keep(1, textRecord(v2));
+      keep(2, textRecord(v1));
+      keep(1, textRecord(v3));
+      keep(1, textRecord(v1));
+      assert.deepEqual(kept(), [
+        [1, v3],
+        [2, v1],
+      ]);
+      assert.equal(ledger.hintSummary('b').count, 2);
+    });
+
+    it('shares no memory with the key it was given', () => {
+      const key = numberKey(1);
+      ledger.keep('b', key, textRecord(v1));
+      key.fill(9);
+      assert.deepEqual(kept(), [[1, v1]]);
+    });
+
+    it('forgets a delivered hint by its exact version only', () => {
+      keep(1, textRecord(v2));
+      ledger.removeHint('b', numberKey(1), v1);
+      ledger.removeHint('b', numberKey(1), v3);
+      ledger.removeHint('b', numberKey(2), v2);
+      assert.deepEqual(kept(), [[1, v2]]);
+      ledger.removeHint('b', numberKey(1), v2);
+      assert.deepEqual(kept(), []);
+      assert.deepEqual(ledger.hintSummary('b'), {
+        count: 0,
+        bytes: 0,
+        oldestAgeMs: undefined,
+        dropped: 0,
+      });
+    });
+
+    it('marks the token of a hint over the count DIRTY, and still takes newer versions', () => {
+      reopen({ hintsPerTargetMax: 2 });
+      for (const key of [5, 9, 200, 100]) keep(key, textRecord(v1));
+      keep(5, textRecord(v2));
+      assert.deepEqual(kept(), [
+        [5, v2],
+        [9, v1],
+      ]);
+      assert.deepEqual(dirtyOf(), [100, 200]);
+      assert.equal(ledger.hintSummary('b').dropped, 2);
+      assert.deepEqual(dirtyOf('c'), []);
+    });
+
+    it('marks the token of a hint over the bytes DIRTY', () => {
+      const record = textRecord(v1, 'x'.repeat(100));
+      reopen({ hintBytesPerTargetMax: 2 * recordBytes(numberKey(1), record) });
+      for (const key of [1, 2, 3]) keep(key, record);
+      assert.equal(ledger.hintSummary('b').count, 2);
+      assert.deepEqual(dirtyOf(), [3]);
+      ledger.removeHint('b', numberKey(1), v1);
+      keep(4, record);
+      assert.equal(ledger.hintSummary('b').count, 2);
+      assert.equal(ledger.hintSummary('b').dropped, 1);
+    });
+
+    it('gives up the older version too when the newer does not fit in its place', () => {
+      const small = textRecord(v1, 'x');
+      reopen({ hintBytesPerTargetMax: 200 });
+      keep(1, small);
+      keep(1, textRecord(v2, 'x'.repeat(1_000)));
+      assert.deepEqual(kept(), []);
+      assert.deepEqual(dirtyOf(), [1]);
+      assert.equal(ledger.hintSummary('b').bytes, 0);
+    });
+
+    it('gives up what can never be delivered and marks its token DIRTY', () => {
+      keep(1, textRecord(v1));
+      ledger.abandonHint('b', numberKey(1), v1);
+      assert.deepEqual(kept(), []);
+      assert.deepEqual(dirtyOf(), [1]);
+      assert.equal(ledger.hintSummary('b').dropped, 1);
+    });
+
+    it('keeps a newer version than the one that is given up', () => {
+      keep(1, textRecord(v2));
+      ledger.abandonHint('b', numberKey(1), v1);
+      assert.deepEqual(kept(), [[1, v2]]);
+    });
+
+    it('drops what is older than the age limit, counted from the first version', async () => {
+      reopen({ hintAgeMsMax: 1_000 });
+      keep(1, textRecord(v1));
+      keep(2, textRecord(v1));
+      await time.advance(600);
+      keep(1, textRecord(v2));
+      keep(3, textRecord(v1));
+      await time.advance(399);
+      ledger.expireHints('b');
+      assert.equal(ledger.hintSummary('b').count, 3);
+      assert.equal(ledger.hintSummary('b').oldestAgeMs, 999);
+      await time.advance(1);
+      ledger.expireHints('b');
+      assert.deepEqual(kept(), [[3, v1]]);
+      assert.deepEqual(dirtyOf(), [1, 2]);
+      assert.equal(ledger.hintSummary('b').oldestAgeMs, 400);
+    });
+
+    it('finds again after a reopen what it held: order, count, bytes and the oldest', async () => {
+      const deleted = { version: v2, value: undefined };
+      const expiring = { version: v1, value: { ...text('late'), expireTimeMs: 1_800_000_000_000 } };
+      keep(3, textRecord(v1, 'one'));
+      keep(9, deleted);
+      await time.advance(500);
+      keep(4, expiring);
+      keep(3, textRecord(v3, 'three'));
+      keep(7, textRecord(v1), 'd');
+      ledger.removeHint('b', numberKey(9), v2);
+      keep(5, deleted);
+      const before = [...ledger.hintsFor('b')];
+      const summary = ledger.hintSummary('b');
+      await ledger.settled();
+      await time.advance(250);
+      reopen();
+      assert.deepEqual([...ledger.hintsFor('b')].map(plain), before.map(plain));
+      assert.deepEqual(ledger.hintSummary('b'), { ...summary, oldestAgeMs: 750 });
+      assert.deepEqual(kept('d'), [[7, v1]]);
+      keep(6, textRecord(v1));
+      await ledger.settled();
+      reopen();
+      assert.deepEqual(kept(), [
+        [3, v3],
+        [4, v1],
+        [5, v2],
+        [6, v1],
+      ]);
+      assert.deepEqual(dirtyOf(), []);
+    });
+
+    it('counts the age over a reopen', async () => {
+      keep(1, textRecord(v1));
+      await ledger.settled();
+      await time.advance(999);
+      reopen({ hintAgeMsMax: 1_000 });
+      ledger.expireHints('b');
+      assert.equal(ledger.hintCount('b'), 1);
+      await time.advance(1);
+      ledger.expireHints('b');
+      assert.deepEqual([ledger.hintCount('b'), dirtyOf()], [0, [1]]);
+      await ledger.settled();
+      assert.equal(tables.count('hints'), 0);
+    });
+
+    it('leaves no row of what was delivered or given up', async () => {
+      for (const key of [1, 2, 3, 4]) keep(key, textRecord(v1));
+      await ledger.settled();
+      ledger.removeHint('b', numberKey(1), v1);
+      ledger.abandonHint('b', numberKey(2), v1);
+      await ledger.settled();
+      assert.equal(tables.count('hints'), 2);
+      assert.equal(ledger.dropHints('b'), 2);
+      await ledger.settled();
+      assert.equal(tables.count('hints'), 0);
+      reopen();
+      assert.equal(ledger.hintCount('b'), 0);
+    });
+
+    it('drops all of a target by hand and marks their tokens DIRTY', () => {
+      for (const key of [1, 2, 100]) keep(key, textRecord(v1));
+      keep(1, textRecord(v1), 'c');
+      assert.equal(ledger.dropHints('b'), 3);
+      assert.deepEqual(dirtyOf(), [1, 2, 100]);
+      assert.deepEqual([ledger.hintCount('b'), ledger.hintCount('c')], [0, 1]);
+      assert.equal(ledger.hintSummary('b').dropped, 3);
+      assert.equal(ledger.dropHints('b'), 0);
+    });
+
+    it('shows while it is walked through what comes and not what goes', () => {
+      for (const key of [1, 2, 3]) keep(key, textRecord(v1));
+      const walk = ledger.hintsFor('b');
+      assert.equal(walk.next().value?.key[0], 1);
+      ledger.removeHint('b', numberKey(2), v1);
+      keep(4, textRecord(v1));
+      assert.deepEqual(
+        [...walk].map(({ key }) => key[0]),
+        [3, 4],
+      );
+    });
+
+    /** Changes a byte of a row, as a disk does that decays. */
+    const damage = async (row: number, offset: number) => {
+      await ledger.settled();
+      const { key, value } = rows(tables)[row] ?? assert.fail('no such row');
+      const flipped = Uint8Array.from(value);
+      const at = offset < 0 ? flipped.length + offset : offset;
+      flipped[at] = (flipped[at] ?? 0) ^ 1;
+      await tables.write([{ table: 'hints', key, value: flipped }]);
+    };
+
+    it('gives a hint with a damaged record up, marks its token and goes on', async () => {
+      for (const key of [1, 2, 3]) keep(key, textRecord(v1));
+      await damage(1, -1);
+      assert.deepEqual(kept(), [
+        [1, v1],
+        [3, v1],
+      ]);
+      assert.deepEqual([dirtyOf(), dirtyOf('c')], [[2], []]);
+      await ledger.settled();
+      assert.deepEqual([tables.count('hints'), ledger.hintSummary('b').dropped], [2, 1]);
+    });
+
+    it('marks the token of a record that is found damaged at the start', async () => {
+      for (const key of [1, 2, 3]) keep(key, textRecord(v1));
+      await damage(1, -1);
+      reopen();
+      assert.deepEqual([dirtyOf(), dirtyOf('c')], [[2], []]);
+      assert.equal(ledger.hintCount('b'), 2);
+      await ledger.settled();
+      assert.equal(tables.count('hints'), 2);
+    });
+
+    it('marks all tokens of all nodes when nobody can tell what was missed', async () => {
+      for (const key of [1, 2, 3]) keep(key, textRecord(v1));
+      await damage(1, 15);
+      reopen();
+      assert.equal(dirtyOf('b').length, 192);
+      assert.deepEqual(dirtyOf('c'), tokensFrom(0, 191));
+      assert.deepEqual(dirtyOf('d'), tokensFrom(64, 255));
+      assert.deepEqual(kept(), [
+        [1, v1],
+        [3, v1],
+      ]);
+      await ledger.settled();
+      assert.equal(tables.count('hints'), 2);
+    });
+
+    it('notices every changed byte of a row', async () => {
+      keep(1, textRecord(v1));
+      await ledger.settled();
+      const [row] = rows(tables);
+      for (let offset = 0; offset < (row?.value.length ?? 0); offset++) {
+        await damage(0, offset);
+        reopen();
+        assert.deepEqual(
+          [ledger.hintCount('b'), ledger.dirtyTokens('b').has(1)],
+          [0, true],
+          `${offset}`,
+        );
+        await ledger.settled();
+        keep(1, textRecord(v1));
+      }
+    });
+
+    it('notices a row that stands under the key of another', async () => {
+      keep(1, textRecord(v1), 'b');
+      keep(2, textRecord(v1), 'c');
+      await ledger.settled();
+      const [ofB, ofC] = rows(tables);
+      assert.ok(ofB !== undefined && ofC !== undefined);
+      await tables.write([{ table: 'hints', key: ofB.key, value: ofC.value }]);
+      reopen();
+      assert.deepEqual([ledger.hintCount('b'), ledger.hintCount('c')], [0, 1]);
+      assert.ok(ledger.dirtyTokens('b').has(1));
+    });
+
+    it('finds a hint again that the node keeps for itself', async () => {
+      keep(1, textRecord(v1), 'a');
+      await ledger.settled();
+      reopen();
+      assert.deepEqual([kept('a'), dirtyOf('a'), dirtyOf('b')], [[[1, v1]], [], []]);
+    });
+
+    it('marks the tokens of a node that left the ring for those that hold them now', async () => {
+      keep(70, textRecord(v1), 'gone');
+      await ledger.settled();
+      reopen();
+      assert.deepEqual([dirtyOf('b'), dirtyOf('c'), dirtyOf('d')], [[70], [70], [70]]);
+      await ledger.settled();
+      assert.equal(tables.count('hints'), 0);
+    });
+
+    it('loses nothing without a trace: each key is kept in its newest version, or DIRTY', async () => {
+      const writes = fc.array(fc.tuple(arbitraryKey, arbitraryRecord), { maxLength: 30 });
+      const limits = fc.tuple(
+        fc.integer({ min: 1, max: 10 }),
+        fc.integer({ min: 100, max: 3_000 }),
+      );
+      const check = async (
+        written: readonly (readonly [Uint8Array, VersionedValue])[],
+        [hintsPerTargetMax, hintBytesPerTargetMax]: readonly [number, number],
+      ) => {
+        reopen({ hintsPerTargetMax, hintBytesPerTargetMax });
+        for (const [key, record] of written) ledger.keep('b', key, record);
+        const found = [...ledger.hintsFor('b')];
+        const { count, bytes } = ledger.hintSummary('b');
+        const byKey = new Map(found.map((hint) => [formatHex(hint.key), hint.record.version]));
+        assert.deepEqual([count, byKey.size], [found.length, found.length]);
+        assert.ok(count <= hintsPerTargetMax && bytes <= hintBytesPerTargetMax);
+        const each = found.map(({ key, record }) => recordBytes(key, record));
+        assert.equal(
+          bytes,
+          each.reduce((sum, one) => sum + one, 0),
+        );
+        for (const [key, record] of written) {
+          const isKept = compareVersions(byKey.get(formatHex(key)), record.version) >= 0;
+          const isDirty = ledger.dirtyTokens('b').has(byteOrderedPartitioner.tokenOf(key));
+          assert.ok(isKept || isDirty, formatHex(key));
+        }
+        await ledger.settled();
+        reopen();
+        assert.deepEqual([...ledger.hintsFor('b')].map(plain), found.map(plain));
+        assert.deepEqual([ledger.hintCount('b'), ledger.hintSummary('b').bytes], [count, bytes]);
+        ledger.dropHints('b');
+        await ledger.settled();
+        assert.equal(tables.count('hints'), 0);
+      };
+      await fc.assert(fc.asyncProperty(writes, limits, check), { numRuns: 50 });
+    });
+  });
+}
+
+describe('a RepairBacklog on a disk that fails', () => {
+  let time: SimulatedTime;
+  let disk: PowerCutTables;
+  let state: DurableState<NodeState>;
+  let ledger: RepairBacklog;
+
+  const reopen = () => {
+    const { tables } = disk;
+    const context = contextOf(new SimulatedHost(time), ring);
+    ledger = new RepairBacklog({ ...context, state, tables, limits: defaultHintLimits });
+  };
+
+  beforeEach(() => {
+    time = new SimulatedTime();
+    disk = new PowerCutTables(new SimulatedHost(time));
+    state = newState();
+    reopen();
+  });
+
+  const keep = (key: number, version = v1) => ledger.keep('b', numberKey(key), textRecord(version));
+
+  it('marks DIRTY what does not fit on a full disk, and keeps hints again later', async () => {
+    keep(1);
+    await time.advance(10);
+    disk.isFull = true;
+    for (const key of [1, 2, 3]) keep(key, v2);
+    await time.advance(10);
+    assert.deepEqual(ledger.dirtyTokens('b').tokens(), [1, 2, 3]);
+    assert.deepEqual([ledger.hintCount('b'), ledger.hintSummary('b').dropped], [0, 3]);
+    keep(4);
+    await time.advance(10);
+    assert.deepEqual(ledger.dirtyTokens('b').tokens(), [1, 2, 3, 4]);
+    disk.isFull = false;
+    await time.advance(2_000);
+    keep(5);
+    await time.advance(10);
+    disk.cut();
+    reopen();
+    const found = [...ledger.hintsFor('b')].map(({ key }) => key[0]);
+    // The older version of key 1 is still on the disk: it is sent once more, which does no harm.
+    assert.deepEqual(found, [1, 5]);
+  });
+
+  it('marks DIRTY what a broken disk did not take', async () => {
+    disk.failFlush(1);
+    keep(1);
+    keep(2);
+    await time.advance(10);
+    assert.deepEqual(ledger.dirtyTokens('b').tokens(), [1, 2]);
+    assert.equal(ledger.hintCount('b'), 0);
+  });
+
+  it('marks nothing for a version that failed when a newer one or the delivery took its place', async () => {
+    disk.failFlush(1);
+    keep(1);
+    ledger.removeHint('b', numberKey(1), v1);
+    await time.advance(10);
+    assert.ok(ledger.dirtyTokens('b').isEmpty);
+  });
+
+  it('keeps the newest of two rows of one key that a full disk left', async () => {
+    keep(1);
+    await time.advance(10);
+    disk.isFull = true;
+    ledger.removeHint('b', numberKey(1), v1);
+    await time.advance(10);
+    disk.isFull = false;
+    await time.advance(2_000);
+    keep(1, v3);
+    await time.advance(10);
+    assert.equal(disk.tables.count('hints'), 2);
+    disk.cut();
+    reopen();
+    assert.deepEqual(
+      [...ledger.hintsFor('b')].map(({ record }) => record.version),
+      [v3],
+    );
+    await time.advance(10);
+    assert.equal(disk.tables.count('hints'), 1);
+    assert.ok(ledger.dirtyTokens('b').isEmpty);
+  });
+
+  it('has after a power cut what was flushed', async () => {
+    keep(1);
+    await time.advance(10);
+    keep(2);
+    disk.cut();
+    reopen();
+    assert.deepEqual(
+      [...ledger.hintsFor('b')].map(({ key }) => key[0]),
+      [1],
+    );
+  });
+
+  it('removes a row only after the mark for it is durable', async () => {
+    let isDurable = () => {};
+    const file = new MemoryStateFile(initialNodeState);
+    file.write = () =>
+      new Promise((resolve) => {
+        isDurable = resolve;
+      });
+    state = new DurableState(file, (error) => assert.fail(error));
+    reopen();
+    keep(1);
+    await time.advance(10);
+    ledger.abandonHint('b', numberKey(1), v1);
+    await time.advance(10);
+    assert.equal(ledger.hintCount('b'), 0);
+    assert.equal(disk.tables.count('hints'), 1);
+    isDurable();
+    await time.advance(10);
+    assert.equal(disk.tables.count('hints'), 0);
+  });
+});
+
+describe('the dirty tokens of a RepairBacklog', () => {
+  const noFailure = (error: Error) => assert.fail(error);
+  const open = (file: MemoryStateFile<NodeState>) => {
+    const clock = new SimulatedHost(new SimulatedTime());
+    const state = new DurableState(file, noFailure);
+    const context = { ...contextOf(clock, ring), limits: defaultHintLimits };
+    const ledger = new RepairBacklog({ ...context, state, tables: new MemoryTables({ clock }) });
+    return { ledger, state };
+  };
+  const dirtyIn = (file: MemoryStateFile<NodeState>, target: string) =>
+    file.read().dirty.get(target)?.tokens();
+
+  it('are durable when the mark settles, and found again', async () => {
+    const file = new MemoryStateFile(initialNodeState);
+    const { ledger } = open(file);
+    const marked = ledger.mark('b', TokenSet.of([1, 2]));
+    assert.deepEqual(ledger.dirtyTokens('b').tokens(), [1, 2]);
+    assert.equal(dirtyIn(file, 'b'), undefined);
+    await marked;
+    assert.deepEqual(dirtyIn(file, 'b'), [1, 2]);
+    const again = open(file).ledger;
+    assert.deepEqual(again.dirtyTokens('b').tokens(), [1, 2]);
+    assert.ok(again.dirtyTokens('c').isEmpty);
+  });
+
+  it('join those that are there, and go one by one', async () => {
+    const file = new MemoryStateFile({ ...initialNodeState, ceiling: 7n });
+    const { ledger, state } = open(file);
+    await Promise.all([ledger.mark('b', TokenSet.of([1])), ledger.mark('c', TokenSet.of([9]))]);
+    await ledger.mark('b', TokenSet.of([2, 3]));
+    ledger.unmark('b', TokenSet.of([1, 3]));
+    await state.stop();
+    assert.deepEqual([dirtyIn(file, 'b'), dirtyIn(file, 'c')], [[2], [9]]);
+    assert.equal(file.read().ceiling, 7n, 'the rest of the state is left alone');
+  });
+
+  it('are not written again if they are there', async () => {
+    const file = new MemoryStateFile(initialNodeState);
+    const { ledger } = open(file);
+    await ledger.mark('b', TokenSet.of([1, 2]));
+    const before = file.read();
+    await ledger.mark('b', TokenSet.of([2]));
+    assert.equal(file.read(), before);
+  });
+
+  it('are after an unclean stop those being written, for all their replicas and the node itself', async () => {
+    const writing = TokenSet.of([0, 64, 200]);
+    const file = new MemoryStateFile({ ...initialNodeState, writing, isClean: false });
+    await open(file).ledger.markUncleanStop();
+    const marks = ring.nodes.map((node) => dirtyIn(file, node));
+    assert.deepEqual(marks, [
+      [0, 200],
+      [0, 64, 200],
+      [0, 64],
+      [64, 200],
+    ]);
+    assert.ok(file.read().writing.isEmpty, 'the next run does not mark them again');
+  });
+
+  it('are none after a clean stop', async () => {
+    const file = new MemoryStateFile({ ...initialNodeState, writing: TokenSet.of([7]) });
+    await open(file).ledger.markUncleanStop();
+    assert.equal(file.read().dirty.size, 0);
+  });
+});
+
+function text(value: string) {
+  return { kind: 'text', bytes: encodeText(value) } as const;
+}
+
+function tokensFrom(first: number, last: number): readonly number[] {
+  return Array.from({ length: last - first + 1 }, (_, index) => first + index);
+}
+
+function rows(tables: Tables): readonly Entry[] {
+  return tables.range('hints', { start: new Uint8Array(), limit: 1_000, bytesMax: 2 ** 30 });
+}
+
+/** A hint with its bytes as text, so that two are equal when their bytes are. */
+function plain({ key, record }: Hint) {
+  const { version, value } = record;
+  return [formatHex(key), version, value && { ...value, bytes: formatHex(value.bytes) }];
+}

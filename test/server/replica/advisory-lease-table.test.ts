@@ -1,0 +1,54 @@
+import assert from 'node:assert/strict';
+import { beforeEach, describe, it } from 'node:test';
+import { AdvisoryLeaseTable } from '../../../src/server/replica/advisory-lease-table.ts';
+import { numberKey } from '../../model/samples.ts';
+import { SimulatedHost, SimulatedTime, settlePromises } from '../../support/simulated-time.ts';
+
+describe('turns', () => {
+  let time: SimulatedTime;
+  let turns: AdvisoryLeaseTable;
+  let log: string[];
+
+  beforeEach(() => {
+    time = new SimulatedTime();
+    turns = new AdvisoryLeaseTable(new SimulatedHost(time));
+    log = [];
+  });
+
+  const take = (round: bigint, key = numberKey(1)) => {
+    void Promise.resolve(turns.answer({ operation: 'take-turn', key, round })).then(({ outcome }) =>
+      log.push(`${round} ${outcome}`),
+    );
+  };
+  const end = (round: bigint) => {
+    turns.answer({ operation: 'end-turn', key: numberKey(1), round });
+    return settlePromises();
+  };
+
+  it('come one after the other for a key, in the order in which they were asked for', async () => {
+    for (const round of [1n, 2n, 3n]) take(round);
+    take(4n, numberKey(2));
+    await settlePromises();
+    assert.deepEqual(log, ['1 ok', '4 ok']);
+    await end(1n);
+    await end(2n);
+    assert.deepEqual(log.slice(2), ['2 ok', '3 ok']);
+  });
+
+  it('pass over who does not want one any more', async () => {
+    for (const round of [1n, 2n, 3n]) take(round);
+    await end(2n);
+    await end(2n);
+    await end(1n);
+    assert.deepEqual(log, ['1 ok', '2 refused', '3 ok']);
+  });
+
+  it('end by themselves when their holder is gone', async () => {
+    take(1n);
+    take(2n);
+    await time.advance(999);
+    assert.deepEqual(log, ['1 ok']);
+    await time.advance(1);
+    assert.deepEqual(log, ['1 ok', '2 ok']);
+  });
+});

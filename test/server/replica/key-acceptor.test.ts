@@ -1,0 +1,178 @@
+import assert from 'node:assert/strict';
+import { beforeEach, describe, it } from 'node:test';
+import type { Condition } from '../../../src/model/condition.ts';
+import { TokenSet } from '../../../src/model/token-set.ts';
+import { clockAtMs, type Version, versionAfter } from '../../../src/model/version.ts';
+import { HybridClock } from '../../../src/server/protocol/hybrid-clock.ts';
+import type {
+  ReplicaReply,
+  ReplicaRequest,
+} from '../../../src/server/protocol/replica-messages.ts';
+import { RecentChanges } from '../../../src/server/replica/recent-changes.ts';
+import { Replica } from '../../../src/server/replica/replica.ts';
+import { DurableStorage } from '../../../src/server/storage/records/durable-storage.ts';
+import { Outcomes } from '../../../src/server/storage/records/outcomes.ts';
+import { Promises } from '../../../src/server/storage/records/promises.ts';
+import { GcThresholdStore } from '../../../src/server/storage/state/gc-threshold-store.ts';
+import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
+import { numberKey, textRecord } from '../../model/samples.ts';
+import { contextOf, noArrivals, ringOf } from '../../support/node-context.ts';
+import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
+
+const key = numberKey(7);
+
+describe('a replica that votes', () => {
+  let time: SimulatedTime;
+  let replica: Replica;
+  let storage: DurableStorage;
+  let startMs: number;
+
+  beforeEach(async () => {
+    time = new SimulatedTime();
+    const clock = new SimulatedHost(time);
+    startMs = clock.realtimeMs();
+    const tables = new MemoryTables({ clock });
+    storage = new DurableStorage(tables);
+    replica = new Replica({
+      arrivals: noArrivals,
+      ...contextOf(clock, ringOf('replica0', 'replica1', 'replica2', 'replica3')),
+      hybridClock: new HybridClock(),
+      storage,
+      changes: new RecentChanges({ clock, storage, incarnation: 1n }),
+      copies: { want: () => false, fetch: async () => {} },
+      floors: new GcThresholdStore(tables),
+      reclaim: {
+        answer: () => Promise.resolve({ outcome: 'refused', reason: 'not-now' }),
+        watchedBelow: () => 0n,
+        noteStored: () => {},
+        untilReopened: () => undefined,
+        raiseTo: () => Promise.resolve(false),
+      },
+      promises: new Promises(tables, 0n),
+      outcomes: new Outcomes(0n),
+      knowsThresholds: () => true,
+      sharedDigests: { answer: () => assert.fail('nothing is compared') },
+      hasHandedOver: () => false,
+    });
+    await time.settle(storage.applyBatch([{ key, record: textRecord(at(1)) }]));
+  });
+
+  const at = (ms: number): Version => ({ clock: clockAtMs(startMs + ms), node: 'a' });
+  const ask = (request: ReplicaRequest): Promise<ReplicaReply> =>
+    time.settle(
+      new Promise((resolve) => replica.handle([request], (_index, reply) => resolve(reply))),
+    );
+  const prepare = (ballot: Version, condition?: Condition) =>
+    ask({
+      operation: 'prepare',
+      key,
+      ballot,
+      condition,
+      judgedAtMs: startMs,
+      attempt: undefined,
+      isValueWanted: false,
+    });
+  const accept = (ballot: Version, version: Version, requestId = 'r') =>
+    ask({
+      operation: 'accept',
+      key,
+      ballot,
+      proposal: {
+        ...textRecord(version),
+        origin: { madeAt: ballot.clock, requestId, restsOn: undefined },
+      },
+    });
+
+  it('promises nothing where the condition does not hold, and says what it holds', async () => {
+    const reply = await prepare(at(20), { kind: 'absent' });
+    assert.ok(reply.outcome === 'prepared');
+    assert.deepEqual([reply.isPromised, reply.version], [false, at(1)]);
+    const lower = await prepare(at(10));
+    assert.ok(lower.outcome === 'prepared' && lower.isPromised);
+  });
+
+  it('says nothing of a key of which it may have shown more before a restart, but votes', async () => {
+    storage.isDoubted = () => true;
+    storage.doubtedKeys = () => [key];
+    const range = { start: new Uint8Array(), end: undefined };
+    const readSlice = (...tokens: number[]) => {
+      const asked = TokenSet.of(tokens).toBytes();
+      const slice = { range, isReverse: false, limit: 9, bytesMax: 999, isOutline: true } as const;
+      return ask({ operation: 'read-slice', ...slice, tokens: asked, sent: asked, groups: [] });
+    };
+    const replies = [
+      await ask({ operation: 'read-value', key, epoch: 1 }),
+      await ask({ operation: 'read-version', key, epoch: 1 }),
+      await ask({ operation: 'query-version', key, epoch: 1 }),
+      await readSlice(7, 8),
+      await prepare(at(20), { kind: 'absent' }),
+    ];
+    for (const reply of replies) {
+      assert.deepEqual(reply, { outcome: 'refused', reason: 'not-now' });
+    }
+    const reply = await prepare(at(20));
+    assert.ok(reply.outcome === 'prepared' && reply.isPromised);
+    const others = await readSlice(8);
+    assert.equal(others.outcome, 'slice');
+    const healing = await ask({ operation: 'read-value', key });
+    assert.equal(healing.outcome, 'ok', 'whoever heals asks for what is there');
+  });
+
+  it('stores what it is accepting with the same flush', async () => {
+    const record = {
+      ...textRecord(versionAfter(at(1))),
+      origin: { madeAt: at(20).clock, requestId: 'r', restsOn: undefined },
+    };
+    const outcomes: string[] = [];
+    const accepted = { operation: 'accept', key, ballot: at(20), proposal: record } as const;
+    const stored = { operation: 'spread', key, record } as const;
+    replica.handle([accepted, stored], (_index, { outcome }) => outcomes.push(outcome));
+    assert.deepEqual(outcomes, []);
+    await time.advance(50);
+    assert.deepEqual(outcomes, ['ok', 'ok']);
+    assert.deepEqual(storage.versionOf(key), record.version);
+    assert.equal(storage.proposalCount(), 1, 'it moves later');
+  });
+
+  it('stores at once what its vote decides, but not if it was asked too late to', async () => {
+    const next = versionAfter(at(1));
+    const decide = (madeAtMs: number, version: Version) =>
+      ask({
+        operation: 'accept',
+        key,
+        ballot: at(20),
+        proposal: {
+          ...textRecord(version),
+          origin: { madeAt: at(madeAtMs).clock, requestId: 'r', restsOn: undefined },
+        },
+        isDecisive: true,
+      });
+    const reply = await decide(20, next);
+    assert.ok(reply.outcome === 'ok');
+    assert.deepEqual([reply.version, storage.versionOf(key)], [next, next]);
+    const late = await decide(-2_000, versionAfter(next));
+    assert.ok(late.outcome === 'ok');
+    assert.deepEqual([late.version, storage.versionOf(key)], [undefined, next]);
+  });
+
+  it('accepts nothing below its promise, and names it', async () => {
+    await prepare(at(20));
+    const next = versionAfter(at(1));
+    assert.deepEqual(await accept(at(10), next), { outcome: 'outvoted', promised: at(20) });
+    assert.equal((await accept(at(20), next)).outcome, 'ok');
+    const reply = await prepare(at(30));
+    assert.ok(reply.outcome === 'prepared');
+    assert.deepEqual(reply.proposal?.ballot, at(20));
+    assert.deepEqual(reply.version, at(1), 'no read sees what is only accepted');
+  });
+
+  it('acknowledges what it accepts only when that is on the disk', async () => {
+    storage.propose = () => new Promise(() => {});
+    await assert.rejects(accept(at(20), versionAfter(at(1))), /never settles/);
+  });
+
+  it('accepts nothing where it holds the version already, or a newer one', async () => {
+    assert.deepEqual(await accept(at(20), at(1)), { outcome: 'refused', reason: 'superseded' });
+    assert.equal(storage.proposalCount(), 0);
+  });
+});

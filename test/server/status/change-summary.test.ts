@@ -1,0 +1,36 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import {
+  type ChangeSight,
+  changeObstacle,
+  changeSummary,
+} from '../../../src/server/status/change-summary.ts';
+
+const leaving: ChangeSight = {
+  command: 'leave replica3',
+  tokensLeft: 64,
+  tokensTotal: 192,
+  isPaused: false,
+  isAborted: false,
+  leaver: 'replica3',
+  waitsFor: [],
+  dispensable: [],
+};
+
+describe('what is said of a change of the ring', () => {
+  it('is how far it is', () => {
+    const say = (change: Partial<ChangeSight>) => changeSummary({ ...leaving, ...change });
+    assert.equal(say({}), 'leave replica3: 128 of 192 tokens have moved');
+    assert.match(say({ tokensLeft: 0 }), /: all tokens have moved, replica3 hands over/);
+    assert.match(say({ isAborted: true, tokensTotal: 0 }), /^aborting leave replica3: 64 tokens/);
+  });
+
+  it('is what keeps it from going on, and the next step', () => {
+    const say = (change: Partial<ChangeSight>) => changeObstacle({ ...leaving, ...change });
+    assert.equal(say({}), undefined);
+    assert.match(say({ isPaused: true }) ?? '', /quorate ring resume$/);
+    const waitsFor = ['replica2'];
+    assert.match(say({ waitsFor }) ?? '', /until replica2 can be reached again; .* --rebuild$/);
+    assert.match(say({ waitsFor, dispensable: waitsFor }) ?? '', /resume --without replica2$/);
+  });
+});

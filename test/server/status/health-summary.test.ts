@@ -1,0 +1,247 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { hashPartitioner } from '../../../src/model/partitioner.ts';
+import { evenOwners, Ring } from '../../../src/model/ring.ts';
+import type { ClusterSight, NodeSight } from '../../../src/server/status/cluster-sight.ts';
+import { headlineOf } from '../../../src/server/status/health-summary.ts';
+
+type Changes = Readonly<Record<string, Partial<NodeSight>>>;
+
+/** What replica0 sees of a ring of so many nodes, all well but for the changes. */
+function seen(
+  changes: Changes = {},
+  more: Partial<ClusterSight> & { readonly count?: number; readonly copies?: number } = {},
+): ClusterSight {
+  const { count = 4, copies = 3, ...rest } = more;
+  const names = Array.from({ length: count }, (_, index) => `replica${index}`);
+  const ring = new Ring({
+    epoch: 1,
+    partitioner: hashPartitioner,
+    replicationFactor: copies,
+    owners: evenOwners(names),
+  });
+  const nodes = names.map((name) => ({ ...well, name, ...changes[name] }));
+  return {
+    node: 'replica0',
+    status: 'ready',
+    clock: 'agrees',
+    partitioner: 'hash',
+    rebuild: undefined,
+    damagedKeys: 0,
+    tokenRanges: ring.heldRanges(),
+    nodes,
+    ...rest,
+  };
+}
+
+const well = {
+  liveness: 'up',
+  servesReads: true,
+  takesWrites: true,
+  missedWrites: 0,
+  dirtyTokens: 0,
+  clockAheadMs: 1,
+} as const;
+const down = { liveness: 'down', servesReads: false, takesWrites: false } as const;
+const rebuilding = { servesReads: false } as const;
+const full = { takesWrites: false } as const;
+
+const cases: readonly (readonly [ClusterSight, tone: string, sentence: string])[] = [
+  [seen(), 'good', 'All is well · any one node may fail'],
+  [seen({}, { copies: 5, count: 7 }), 'good', 'All is well · any 2 nodes may fail'],
+  [seen({}, { copies: 2 }), 'good', 'All is well · QUORUM needs every node'],
+  [seen({}, { count: 1 }), 'good', 'All is well · one node holds the only copy'],
+
+  [
+    seen({ replica2: down }, { clock: 'uncompared' }),
+    'bad',
+    'Requests are failing · TTL (sessions, locks)',
+  ],
+  [
+    seen(
+      { replica2: down, replica3: down },
+      {
+        tokenRanges: [
+          {
+            first: 0,
+            last: 255,
+            preferenceList: ['replica0', 'replica1', 'replica2'],
+            next: ['replica1', 'replica2', 'replica3'],
+          },
+        ],
+      },
+    ),
+    'bad',
+    'replica2 and replica3 are down · all keys take no reads or writes at QUORUM',
+  ],
+  [seen({ replica2: down }), 'warning', 'replica2 is down · reads and writes at QUORUM go on'],
+  [
+    seen({ replica2: { ...down, missedWrites: 9 }, replica1: { missedWrites: 3 } }),
+    'warning',
+    'replica2 is down · reads and writes at QUORUM go on',
+  ],
+  [
+    seen({ replica1: down, replica2: down }),
+    'bad',
+    'replica1 and replica2 are down · half of the keys take no reads or writes at QUORUM',
+  ],
+  [
+    seen({ replica1: down, replica2: down }, { partitioner: 'byte-ordered' }),
+    'bad',
+    'replica1 and replica2 are down · the keys of tokens 0–127 take no reads or writes at QUORUM',
+  ],
+  [
+    seen({ replica1: down, replica2: down }, { copies: 5, count: 7 }),
+    'warning',
+    'replica1 and replica2 are down · reads and writes at QUORUM go on',
+  ],
+  [
+    seen({ replica2: down }, { copies: 1 }),
+    'bad',
+    'replica2 is down · a quarter of the keys take no reads or writes at QUORUM',
+  ],
+  [
+    seen({ replica1: down }, { count: 20, copies: 2 }),
+    'bad',
+    'replica1 is down · 10 % of the keys take no reads or writes at QUORUM',
+  ],
+  [
+    seen({ replica1: down, replica2: down, replica3: down }),
+    'bad',
+    'replica0 reaches no other node · all keys take no reads or writes at QUORUM',
+  ],
+  [
+    seen({ replica1: down, replica2: down, replica3: down, replica4: down }, { count: 20 }),
+    'bad',
+    '4 nodes are down · a fifth of the keys take no reads or writes at QUORUM',
+  ],
+
+  // It has been added a moment ago, and holds nothing yet.
+  [
+    seen({}, { nodes: [...seen().nodes, { ...well, name: 'replica4', liveness: 'unknown' }] }),
+    'good',
+    'All is well · any one node may fail',
+  ],
+
+  [
+    seen({ replica2: { missedWrites: 1_284 } }),
+    'healing',
+    'replica2 is catching up · 1,284 missed writes on their way',
+  ],
+  [
+    seen({ replica2: { missedWrites: 1 } }),
+    'healing',
+    'replica2 is catching up · 1 missed write on its way',
+  ],
+  [
+    seen({ replica0: { dirtyTokens: 3 }, replica2: { dirtyTokens: 9 } }),
+    'healing',
+    'replica0 and replica2 are catching up · 12 tokens being compared with the other nodes',
+  ],
+  [
+    seen({}, { damagedKeys: 2 }),
+    'healing',
+    'replica0 found 2 damaged keys · the other copies are good, and heal it',
+  ],
+
+  [
+    seen({ replica1: full }),
+    'warning',
+    'replica1 has a full disk · reads and writes at QUORUM go on',
+  ],
+  [
+    seen({ replica0: full, replica1: full }),
+    'bad',
+    'replica0 and replica1 have full disks · half of the keys take no writes at QUORUM',
+  ],
+  [
+    seen({ replica1: down, replica2: full }),
+    'bad',
+    'replica1 is down, replica2 has a full disk · half of the keys take no writes at QUORUM',
+  ],
+  [
+    seen({ replica2: rebuilding }),
+    'healing',
+    'replica2 is rebuilding · reads and writes at QUORUM go on',
+  ],
+  [
+    seen({ replica0: rebuilding }, { rebuild: { sources: 3, sourcesDone: 1, keysCopied: 12_345 } }),
+    'healing',
+    'replica0 is rebuilding · 12,345 keys copied, 1 of 3 nodes done',
+  ],
+  [
+    seen(
+      { replica0: rebuilding, replica1: down },
+      { rebuild: { sources: 3, sourcesDone: 1, keysCopied: 12_345 } },
+    ),
+    'bad',
+    'replica1 is down, replica0 is rebuilding · half of the keys take no reads or writes at QUORUM',
+  ],
+
+  [
+    seen({ replica2: { liveness: 'unknown' } }, { status: 'initializing' }),
+    'warning',
+    'replica0 is starting · it has not met replica2 yet',
+  ],
+  [
+    seen({}, { status: 'initializing' }),
+    'healing',
+    'replica0 is starting · it takes requests in a moment',
+  ],
+  [
+    seen({ replica1: down, replica2: down }, { status: 'draining' }),
+    'warning',
+    'replica0 is stopping · it takes no new requests',
+  ],
+
+  [
+    seen(
+      {
+        replica1: { clockAheadMs: -3_200 },
+        replica2: { clockAheadMs: -3_210 },
+        replica3: { clockAheadMs: -3_190 },
+      },
+      { clock: 'apart' },
+    ),
+    'warning',
+    'The clock of replica0 is 3.2 s ahead · it coordinates no writes until that is corrected',
+  ],
+  [
+    seen({ replica1: { clockAheadMs: -7_200_000 }, replica2: down }),
+    'warning',
+    'The clock of replica1 is 2 h behind · it coordinates no writes until that is corrected',
+  ],
+];
+
+describe('the headline', () => {
+  for (const [sight, tone, sentence] of cases) {
+    it(`says "${sentence}"`, () => {
+      const headline = headlineOf(sight);
+      assert.equal(`${headline.state} · ${headline.effect}`, sentence);
+      assert.equal(headline.tone, tone);
+    });
+  }
+
+  const advices: readonly (readonly [ClusterSight, string | undefined])[] = [
+    [seen(), undefined],
+    [seen({ replica2: { missedWrites: 9 } }), undefined],
+    [
+      seen({ replica2: down }),
+      'Start it again or mend its network; if its disk is lost, start it with --rebuild. Until then, no other node may fail.',
+    ],
+    [
+      seen({ replica2: down }, { copies: 5, count: 7 }),
+      'Start it again or mend its network; if its disk is lost, start it with --rebuild.',
+    ],
+    // Whoever rebuilds two nodes at once may lose what only they had.
+    [seen({ replica1: down, replica2: down }), 'Start them again or mend their network.'],
+    [
+      seen({ replica1: down, replica2: down, replica3: down }),
+      'See whether the others run: if they do, mend the network of replica0.',
+    ],
+    [seen({ replica1: full }), 'Free some space for replica1. Until then, no other node may fail.'],
+  ];
+  for (const [sight, advice] of advices) {
+    it(`advises: ${advice ?? 'nothing'}`, () => assert.equal(headlineOf(sight).advice, advice));
+  }
+});

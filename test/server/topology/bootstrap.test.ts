@@ -1,0 +1,78 @@
+import assert from 'node:assert/strict';
+import { beforeEach, describe, it } from 'node:test';
+import { type ReplicaReply, refused } from '../../../src/server/protocol/replica-messages.ts';
+import { DurableStorage } from '../../../src/server/storage/records/durable-storage.ts';
+import { Outcomes } from '../../../src/server/storage/records/outcomes.ts';
+import { Promises } from '../../../src/server/storage/records/promises.ts';
+import { GcThresholdStore } from '../../../src/server/storage/state/gc-threshold-store.ts';
+import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
+import { Bootstrap } from '../../../src/server/topology/bootstrap.ts';
+import { BootstrapStates } from '../../../src/server/topology/bootstrap-states.ts';
+import { contextOf, ringOf } from '../../support/node-context.ts';
+import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
+
+const slices = 50;
+
+describe('Bootstrap', () => {
+  let time: SimulatedTime;
+  let clock: SimulatedHost;
+  let looks = 0;
+
+  beforeEach(() => {
+    time = new SimulatedTime();
+    clock = new SimulatedHost(time);
+    looks = 0;
+    // Each look takes a millisecond.
+    clock.monotonicMs = () => time.nowMs + looks;
+  });
+
+  /** Node `a`, which had token 7 before, and has many keys of others. */
+  async function start(ring = ringOf('a', 'b', 'c')): Promise<Bootstrap> {
+    const tables = new MemoryTables({ clock });
+    const bootstrapStates = new BootstrapStates('a', tables, ring);
+    await time.settle(bootstrapStates.set([7], () => ({ enteredAt: 3, isWhole: true })));
+    const storage = new DurableStorage(tables);
+    storage.keys = ({ start: [first = 0] }) => {
+      looks++;
+      return first < slices ? [Uint8Array.of(first + 1)] : [];
+    };
+    const arrivals = new Bootstrap({
+      ...contextOf(clock, ring),
+      node: 'a',
+      storage,
+      bootstrapStates,
+      floors: new GcThresholdStore(tables),
+      promises: new Promises(tables, 0n),
+      outcomes: new Outcomes(0n),
+      ledger: { mark: async () => undefined },
+    });
+    const send = (_: unknown, _deadlineMs: number, onReply: (reply: ReplicaReply) => void) =>
+      onReply(refused('not-sent'));
+    arrivals.start({
+      replicas: {
+        clientOf: () => ({ send, hasCapacity: () => true }),
+        servesReads: () => true,
+        takesWrites: () => true,
+        distanceMs: () => 0,
+      },
+      copier: { copyFrom: async () => false, copyProposals: async () => undefined },
+    });
+    return arrivals;
+  }
+
+  for (const [what, ring] of [
+    ['that it enters again', ringOf('a', 'b', 'c')],
+    ['that others hold now', ringOf('b', 'c', 'd')],
+  ] as const) {
+    it(`rests while it looks for keys of tokens ${what}, and ends when it is to stop`, async () => {
+      const arrivals = await start(ring);
+      for (let turn = 0; looks < 5; turn++) {
+        assert.ok(turn < 100);
+        await time.advance(1);
+      }
+      assert.ok(looks < slices, 'nobody else had a turn');
+      await time.settle(arrivals.stop());
+      assert.ok(looks < slices, 'it went on to the end');
+    });
+  }
+});
