@@ -1,0 +1,8 @@
+version: v2
+inputs:
+  - proto_file: ../../proto/quorate/v1/key_value.proto
+plugins:
+  - local: [go, tool, protoc-gen-go]
+    out: gen
+  - local: [go, tool, protoc-gen-go-grpc]
+    out: gen
