@@ -97,7 +97,7 @@ export const packageHomes: Record<string, readonly string[]> = {
   lmdb: ['server/storage/'],
   'sorted-btree': ['server/storage/tables/sorted-map'],
   'node-zookeeper-client': ['zookeeper/'],
-  pino: ['server/process/'],
+  pino: ['runtime/pino-logger'],
   yargs: ['cli/framework/command-parser'],
   'csv-parse': ['cli/backup/formats/csv'],
   dotenv: ['cli/backup/formats/env'],

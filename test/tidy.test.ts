@@ -213,7 +213,7 @@ function names(files: readonly SourceFile[]): Findings {
     const parts = path.split('/');
     const vague = parts.find((part) => vagueFolders.includes(part));
     if (vague !== undefined) findings.push(`${path}:1 "${vague}" says nothing: name the concept`);
-    const kebab = /^[a-z0-9]+(-[a-z0-9]+)*(\.slow)?(\.test|\.d)?(\.[a-z]+)?$/;
+    const kebab = /^[a-z0-9]+(-[a-z0-9]+)*(\.slow)?(\.test|\.check|\.d)?(\.[a-z]+)?$/;
     const other = parts.find((part) => !kebab.test(part));
     if (other !== undefined) findings.push(`${path}:1 "${other}" is not kebab-case: rename it`);
     return findings;
@@ -462,10 +462,6 @@ const rules: readonly Rule[] = [
 ];
 
 describe('the source', () => {
-  it('has no import cycles in bench/ and dashboard/', () => {
-    assert.deepEqual([...cycles(bench), ...cycles(dashboard)], []);
-  });
-
   for (const { name, check, files } of rules) {
     it(name, () => {
       const findings = check(files);

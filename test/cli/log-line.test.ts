@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { formatLogLine, isRoutine } from '../../src/server/process/log-line.ts';
-import { PinoLogger } from '../../src/server/process/pino-logger.ts';
+import { formatLogLine, isRoutine } from '../../src/runtime/log-line.ts';
+import { PinoLogger } from '../../src/runtime/pino-logger.ts';
 
 /** The lines that a logger writes. */
 function logTo(lines: string[], isTTY: boolean) {

@@ -2,9 +2,9 @@ import { join } from 'node:path';
 import { parseMode } from '../../model/choices.ts';
 import type { NodeAddress } from '../../model/node-address.ts';
 import { parseZookeeper } from '../../model/zookeeper-address.ts';
+import { formatLogLine, isRoutine } from '../../runtime/log-line.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { nodesOnDisk } from '../../server/node/nodes-on-disk.ts';
-import { formatLogLine, isRoutine } from '../../server/process/log-line.ts';
 import { banner } from '../cluster/banner.ts';
 import {
   type ClusterLayout,

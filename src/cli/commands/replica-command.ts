@@ -41,7 +41,7 @@ async function runReplica(args: ReplicaArgs): Promise<ExitCode> {
   const directory = directoryOf(args, args.name, args);
   process.title = `replica ${name} ${port}`.trim();
   // Loaded here, like the node below, so that client commands start faster without them.
-  const { PinoLogger } = await import('../../server/process/pino-logger.ts');
+  const { PinoLogger } = await import('../../runtime/pino-logger.ts');
   const logger = new PinoLogger(process.stderr, { node: name, level: args.logLevel });
   endOnUncaught(logger);
   const replicasFile = args.replicasFile ?? defaultReplicas(args, directory);

@@ -3,8 +3,8 @@
 import { parseChoice, parsePartitioner } from '../../model/choices.ts';
 import { parseDuration } from '../../model/duration.ts';
 import { parseHost } from '../../model/node-address.ts';
+import { logLevels } from '../../runtime/log-line.ts';
 import { isNodeName } from '../../server/config/replicas-file.ts';
-import { logLevels } from '../../server/process/log-line.ts';
 import { usageError } from './exit-code.ts';
 import { optional, optionalList, preset } from './flags.ts';
 import { readWhole } from './readers.ts';

@@ -1,5 +1,5 @@
 import type { Clock } from '../../../runtime/clock.ts';
-import { ProcessStats } from '../../process/process-stats.ts';
+import { ProcessStats } from '../../../runtime/process-stats.ts';
 import type { EngineService } from '../request/engine.ts';
 import { ActivityHistory } from './activity-history.ts';
 import { type ApiStats, writeDoor } from './api-metrics.ts';

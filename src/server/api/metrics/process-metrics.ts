@@ -1,4 +1,4 @@
-import type { ProcessStats } from '../../process/process-stats.ts';
+import type { ProcessStats } from '../../../runtime/process-stats.ts';
 import type { PrometheusText } from './prometheus-text.ts';
 
 /** The process, under the names that Prometheus clients and Node services have everywhere. */

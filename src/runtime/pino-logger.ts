@@ -1,7 +1,7 @@
 import { pino } from 'pino';
-import { formatTime } from '../../runtime/format-time.ts';
-import type { LogData, Logger } from '../../runtime/logger.ts';
+import { formatTime } from './format-time.ts';
 import { formatLogLine, type LogLevel } from './log-line.ts';
+import type { LogData, Logger } from './logger.ts';
 
 /**
  * The log of a real node: one JSON object a line with `time`, `level`, `node`, `event` and `data`,

@@ -6,8 +6,8 @@ import {
   PerformanceObserver,
 } from 'node:perf_hooks';
 import { getHeapStatistics } from 'node:v8';
-import { Latencies } from '../../base/latencies.ts';
-import { openFilesMax } from './open-files.ts';
+import { Latencies } from '../base/latencies.ts';
+import { openFilesMax } from '../server/process/open-files.ts';
 
 /** How often the event loop is looked at. */
 const lagResolutionMs = 20;
