@@ -1,10 +1,10 @@
 /** The arguments and flags of `quorate replica`. */
 
-import { availableParallelism } from 'node:os';
 import { parseChoice, parseMode } from '../../model/choices.ts';
 import { parseHostPort } from '../../model/node-address.ts';
 import { parseZoneName } from '../../model/zones.ts';
 import { parseZookeeper, parseZookeeperAuth } from '../../model/zookeeper-address.ts';
+import { resourceLimits, workersThatFit } from '../../runtime/resource-limits.ts';
 import type { ValuesOf } from '../framework/command.ts';
 import { dataFlags } from '../framework/data-flags.ts';
 import { optional, optionalList, required, tlsFileFlags, toggle } from '../framework/flags.ts';
@@ -72,8 +72,8 @@ const workersMax = 64;
 
 /** Each worker costs memory, and one engine rarely keeps more than four busy. */
 export function defaultWorkers(): number {
-  const cores = availableParallelism();
-  return cores === 1 ? 0 : Math.min(4, cores);
+  const { cores, memoryBytes } = resourceLimits();
+  return cores === 1 ? 0 : Math.min(4, cores, workersThatFit(memoryBytes));
 }
 
 const tlsModes = ['required', 'accept', 'off'] as const;
