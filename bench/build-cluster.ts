@@ -1,6 +1,7 @@
 /** Runs a durable cluster from any built checkout, with that build's defaults and typed client. */
 import { spawn } from 'node:child_process';
 import { existsSync, mkdtempSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { join, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { QuorateError } from '../src/base/quorate-error.ts';
@@ -51,7 +52,9 @@ export async function startBuild(scope: RunScope, options: BuildOptions): Promis
     ),
   );
   const addresses = ports.map((port) => `${host}:${port}`);
-  const url = pathToFileURL(resolve(options.directory, 'dist/src/client/index.js'));
+  // Builds differ in layout, so the client is located through the package's exports.
+  const require = createRequire(resolve(options.directory, 'package.json'));
+  const url = pathToFileURL(require.resolve('quorate/client'));
   const library: { QuorateClient: typeof QuorateClient } = await import(url.href);
   const client = await library.QuorateClient.connect(`quorate://${addresses.join(',')}`);
   scope.defer(() => client.close());
