@@ -66,7 +66,7 @@ describe('the image and the compose file', () => {
 
   it('is unhealthy and stops on SIGTERM while it waits to join', async () => {
     const node = startAlone('joiner', ['replica', 'late', '--join', 'seed:9090']);
-    await node.until(() => /cannot join yet.*unknown host/.test(node.log));
+    await node.until(() => /unknown host.*cannot join yet/.test(node.log));
     assert.equal((await node.exec(HEALTHCHECK)).code, 1);
     await node.terminate(143);
   });

@@ -32,8 +32,8 @@ async function createSecrets(): Promise<void> {
 }
 
 async function changeRing(...change: readonly string[]): Promise<void> {
-  const [, plan = ''] = /--commit (\S+)/.exec(await quorate('ring', ...change)) ?? [];
-  await quorate('ring', ...change, '--commit', plan);
+  const { planId } = JSON.parse(await quorate('ring', ...change, '--json'));
+  assert.ok(JSON.parse(await quorate('ring', ...change, '--commit', planId, '--json')).isBegun);
   await quorate('ring', 'status', '--watch');
 }
 
@@ -93,7 +93,7 @@ async function underLoad(operation: () => Promise<void>): Promise<number> {
         await client.put(`load:${count % 50}`, String(count));
         assert.equal(await client.get(`load:${count % 50}`), String(count));
       } catch (error: unknown) {
-        failures.push(String(error));
+        failures.push(`${new Date().toISOString()} ${error}`);
       }
     }
   };
@@ -103,7 +103,8 @@ async function underLoad(operation: () => Promise<void>): Promise<number> {
       isDone = true;
     }),
   ]);
-  assert.deepEqual(failures, []);
+  const logs = [0, 1, 2, 3].map((ordinal) => release.pod(ordinal).log);
+  assert.equal(failures.length, 0, [...failures, ...logs].join('\n'));
   return 2 * count;
 }
 
