@@ -12,9 +12,10 @@
  */
 
 import { askReplica } from '../protocol/ask-replica.ts';
+import type { GcVoteRequest } from '../protocol/gc-messages.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
-import { type GcVoteRequest, type ReplicaReply, refused } from '../protocol/replica-messages.ts';
+import { type ReplicaReply, refused } from '../protocol/replica-messages.ts';
 import type { GcVote, GcVotes } from '../storage/state/gc-votes.ts';
 
 interface ProposerContext extends NodeContext {

@@ -6,13 +6,12 @@ import { TokenSet } from '../../model/token-set.ts';
 import { clockAtMs, laterClock } from '../../model/version.ts';
 import type { RepairBacklog } from '../hinted-handoff/repair-backlog.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
+import type { KeyedVersion } from '../protocol/data-messages.ts';
+import type { GcRequest, GcVoteRequest } from '../protocol/gc-messages.ts';
 import { GcThresholds, noThresholds } from '../protocol/gc-thresholds.ts';
 import { clockDriftMsMax } from '../protocol/hybrid-clock.ts';
 import {
   canStore,
-  type GcRequest,
-  type GcVoteRequest,
-  type KeyedVersion,
   type ReplicaReply,
   type ReplicaStatus,
   refused,

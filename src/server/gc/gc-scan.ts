@@ -11,9 +11,9 @@ import {
 import { readClock } from '../../runtime/clock.ts';
 import type { Pause } from '../process/pause.ts';
 import type { ClockMonitor } from '../protocol/clock-monitor.ts';
+import type { KeyedVersion } from '../protocol/data-messages.ts';
 import { clockDriftMsMax } from '../protocol/hybrid-clock.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
-import type { KeyedVersion } from '../protocol/replica-messages.ts';
 import type { Storage } from '../storage/records/storage.ts';
 import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
 import { shortLivedAgeMs, thresholdClock } from './gc-participant.ts';

@@ -8,8 +8,9 @@ import { isSucceededBy } from '../paxos/acceptor.ts';
 import { Pause } from '../process/pause.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
+import { byVersion, type Proposal } from '../protocol/paxos-messages.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
-import { byVersion, type Proposal, type ReplicaReply } from '../protocol/replica-messages.ts';
+import type { ReplicaReply } from '../protocol/replica-messages.ts';
 import type { Storage } from '../storage/records/storage.ts';
 
 /**

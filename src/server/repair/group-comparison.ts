@@ -1,7 +1,7 @@
 import { earlierEnd, isSameEnd, type KeyRange } from '../../model/key-range.ts';
 import type { TokenSet } from '../../model/token-set.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
-import type { RangeDigest } from '../protocol/replica-messages.ts';
+import type { RangeDigest } from '../protocol/repair-messages.ts';
 import { digestedAtOnce } from '../storage/records/range-digests.ts';
 import {
   madeNow,

@@ -3,7 +3,7 @@ import type { TokenSet } from '../../model/token-set.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
-import type { RangeDigest } from '../protocol/replica-messages.ts';
+import type { RangeDigest } from '../protocol/repair-messages.ts';
 import {
   digestedAtOnce,
   RangeDigests,

@@ -1,6 +1,7 @@
 import { bytesToMapKey } from '../../base/bytes.ts';
 import type { Clock, Timer } from '../../runtime/clock.ts';
-import { type ReplicaReply, type ReplicaRequest, refused } from '../protocol/replica-messages.ts';
+import type { AdvisoryLeaseRequest } from '../protocol/paxos-messages.ts';
+import { type ReplicaReply, refused } from '../protocol/replica-messages.ts';
 
 /**
  * Gives turns to nodes that write the same key under conditions, in the order in which they ask. Together
@@ -57,11 +58,6 @@ export class AdvisoryLeaseTable {
     return { outcome: 'ok', version: undefined, record: undefined, clockMs };
   }
 }
-
-export type AdvisoryLeaseRequest = Extract<
-  ReplicaRequest,
-  { readonly operation: 'take-turn' | 'end-turn' }
->;
 
 interface Turn {
   readonly round: bigint;

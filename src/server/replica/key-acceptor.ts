@@ -19,12 +19,10 @@ import {
   type EarlierTry,
   type KeyedProposal,
   type Proposal,
-  type ReplicaReply,
-  type ReplicaRequest,
-  refused,
   type TryKnowledge,
   type VoteRequest,
-} from '../protocol/replica-messages.ts';
+} from '../protocol/paxos-messages.ts';
+import { type ReplicaReply, type ReplicaRequest, refused } from '../protocol/replica-messages.ts';
 import type { Outcomes } from '../storage/records/outcomes.ts';
 import type { Promises } from '../storage/records/promises.ts';
 import type { Storage } from '../storage/records/storage.ts';

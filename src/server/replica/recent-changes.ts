@@ -2,12 +2,8 @@ import { bytesToMapKey, mapKeyToBytes } from '../../base/bytes.ts';
 import type { Ring } from '../../model/ring.ts';
 import { compareVersions, type Version } from '../../model/version.ts';
 import type { Clock } from '../../runtime/clock.ts';
-import type {
-  ChangePosition,
-  ChangesReply,
-  KeyedVersion,
-  WatchPoll,
-} from '../protocol/replica-messages.ts';
+import type { KeyedVersion } from '../protocol/data-messages.ts';
+import type { ChangePosition, ChangesReply, WatchPoll } from '../protocol/watch-messages.ts';
 import type { Storage } from '../storage/records/storage.ts';
 import { isCorruptionError } from './replica-reads.ts';
 

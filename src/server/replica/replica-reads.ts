@@ -5,12 +5,8 @@ import { clockAtMs, compareVersions, newerVersion, thresholdVersion } from '../.
 import { isAbsentBefore, madeAt, type VersionedValue } from '../../model/versioned-value.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
-import {
-  type ReplicaReply,
-  type ReplicaRequest,
-  refused,
-  type VersionDifference,
-} from '../protocol/replica-messages.ts';
+import type { VersionDifference } from '../protocol/repair-messages.ts';
+import { type ReplicaReply, type ReplicaRequest, refused } from '../protocol/replica-messages.ts';
 import type { Storage } from '../storage/records/storage.ts';
 import { visibleVersion } from '../storage/records/visible-version.ts';
 import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';

@@ -8,12 +8,8 @@ import { TokenSet } from '../../model/token-set.ts';
 import { isAbsentBefore } from '../../model/versioned-value.ts';
 import { type Clock, sleep } from '../../runtime/clock.ts';
 import type { Logger } from '../../runtime/logger.ts';
-import {
-  type KeyedVersion,
-  type ReplicaReply,
-  type ReplicaRequest,
-  refused,
-} from '../protocol/replica-messages.ts';
+import type { KeyedVersion } from '../protocol/data-messages.ts';
+import { type ReplicaReply, type ReplicaRequest, refused } from '../protocol/replica-messages.ts';
 import type { SliceRequest } from '../protocol/slice-messages.ts';
 import type { Storage } from '../storage/records/storage.ts';
 import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';

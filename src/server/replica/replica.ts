@@ -12,24 +12,24 @@ import type { Clock } from '../../runtime/clock.ts';
 import { formatTime } from '../../runtime/format-time.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import { RepeatedWarnings } from '../../runtime/repeated-warnings.ts';
+import type { GcRequest } from '../protocol/gc-messages.ts';
 import { type HybridClock, isFromTheFuture, isTooFarAhead } from '../protocol/hybrid-clock.ts';
+import type { AdvisoryLeaseRequest, VoteRequest } from '../protocol/paxos-messages.ts';
 import {
   canStore,
-  type GcRequest,
   type ReplicaReply,
   type ReplicaRequest,
   type ReplicaStatus,
-  type RingRequest,
   refused,
-  type VoteRequest,
 } from '../protocol/replica-messages.ts';
 import type { SliceRequest } from '../protocol/slice-messages.ts';
+import type { RingRequest } from '../protocol/topology-messages.ts';
 import type { Outcomes } from '../storage/records/outcomes.ts';
 import type { SharedDigests } from '../storage/records/shared-digests.ts';
 import type { Storage } from '../storage/records/storage.ts';
 import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
 import { StorageError } from '../storage/tables/storage-error.ts';
-import { type AdvisoryLeaseRequest, AdvisoryLeaseTable } from './advisory-lease-table.ts';
+import { AdvisoryLeaseTable } from './advisory-lease-table.ts';
 import { KeyAcceptor, type KeyAcceptorContext, type StoreRequest } from './key-acceptor.ts';
 import type { RecentChanges } from './recent-changes.ts';
 import {

@@ -6,7 +6,8 @@ import { Proposer } from '../paxos/proposer.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
 import type { QuorumOutcome } from '../protocol/quorum-tally.ts';
-import type { ReplicaReply, ReplicaRequest, RingVote } from '../protocol/replica-messages.ts';
+import type { ReplicaReply, ReplicaRequest } from '../protocol/replica-messages.ts';
+import type { RingVote } from '../protocol/topology-messages.ts';
 
 /**
  * Has the nodes of the ring decide on the next one: one decision of Paxos for each epoch. Its voters are the

@@ -2,7 +2,7 @@ import { RecentMap } from '../../base/recent-map.ts';
 import { compareVersions, type Version } from '../../model/version.ts';
 import type { VersionedValue } from '../../model/versioned-value.ts';
 import { isMet, type Quorum } from '../protocol/quorum-tally.ts';
-import type { ChangePosition } from '../protocol/replica-messages.ts';
+import type { ChangePosition } from '../protocol/watch-messages.ts';
 
 /**
  * Decides what a feed has to read, and whom the outcome is news for. Pure: the shell hands in what replicas

@@ -6,7 +6,8 @@ import { sleep } from '../../runtime/clock.ts';
 import { GcThresholds } from '../protocol/gc-thresholds.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
-import type { ChangePosition, ReplicaReply, ReplicaRequest } from '../protocol/replica-messages.ts';
+import type { ReplicaReply, ReplicaRequest } from '../protocol/replica-messages.ts';
+import type { ChangePosition } from '../protocol/watch-messages.ts';
 import type { FeedCore } from './feed-core.ts';
 
 /**

@@ -2,7 +2,7 @@ import { decodeText, encodeText } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { KeyRange } from '../../model/key-range.ts';
 import { murmur3 } from '../../model/murmur3.ts';
-import type { ChangePosition } from '../protocol/replica-messages.ts';
+import type { ChangePosition } from '../protocol/watch-messages.ts';
 
 /**
  * Where a watch is: for each replica the place in its changes up to which all is settled. That means the

@@ -3,10 +3,7 @@ import { beforeEach, describe, it } from 'node:test';
 import { encodeText } from '../../../src/base/bytes.ts';
 import { rangeOfKey, rangeOfPrefix } from '../../../src/model/key-range.ts';
 import type { Version } from '../../../src/model/version.ts';
-import type {
-  ChangePosition,
-  ChangesReply,
-} from '../../../src/server/protocol/replica-messages.ts';
+import type { ChangePosition, ChangesReply } from '../../../src/server/protocol/watch-messages.ts';
 import { RecentChanges } from '../../../src/server/replica/recent-changes.ts';
 import { versionAt } from '../../model/samples.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';

@@ -1,8 +1,9 @@
 import type { Version } from '../../../model/version.ts';
 import type { Proposer } from '../../paxos/proposer.ts';
 import { NodeMap, NodeSet } from '../../protocol/node-set.ts';
+import type { Proposal, VoteRequest } from '../../protocol/paxos-messages.ts';
 import { isMet, type QuorumOutcome, type QuorumTally } from '../../protocol/quorum-tally.ts';
-import type { Proposal, ReplicaReply, VoteRequest } from '../../protocol/replica-messages.ts';
+import type { ReplicaReply } from '../../protocol/replica-messages.ts';
 import type { ReplicaPlan } from '../plan/replica-plan.ts';
 import type { AcceptorGroup } from './acceptor-group.ts';
 import type { OwnBallots } from './own-ballots.ts';

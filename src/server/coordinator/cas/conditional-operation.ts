@@ -13,12 +13,8 @@ import { compareVersions, type Version, versionAfter } from '../../../model/vers
 import { abridged, madeAt, type VersionedValue } from '../../../model/versioned-value.ts';
 import { Proposer } from '../../paxos/proposer.ts';
 import type { NodeMap } from '../../protocol/node-set.ts';
-import {
-  byVersion,
-  isStale,
-  type Proposal,
-  type ReplicaReply,
-} from '../../protocol/replica-messages.ts';
+import { byVersion, type Proposal } from '../../protocol/paxos-messages.ts';
+import { isStale, type ReplicaReply } from '../../protocol/replica-messages.ts';
 import { expectsOlderVersion, raiseRecord } from '../../protocol/version-baseline.ts';
 import type { OperationContext } from '../plan/context.ts';
 import {

@@ -3,8 +3,9 @@ import { compareVersions, isThresholdVersion, type Version } from '../../../mode
 import type { VersionedValue } from '../../../model/versioned-value.ts';
 import { Proposer } from '../../paxos/proposer.ts';
 import { NodeMap, NodeSet } from '../../protocol/node-set.ts';
+import { byVersion, type Proposal } from '../../protocol/paxos-messages.ts';
 import { isMet } from '../../protocol/quorum-tally.ts';
-import { byVersion, type Proposal, type ReplicaReply } from '../../protocol/replica-messages.ts';
+import type { ReplicaReply } from '../../protocol/replica-messages.ts';
 import type { ReplicaPlan } from '../plan/replica-plan.ts';
 import type { Fate } from './own-ballots.ts';
 

@@ -2,7 +2,7 @@ import { compareVersions, type Version } from '../../../model/version.ts';
 import { recordOfFloor, type VersionedValue } from '../../../model/versioned-value.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { ReplicaDirectory } from '../../protocol/ports.ts';
-import type { ComparedVersion } from '../../protocol/replica-messages.ts';
+import type { ComparedVersion } from '../../protocol/repair-messages.ts';
 import { RecentComparisons } from './recent-comparisons.ts';
 
 /** What a read has found. */

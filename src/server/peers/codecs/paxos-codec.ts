@@ -16,12 +16,8 @@ import { type Version, versionWith } from '../../../model/version.ts';
 import type { VersionedValue } from '../../../model/versioned-value.ts';
 import { enumWords } from '../../../wire/enum-words.ts';
 import { bytes, varint } from '../../../wire/protobuf.ts';
-import type {
-  EarlierTry,
-  ReplicaReply,
-  TryKnowledge,
-  VoteRequest,
-} from '../../protocol/replica-messages.ts';
+import type { EarlierTry, TryKnowledge, VoteRequest } from '../../protocol/paxos-messages.ts';
+import type { ReplicaReply } from '../../protocol/replica-messages.ts';
 import {
   check,
   endOf,

@@ -18,12 +18,9 @@ import {
 } from '../../../model/versioned-value.ts';
 import { enumWords } from '../../../wire/enum-words.ts';
 import { bytes, fixed64, varint } from '../../../wire/protobuf.ts';
-import type {
-  ComparedVersion,
-  KeyedProposal,
-  KeyedVersion,
-  VersionDifference,
-} from '../../protocol/replica-messages.ts';
+import type { KeyedVersion } from '../../protocol/data-messages.ts';
+import type { KeyedProposal } from '../../protocol/paxos-messages.ts';
+import type { ComparedVersion, VersionDifference } from '../../protocol/repair-messages.ts';
 
 /** Reads the messages of peers. */
 export class PeerReader extends BinaryReader {

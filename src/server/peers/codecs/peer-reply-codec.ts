@@ -5,18 +5,13 @@ import { PeerReply_Outcome } from '../../../../generated/quorate/internal/v1/pee
 import { tokenSetBytes } from '../../../model/token-set.ts';
 import type { VersionedValue } from '../../../model/versioned-value.ts';
 import { bytes, fixed64, varint } from '../../../wire/protobuf.ts';
+import type { KeyedVersion } from '../../protocol/data-messages.ts';
 import { thresholdsBytes } from '../../protocol/gc-thresholds.ts';
-import {
-  type KeyedProposal,
-  type KeyedVersion,
-  type RangeDigest,
-  type RefusalReason,
-  type ReplicaReply,
-  type RingVote,
-  refused,
-  type VersionDifference,
-} from '../../protocol/replica-messages.ts';
+import type { KeyedProposal } from '../../protocol/paxos-messages.ts';
+import type { RangeDigest, VersionDifference } from '../../protocol/repair-messages.ts';
+import { type RefusalReason, type ReplicaReply, refused } from '../../protocol/replica-messages.ts';
 import type { SliceReply } from '../../protocol/slice-messages.ts';
+import type { RingVote } from '../../protocol/topology-messages.ts';
 import type { LinkReply } from './frames.ts';
 import { noPromise, type PromiseParts, readPromise, writePromise } from './paxos-codec.ts';
 import {

@@ -14,7 +14,9 @@ import type { VersionedValue } from '../../../model/versioned-value.ts';
 import { enumWords } from '../../../wire/enum-words.ts';
 import { bytes, fixed64, varint } from '../../../wire/protobuf.ts';
 import { thresholdsBytes } from '../../protocol/gc-thresholds.ts';
-import type { ComparedVersion, ReplicaRequest, RingVote } from '../../protocol/replica-messages.ts';
+import type { ComparedVersion } from '../../protocol/repair-messages.ts';
+import type { ReplicaRequest } from '../../protocol/replica-messages.ts';
+import type { RingVote } from '../../protocol/topology-messages.ts';
 import type { LinkRequest } from './frames.ts';
 import { readVote, type VoteParts, writeVote } from './paxos-codec.ts';
 import {

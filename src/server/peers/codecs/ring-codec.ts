@@ -4,7 +4,8 @@ import type { BinaryWriter } from '@bufbuild/protobuf/wire';
 import { RingVote as WireVote } from '../../../../generated/quorate/internal/v1/peer.ts';
 import type { Ring } from '../../../model/ring.ts';
 import { bytes, varint } from '../../../wire/protobuf.ts';
-import type { ReplicaReply, ReplicaRequest, RingVote } from '../../protocol/replica-messages.ts';
+import type { ReplicaReply, ReplicaRequest } from '../../protocol/replica-messages.ts';
+import type { RingVote } from '../../protocol/topology-messages.ts';
 import { formatRing, parseRing } from '../../ring/ring-text.ts';
 import { check, type PeerReader } from './peer-record-codec.ts';
 

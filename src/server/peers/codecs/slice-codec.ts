@@ -10,7 +10,7 @@ import { keyBytesMax } from '../../../base/limits.ts';
 import { PackedRecords } from '../../../model/packed-records.ts';
 import { tokenSetBytes } from '../../../model/token-set.ts';
 import { bytes } from '../../../wire/protobuf.ts';
-import type { RangeDigest } from '../../protocol/replica-messages.ts';
+import type { RangeDigest } from '../../protocol/repair-messages.ts';
 import type { SliceReply, SliceRequest } from '../../protocol/slice-messages.ts';
 import { check, endOf, noBytes, type PeerReader } from './peer-record-codec.ts';
 

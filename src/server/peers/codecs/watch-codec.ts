@@ -10,7 +10,7 @@ import {
   type ChangePosition as WirePosition,
 } from '../../../../generated/quorate/internal/v1/peer.ts';
 import { keyBytesMax } from '../../../base/limits.ts';
-import type { ChangePosition, ChangesReply, WatchPoll } from '../../protocol/replica-messages.ts';
+import type { ChangePosition, ChangesReply, WatchPoll } from '../../protocol/watch-messages.ts';
 import { check, noBytes, type PeerReader } from './peer-record-codec.ts';
 
 /** What a question says besides its operation and its first key. */

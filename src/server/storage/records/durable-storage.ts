@@ -9,7 +9,8 @@ import {
   recordBytes,
   type VersionedValue,
 } from '../../../model/versioned-value.ts';
-import type { KeyedVersion, Proposal } from '../../protocol/replica-messages.ts';
+import type { KeyedVersion } from '../../protocol/data-messages.ts';
+import type { Proposal } from '../../protocol/paxos-messages.ts';
 import type { Entry, RangeSlice, TableChange, Tables } from '../tables/tables.ts';
 import {
   enterFlight,

@@ -2,7 +2,7 @@ import { bytesToMapKey } from '../../../base/bytes.ts';
 import { RecentMap } from '../../../base/recent-map.ts';
 import { formatVersion, laterClock } from '../../../model/version.ts';
 import { madeAt, type VersionedValue } from '../../../model/versioned-value.ts';
-import type { EarlierTry, TryKnowledge } from '../../protocol/replica-messages.ts';
+import type { EarlierTry, TryKnowledge } from '../../protocol/paxos-messages.ts';
 
 /**
  * What became of the latest conditional writes here, for clients that repeat one whose outcome they

@@ -1,6 +1,6 @@
 import { asBuffer } from '../../../base/bytes.ts';
 import { nodeNameAt, nodeNameBytes } from '../../../model/node-names.ts';
-import type { Proposal } from '../../protocol/replica-messages.ts';
+import type { Proposal } from '../../protocol/paxos-messages.ts';
 import { recordChecksum } from '../tables/checksum.ts';
 import { decodeRecord, encodeRecord } from './record-format.ts';
 

@@ -1,7 +1,7 @@
 import { bytesToMapKey, keyAfter, mapKeyToBytes } from '../../../base/bytes.ts';
 import { compareVersions, type Version } from '../../../model/version.ts';
 import { isSucceededBy } from '../../paxos/acceptor.ts';
-import { byVersion, type Proposal } from '../../protocol/replica-messages.ts';
+import { byVersion, type Proposal } from '../../protocol/paxos-messages.ts';
 import type { TableChange, Tables } from '../tables/tables.ts';
 import { decodeProposal, encodeProposal } from './proposal-row.ts';
 import type { ProposalSlice } from './storage.ts';

@@ -6,7 +6,7 @@ import { isLasting } from '../../../model/record-layout.ts';
 import type { RingView } from '../../../model/ring.ts';
 import { TokenSet } from '../../../model/token-set.ts';
 import { isAbsentBefore } from '../../../model/versioned-value.ts';
-import type { DigestRequest, RangeDigest } from '../../protocol/replica-messages.ts';
+import type { DigestRequest, RangeDigest } from '../../protocol/repair-messages.ts';
 import type { GcThresholdStore } from '../state/gc-threshold-store.ts';
 import { decodeRecord } from './record-format.ts';
 import type { Storage } from './storage.ts';

@@ -3,7 +3,8 @@ import { isSameEnd, type KeyRange } from '../../../model/key-range.ts';
 import { type Token, tokenCount } from '../../../model/partitioner.ts';
 import type { Ring } from '../../../model/ring.ts';
 import { TokenSet } from '../../../model/token-set.ts';
-import type { DigestRequest, ReplicaReply } from '../../protocol/replica-messages.ts';
+import type { DigestRequest } from '../../protocol/repair-messages.ts';
+import type { ReplicaReply } from '../../protocol/replica-messages.ts';
 import { RangeDigests, type RangeDigestsContext, type SharedDigest } from './range-digests.ts';
 import { addSums } from './version-sums.ts';
 

@@ -1,7 +1,8 @@
 import type { KeyRange } from '../../../model/key-range.ts';
 import type { Version } from '../../../model/version.ts';
 import type { KeyedRecord, VersionedValue } from '../../../model/versioned-value.ts';
-import type { KeyedProposal, KeyedVersion, Proposal } from '../../protocol/replica-messages.ts';
+import type { KeyedVersion } from '../../protocol/data-messages.ts';
+import type { KeyedProposal, Proposal } from '../../protocol/paxos-messages.ts';
 import type { RangeSlice } from '../tables/tables.ts';
 
 /**

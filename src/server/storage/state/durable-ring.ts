@@ -3,12 +3,8 @@ import type { QuorateError } from '../../../base/quorate-error.ts';
 import type { Ring, RingKeeper } from '../../../model/ring.ts';
 import { formatVersion, parseVersion, type Version } from '../../../model/version.ts';
 import { mayAccept, mayPromise } from '../../paxos/acceptor.ts';
-import {
-  type ReplicaReply,
-  type RingRequest,
-  type RingVote,
-  refused,
-} from '../../protocol/replica-messages.ts';
+import { type ReplicaReply, refused } from '../../protocol/replica-messages.ts';
+import type { RingRequest, RingVote } from '../../protocol/topology-messages.ts';
 import { formatRing, parseRing } from '../../ring/ring-text.ts';
 import type { StateFormat } from './disk-state-file.ts';
 import { DurableState } from './durable-state.ts';

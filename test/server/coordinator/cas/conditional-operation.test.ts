@@ -6,10 +6,8 @@ import { type Attempt, parseAttempt } from '../../../../src/model/attempt.ts';
 import type { ConditionalChange, ConditionalResult } from '../../../../src/model/request.ts';
 import { clockAtMs, versionAfter } from '../../../../src/model/version.ts';
 import { madeAt, type VersionedValue } from '../../../../src/model/versioned-value.ts';
-import type {
-  ReplicaReply,
-  TryKnowledge,
-} from '../../../../src/server/protocol/replica-messages.ts';
+import type { TryKnowledge } from '../../../../src/server/protocol/paxos-messages.ts';
+import type { ReplicaReply } from '../../../../src/server/protocol/replica-messages.ts';
 import { numberKey } from '../../../model/samples.ts';
 import { settlePromises } from '../../../support/simulated-time.ts';
 import { ScriptedReplicas } from '../scripted-replicas.ts';

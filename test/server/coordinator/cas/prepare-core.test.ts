@@ -3,11 +3,8 @@ import { beforeEach, describe, it } from 'node:test';
 import { thresholdVersion, type Version, versionAfter } from '../../../../src/model/version.ts';
 import type { VersionedValue } from '../../../../src/model/versioned-value.ts';
 import { PrepareCore } from '../../../../src/server/coordinator/cas/prepare-core.ts';
-import type {
-  Proposal,
-  ReplicaReply,
-  TryKnowledge,
-} from '../../../../src/server/protocol/replica-messages.ts';
+import type { Proposal, TryKnowledge } from '../../../../src/server/protocol/paxos-messages.ts';
+import type { ReplicaReply } from '../../../../src/server/protocol/replica-messages.ts';
 import { textRecord, versionAt } from '../../../model/samples.ts';
 import { planOf } from '../plan/plans.ts';
 

@@ -7,11 +7,8 @@ import {
   ReadRepair,
 } from '../../../../src/server/coordinator/read-repair/read-repair.ts';
 import type { ReplicaDirectory } from '../../../../src/server/protocol/ports.ts';
-import {
-  type ReplicaReply,
-  refused,
-  type VersionDifference,
-} from '../../../../src/server/protocol/replica-messages.ts';
+import type { VersionDifference } from '../../../../src/server/protocol/repair-messages.ts';
+import { type ReplicaReply, refused } from '../../../../src/server/protocol/replica-messages.ts';
 import { numberKey, textRecord, versionAt } from '../../../model/samples.ts';
 import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
 import type { Asked } from '../scripted-replicas.ts';

@@ -26,14 +26,13 @@ import type {
   RequestFrame,
   ResponseFrame,
 } from '../../../../src/server/peers/codecs/frames.ts';
+import type { ComparedVersion } from '../../../../src/server/protocol/repair-messages.ts';
 import type {
-  ChangePosition,
-  ComparedVersion,
   ReplicaReply,
   ReplicaRequest,
-  RingVote,
-  WatchPoll,
 } from '../../../../src/server/protocol/replica-messages.ts';
+import type { RingVote } from '../../../../src/server/protocol/topology-messages.ts';
+import type { ChangePosition, WatchPoll } from '../../../../src/server/protocol/watch-messages.ts';
 import { formatRing } from '../../../../src/server/ring/ring-text.ts';
 import { versionAt } from '../../../model/samples.ts';
 import {

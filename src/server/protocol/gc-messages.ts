@@ -1,0 +1,57 @@
+/** Asks a replica to promise a ballot, or to accept an outcome, for a tombstone GC round. */
+export interface GcVoteRequest {
+  readonly operation: 'promise-reclaim' | 'commit-reclaim' | 'abort-reclaim';
+  readonly round: bigint;
+  /** The ballot number. */
+  readonly clock: bigint;
+}
+
+/** The steps of a round that raises the floors of tokens; see TombstoneGc. */
+export type GcRequest =
+  | GcVoteRequest
+  | {
+      /** Asks for the floors of all tokens. */
+      readonly operation: 'read-floors';
+    }
+  | {
+      /** Starts a round for some tokens, and ends all other rounds that include one of them. */
+      readonly operation: 'join-reclaim';
+      /** The tokens, as 256 bits. */
+      readonly tokens: Uint8Array;
+      readonly round: bigint;
+      /** The floor that they will get. */
+      readonly clock: bigint;
+    }
+  | {
+      /** Sends the highest floors that any replica had when the round started. */
+      readonly operation: 'open-reclaim';
+      readonly round: bigint;
+      readonly floors: Uint8Array;
+    }
+  | {
+      /** Lists the keys that the replica has noted in a round, with their versions. */
+      readonly operation: 'list-reclaim';
+      readonly round: bigint;
+      /** Where the last list ended; empty for the first. */
+      readonly key: Uint8Array;
+    }
+  | {
+      readonly operation:
+        | 'settle-reclaim'
+        | 'seal-reclaim'
+        | 'prepare-reclaim'
+        | 'raise-reclaim'
+        | 'end-reclaim'
+        | 'leave-reclaim';
+      readonly round: bigint;
+    };
+
+/** Replies to a {@link GcRequest}. */
+export type GcReply =
+  /** The outcome of a GC round that the replica accepted last; abort under ballot 0 if none. */
+  | { readonly outcome: 'gc-vote'; readonly ballot: bigint; readonly isCommit: boolean }
+  | {
+      readonly outcome: 'floors';
+      /** The floor or the seal of each token; see GcThresholds. */
+      readonly floors: Uint8Array;
+    };
