@@ -1,8 +1,5 @@
-import {
-  QuorateError,
-  type QuorateErrorCode,
-  type QuorateErrorDetails,
-} from '../../../base/quorate-error.ts';
+import { assert } from '../../../base/assert.ts';
+import type { QuorateErrorCode, QuorateErrorDetails } from '../../../base/quorate-error.ts';
 import type {
   ConditionalRequest,
   ConditionalResult,
@@ -24,7 +21,6 @@ import {
   trustedTimeMs,
   unjudged,
 } from '../plan/expiry.ts';
-import { describeReplicas } from '../plan/explanation.ts';
 import { isCutOff, planAgain, type ReplicaPlan } from '../plan/replica-plan.ts';
 import { ReadOperation } from '../quorum/read-operation.ts';
 import { WriteOperation } from '../quorum/write-operation.ts';
@@ -33,9 +29,18 @@ import { AcceptorGroup } from './acceptor-group.ts';
 import { attemptOf, recordOfAttempt } from './attempts.ts';
 import { CasBackoff } from './cas-backoff.ts';
 import { applyChange, incrementProblem, type Outcome } from './change.ts';
+import { conditionalError } from './conditional-error.ts';
+import type { ConditionalListener } from './conditional-listener.ts';
 import { OwnBallots } from './own-ballots.ts';
 import { nextPaxosClock } from './paxos-clock.ts';
 import { type Base, type CachedBallot, PrepareCore } from './prepare-core.ts';
+
+/** How much longer than for a read a replica may take to accept: it has to flush. */
+const flushedTimes = 2;
+
+type WriteOutcome = Extract<Outcome, { readonly kind: 'write' }>;
+
+type Phase = 'new' | 'prepare' | 'accept' | 'commit' | 'read' | 'backoff' | 'done';
 
 /**
  * The shell of one conditional write. What it does for a key that nobody else is writing:
@@ -52,37 +57,13 @@ import { type Base, type CachedBallot, PrepareCore } from './prepare-core.ts';
  * Once a replica was asked to accept, the request is bound to that version, until it is certain that it can
  * never take effect there.
  */
-export interface ConditionalListener {
-  readonly onResult: (result: ConditionalResult) => void;
-  readonly onError: (error: QuorateError) => void;
-  /** As in {@link AcceptanceOptions}. */
-  readonly onDecisive: (mayStore: boolean) => void;
-  /**
-   * A write that others have to know of begins, and ends when all that replicas missed is kept.
-   *
-   * @param isStored whether a replica has stored it already.
-   */
-  readonly onStore: (isStored: boolean) => void;
-  readonly onStored: () => void;
-  /** The next write of the key may use this ballot. */
-  readonly onKept: (kept: CachedBallot) => void;
-  /** A replica has promised a greater ballot: the key is also written through another node. */
-  readonly onPreempted: (ballot: Version) => void;
-  /** Only a replica that is silent can tell what became of it: the next write of the key need not wait. */
-  readonly onBlocked: () => void;
-}
-
-/** How much longer than for a read a replica may take to accept: it has to flush. */
-const flushedTimes = 2;
-
-type WriteOutcome = Extract<Outcome, { readonly kind: 'write' }>;
-
 export class ConditionalOperation {
   readonly #context: OperationContext;
   readonly #request: ConditionalRequest & { readonly requestId: string };
   #plan: ReplicaPlan;
   readonly #voters: AcceptorGroup;
   readonly #listener: ConditionalListener;
+  #phase: Phase = 'new';
   #expireTimeMs: number | undefined;
   /** The time that decides what has expired: when replicas were last asked. */
   #judgedAtMs: number | undefined;
@@ -122,6 +103,7 @@ export class ConditionalOperation {
    * @param isAlone whether nobody else seems to write the key.
    */
   start(kept: CachedBallot | undefined, isAlone: boolean): void {
+    assert(this.#phase === 'new', 'a conditional write starts only once');
     this.#isAlone = isAlone;
     const { attempt, change } = this.#request;
     if (change.ttlMs !== undefined) {
@@ -133,6 +115,19 @@ export class ConditionalOperation {
     if (attempt !== undefined) this.#own = recordOfAttempt(attempt, change, this.#expireTimeMs);
     if (kept === undefined || attempt !== undefined || this.#isInsisting) this.#prepare();
     else this.#proposeWithCachedBallot(kept);
+  }
+
+  /** Abandons the previous phase. @returns a check for whether the new phase is still current. */
+  #enter(phase: Phase): () => boolean {
+    assert(this.#phase !== 'done', 'a finished conditional write stays finished');
+    this.#phase = phase;
+    return this.#voters.begin();
+  }
+
+  #finish(): void {
+    assert(this.#phase !== 'done', 'a conditional write reports one outcome');
+    this.#phase = 'done';
+    this.#voters.end();
   }
 
   /** Proposes at once under the ballot of the last write: its promises still stand. */
@@ -191,7 +186,7 @@ export class ConditionalOperation {
     const core = new PrepareCore(this.#plan, this.#voters.nodes, ballot);
     this.#prepared = core;
     this.#proposer = core.proposer;
-    this.#voters.begin();
+    this.#enter('prepare');
     this.#voters.ask(
       this.#voters.nodes,
       (node) => ({ isValueWanted: node === nearest, ...request }),
@@ -215,6 +210,7 @@ export class ConditionalOperation {
   }
 
   #advance(core: PrepareCore): void {
+    assert(this.#phase === 'prepare', 'promises are evaluated only in the prepare phase');
     const step = core.step(this.#own?.version, this.#ownBallots.fate());
     switch (step.kind) {
       case 'wait':
@@ -304,8 +300,8 @@ export class ConditionalOperation {
   /** Has the replicas accept a record under the present ballot. */
   #propose(record: VersionedValue): void {
     const proposer = this.#proposer;
-    if (proposer === undefined) return this.#prepare();
-    const isOpen = this.#voters.begin();
+    assert(proposer !== undefined, 'a proposal has a ballot');
+    const isOpen = this.#enter('accept');
     // After a restart nothing else may be proposed under the same ballot.
     this.#context.writeGuard.cover(this.#plan.token, proposer.ballot.clock, (isCovered) => {
       if (!isOpen()) return;
@@ -346,7 +342,7 @@ export class ConditionalOperation {
     promised: Omit<CachedBallot, 'base'>,
     stored: NodeMap<ReplicaReply>,
   ): void {
-    const isOpen = this.#voters.begin();
+    const isOpen = this.#enter('commit');
     const { key, level } = this.#plan;
     const { isExplained } = this.#request;
     const base = { version: record.version, record, isWhole: true };
@@ -384,7 +380,7 @@ export class ConditionalOperation {
 
   /** Reads the key, with the answers that the replicas have given already. */
   #read(onResult: (result: ReadResult) => void): void {
-    const isOpen = this.#voters.begin();
+    const isOpen = this.#enter('read');
     const { key, level } = this.#plan;
     const read = new ReadOperation(
       this.#context,
@@ -442,7 +438,7 @@ export class ConditionalOperation {
     const { isStuck } = this.#backoff;
     const isBlocked = isStuck && this.#ownBallots.fate() === 'open';
     if (this.#isHopeless(isStuck && !isBlocked)) return this.#fail('REPLICA_FAILURE');
-    this.#voters.begin();
+    this.#enter('backoff');
     if (isBlocked) this.#listener.onBlocked();
     this.#voters.wakeIn(this.#backoff.nextDelayMs(isBlocked), () => this.#prepare());
   }
@@ -454,11 +450,12 @@ export class ConditionalOperation {
   }
 
   #succeed(record: VersionedValue | undefined, explanation: Explanation | undefined): void {
-    if (record !== undefined) this.#end({ isApplied: true, record, explanation });
+    assert(record !== undefined, 'an applied write has a record');
+    this.#end({ isApplied: true, record, explanation });
   }
 
   #end(result: ConditionalResult): void {
-    this.#voters.end();
+    this.#finish();
     this.#listener.onResult(result);
   }
 
@@ -475,23 +472,15 @@ export class ConditionalOperation {
 
   #fail(code: QuorateErrorCode, details: QuorateErrorDetails = {}, sentence?: string): void {
     const own = this.#own;
-    const silence = code === 'WRITE_TIMEOUT' ? 'timed-out' : 'pending';
-    const answered = this.#prepared?.answers().map(([node]) => node) ?? [];
     const { change, requestId } = this.#request;
-    const known = own && attemptOf(own, change, requestId, this.#triedSince(own));
-    const { attempt = known, ...others } = details;
-    const all = {
-      required: this.#plan.required,
-      received: answered.length,
-      replicas: describeReplicas(this.#plan, (node) => {
-        if (!this.#voters.nodes.includes(node)) return 'down';
-        return answered.includes(node) ? 'answered' : silence;
-      }),
-      ...others,
+    const progress = {
+      plan: this.#plan,
+      acceptors: this.#voters.nodes,
+      responders: this.#prepared?.answers().map(([node]) => node) ?? [],
       mayHaveApplied: own !== undefined,
-      ...(attempt && { attempt }),
+      attempt: own && attemptOf(own, change, requestId, this.#triedSince(own)),
     };
-    this.#voters.end();
-    this.#listener.onError(new QuorateError(code, all, sentence));
+    this.#finish();
+    this.#listener.onError(conditionalError(progress, code, details, sentence));
   }
 }

@@ -1,0 +1,47 @@
+import {
+  QuorateError,
+  type QuorateErrorCode,
+  type QuorateErrorDetails,
+} from '../../../base/quorate-error.ts';
+import { describeReplicas } from '../plan/explanation.ts';
+import type { ReplicaPlan } from '../plan/replica-plan.ts';
+
+/** How far a conditional write had got when it failed. */
+interface Progress {
+  readonly plan: ReplicaPlan;
+  readonly acceptors: readonly string[];
+  /** The acceptors that responded to the latest prepare. */
+  readonly responders: readonly string[];
+  readonly mayHaveApplied: boolean;
+  /** Lets the client retry without applying the write twice. */
+  readonly attempt: string | undefined;
+}
+
+/**
+ * Builds the error of a failed conditional write.
+ *
+ * @param details overrides the computed details; an empty `attempt` omits that detail.
+ */
+export function conditionalError(
+  progress: Progress,
+  code: QuorateErrorCode,
+  details: QuorateErrorDetails,
+  message: string | undefined,
+): QuorateError {
+  const { plan, acceptors, responders, mayHaveApplied } = progress;
+  const { attempt = progress.attempt, ...overrides } = details;
+  const replicas = describeReplicas(plan, (node) => {
+    if (!acceptors.includes(node)) return 'down';
+    if (responders.includes(node)) return 'answered';
+    return code === 'WRITE_TIMEOUT' ? 'timed-out' : 'pending';
+  });
+  const merged = {
+    required: plan.required,
+    received: responders.length,
+    replicas,
+    ...overrides,
+    mayHaveApplied,
+    ...(attempt && { attempt }),
+  };
+  return new QuorateError(code, merged, message);
+}
