@@ -1,8 +1,3 @@
-import {
-  readBytesInFlightMax,
-  requestBytesInFlightMax,
-  requestsInFlightMax,
-} from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { RequestCoalescer } from '../../base/request-coalescer.ts';
 import { Semaphore } from '../../base/semaphore.ts';
@@ -22,17 +17,23 @@ import type {
 import type { Version } from '../../model/version.ts';
 import { unmatchedVersion } from '../../model/version.ts';
 import { recordBytes } from '../../model/versioned-value.ts';
-import { readClock, sleep } from '../../runtime/clock.ts';
+import { sleep } from '../../runtime/clock.ts';
 import { Deadlines } from '../../runtime/deadlines.ts';
-import { isMet } from '../protocol/quorum-tally.ts';
 import { raiseAttempt } from '../protocol/version-baseline.ts';
+import { AdmissionControl } from './admission-control.ts';
 import { acceptorsOf } from './cas/acceptor-group.ts';
 import { CasScheduler } from './cas/cas-scheduler.ts';
 import { type ListContext, ListOperation } from './list/list-operation.ts';
 import type { CoordinatorContext, Operation, OperationContext } from './plan/context.ts';
 import { hadExpired, unjudged } from './plan/expiry.ts';
 import { HedgingDelay } from './plan/hedging-delay.ts';
-import { askingFirst, haveCapacity, planReplicas, type ReplicaPlan } from './plan/replica-plan.ts';
+import {
+  requireCapacity,
+  requireReplicas,
+  requireTrustedClock,
+  requireWritable,
+} from './plan/plan-checks.ts';
+import { askingFirst, planReplicas, type ReplicaPlan } from './plan/replica-plan.ts';
 import { ReadOperation } from './quorum/read-operation.ts';
 import { WriteOperation } from './quorum/write-operation.ts';
 
@@ -52,17 +53,9 @@ export class Coordinator {
   /** By token how often clients have called for one of its keys since the start, lists aside. */
   readonly calls = new Float64Array(tokenCount);
   readonly #context: OperationContext;
-  #inFlight = 0;
-  #bytesInFlight = 0;
-  #openWrites = 0;
-  #isAccepting = false;
-  readonly #idleWaiters: (() => void)[] = [];
+  readonly #admission: AdmissionControl;
   readonly #cas: CasScheduler;
   readonly #listContext: ListContext;
-  readonly #onWriteEnd = () => {
-    this.#openWrites--;
-    this.#tellIdle();
-  };
 
   constructor(context: CoordinatorContext) {
     const deadlines = new Deadlines<Operation>(context.clock, deadlineStepMs, (operation) =>
@@ -74,16 +67,17 @@ export class Coordinator {
       hedgingDelay: new HedgingDelay(),
       counts: { writeBacks: 0, readBytes: 0 },
     };
+    this.#admission = new AdmissionControl(this.#context);
     this.#cas = new CasScheduler(this.#context, {
       plan: (request) => this.#planConditional(request),
-      inFlight: () => this.#inFlight,
-      onWriteStart: () => this.#openWrites++,
-      onWriteEnd: this.#onWriteEnd,
+      inFlight: () => this.#admission.inFlight,
+      onWriteStart: this.#admission.onWriteStart,
+      onWriteEnd: this.#admission.onWriteEnd,
     });
     this.#listContext = {
       ...this.#context,
       get: (request) => this.get(request),
-      refusal: () => this.#refusal(),
+      refusal: () => this.#admission.refusal(),
       openLists: {
         count: 0,
         reads: new Semaphore(listsReadingMax),
@@ -94,11 +88,11 @@ export class Coordinator {
 
   /** Accepts requests from now on, or answers them with NODE_NOT_READY. */
   accept(isAccepting: boolean): void {
-    this.#isAccepting = isAccepting;
+    this.#admission.isAccepting = isAccepting;
   }
 
   get inFlight(): number {
-    return this.#inFlight;
+    return this.#admission.inFlight;
   }
 
   /** How many records reads have written back before they answered. */
@@ -108,8 +102,7 @@ export class Coordinator {
 
   /** Resolves once the coordinator is idle. */
   idle(): Promise<void> {
-    if (this.isIdle) return Promise.resolve();
-    return new Promise((resolve) => this.#idleWaiters.push(resolve));
+    return this.#admission.idle();
   }
 
   /**
@@ -121,10 +114,10 @@ export class Coordinator {
    */
   get(request: ReadRequest): Promise<ReadResult> {
     const bytes = recordBytes(request.key, undefined);
-    return this.#run(bytes, (resolve, reject) => {
+    return this.#admission.run(bytes, (resolve, reject) => {
       const plan = askingFirst(this.#plan(request), request.asked);
       requireReplicas(plan, plan.readable);
-      this.#requireCapacity(plan, plan.readable, bytes);
+      requireCapacity(this.#context, plan, plan.readable, bytes);
       const operation = new ReadOperation(this.#context, request, plan, resolve, reject);
       request.onCancel?.(operation.canceller());
       operation.start();
@@ -175,15 +168,15 @@ export class Coordinator {
    */
   write(request: WriteRequest): Promise<WriteResult> {
     const bytes = recordBytes(request.key, undefined) + (request.value?.bytes.length ?? 0);
-    return this.#run(bytes, (resolve, reject) => {
+    return this.#admission.run(bytes, (resolve, reject) => {
       const plan = this.#plan(request, request.value === undefined);
       const isAsking = plan.isLinearizable && request.version === undefined;
       if (isAsking) requireReplicas(plan, plan.readable);
       requireWritable(plan);
-      this.#requireCapacity(plan, plan.writable, bytes);
-      this.#judgeClock(plan);
-      this.#openWrites++;
-      const listener = { onResult: resolve, onError: reject, onEnd: this.#onWriteEnd };
+      requireCapacity(this.#context, plan, plan.writable, bytes);
+      requireTrustedClock(this.#context, plan);
+      this.#admission.onWriteStart();
+      const listener = { onResult: resolve, onError: reject, onEnd: this.#admission.onWriteEnd };
       new WriteOperation(this.#context, request, plan, listener).start();
     });
   }
@@ -198,10 +191,13 @@ export class Coordinator {
   writeIf(request: ConditionalRequest): Promise<ConditionalResult> {
     const { timeoutMs } = request;
     const attempt = raiseAttempt(request.attempt, this.#context.ring.current.versionBaseline);
-    const done = this.#run<ConditionalResult>(conditionalBytes(request), (resolve, reject) => {
-      const deadlineMs = this.#context.clock.monotonicMs() + timeoutMs;
-      this.#cas.submit({ request: { ...request, attempt }, deadlineMs, resolve, reject });
-    });
+    const done = this.#admission.run<ConditionalResult>(
+      conditionalBytes(request),
+      (resolve, reject) => {
+        const deadlineMs = this.#context.clock.monotonicMs() + timeoutMs;
+        this.#cas.submit({ request: { ...request, attempt }, deadlineMs, resolve, reject });
+      },
+    );
     if (attempt === undefined) return done;
     return done.catch((error: unknown) => {
       throw stillUncertain(QuorateError.from(error), attempt);
@@ -230,62 +226,14 @@ export class Coordinator {
     const voters = acceptorsOf(plan);
     requireWritable(plan);
     requireReplicas(plan, voters);
-    this.#requireCapacity(plan, voters, conditionalBytes(request));
-    this.#judgeClock(plan);
+    requireCapacity(this.#context, plan, voters, conditionalBytes(request));
+    requireTrustedClock(this.#context, plan);
     return plan;
   }
 
   /** Whether no request is in flight, and all writes that replicas missed are kept as hints. */
   get isIdle(): boolean {
-    return this.#inFlight === 0 && this.#openWrites === 0;
-  }
-
-  #tellIdle(): void {
-    while (this.isIdle && this.#idleWaiters.length > 0) this.#idleWaiters.shift()?.();
-  }
-
-  #run<Result>(
-    bytes: number,
-    start: (resolve: (result: Result) => void, reject: (error: QuorateError) => void) => void,
-  ): Promise<Result> {
-    const refusal = this.#refusal();
-    if (refusal !== undefined) return Promise.reject(refusal);
-    if (
-      this.#inFlight >= requestsInFlightMax ||
-      this.#bytesInFlight + bytes > requestBytesInFlightMax ||
-      this.#context.counts.readBytes > readBytesInFlightMax
-    ) {
-      return Promise.reject(QuorateError.overloaded({ inFlight: this.#inFlight }));
-    }
-    this.#inFlight++;
-    this.#bytesInFlight += bytes;
-    return new Promise<Result>((resolve, reject) => {
-      const settle = (result: Result) => {
-        this.#release(bytes);
-        resolve(result);
-      };
-      const fail = (error: QuorateError) => {
-        this.#release(bytes);
-        reject(error);
-      };
-      try {
-        start(settle, fail);
-      } catch (error: unknown) {
-        fail(QuorateError.from(error));
-      }
-    });
-  }
-
-  #refusal(): QuorateError | undefined {
-    if (this.#isAccepting) return undefined;
-    const details = { node: this.#context.node, mayHaveApplied: false };
-    return new QuorateError('NODE_NOT_READY', details);
-  }
-
-  #release(bytes: number): void {
-    this.#inFlight--;
-    this.#bytesInFlight -= bytes;
-    this.#tellIdle();
+    return this.#admission.isIdle;
   }
 
   #plan(request: Pick<ReadRequest, 'key' | 'level'>, isDelete = false): ReplicaPlan {
@@ -298,25 +246,6 @@ export class Coordinator {
     }
     return plan;
   }
-
-  #requireCapacity(plan: ReplicaPlan, asked: readonly string[], bytes: number): void {
-    if (haveCapacity(this.#context.replicas, plan, asked, bytes)) return;
-    const { replicas } = this.#context;
-    const withRoom = asked.filter((node) => replicas.clientOf(node).hasCapacity(bytes)).length;
-    // `roomy` is the deprecated name of `withRoom`.
-    throw QuorateError.overloaded({ required: plan.required, withRoom, roomy: withRoom });
-  }
-
-  #judgeClock(plan: ReplicaPlan): void {
-    const { clock, clockMonitor } = this.#context;
-    const verdict = clockMonitor.verdict(readClock(clock));
-    if (verdict === 'agrees' || (verdict === 'uncompared' && plan.isLinearizable)) return;
-    const sentence =
-      verdict === 'apart'
-        ? `the clock of ${this.#context.node} is more than 250 ms off those of the other nodes: correct it`
-        : `writes at ${plan.level} trust clocks, and ${this.#context.node} has not compared its clock with a majority of the other nodes yet: try again, or write at QUORUM`;
-    throw new QuorateError('CLOCK_SKEW', { verdict, mayHaveApplied: false }, sentence);
-  }
 }
 
 /** The outcome of an earlier try stays uncertain when a repetition fails, whatever the reason. */
@@ -324,32 +253,6 @@ function stillUncertain(error: QuorateError, attempt: Attempt): QuorateError {
   if (error.mayHaveApplied) return error;
   const details = { ...error.details, mayHaveApplied: true, attempt: formatAttempt(attempt) };
   return new QuorateError(error.code, details, error.message, { cause: error.cause });
-}
-
-function requireReplicas(plan: ReplicaPlan, able: readonly string[]): void {
-  const { quorums, required, replicas } = plan;
-  if (isMet(quorums, (node) => able.includes(node))) return;
-  throw new QuorateError('NOT_ENOUGH_REPLICAS', {
-    required,
-    alive: able.length,
-    mayHaveApplied: false,
-    replicas: replicas.map((node) => `${node}=${able.includes(node) ? 'up' : 'down'}`).join(' '),
-  });
-}
-
-function requireWritable(plan: ReplicaPlan): void {
-  const { quorums, required, readable, writable } = plan;
-  if (isMet(quorums, (node) => writable.includes(node))) return;
-  // Nodes that can be read but not written have full disks.
-  const isUp = (node: string) => readable.includes(node) || writable.includes(node);
-  const isRoomMissing = isMet(quorums, isUp);
-  if (!isRoomMissing) return requireReplicas(plan, writable);
-  throw new QuorateError('DISK_FULL', {
-    required,
-    alive: writable.length,
-    mayHaveApplied: false,
-    full: readable.filter((node) => !writable.includes(node)).join(' '),
-  });
 }
 
 function conditionalBytes({ key, change }: ConditionalRequest): number {

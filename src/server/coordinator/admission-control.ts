@@ -1,0 +1,101 @@
+import {
+  readBytesInFlightMax,
+  requestBytesInFlightMax,
+  requestsInFlightMax,
+} from '../../base/limits.ts';
+import { QuorateError } from '../../base/quorate-error.ts';
+import type { OperationContext } from './plan/context.ts';
+
+type AdmissionContext = Pick<OperationContext, 'node' | 'counts'>;
+
+/**
+ * Bounds the number and size of the requests that a coordinator has in flight, and tracks when it
+ * is idle so that a shutdown can drain it. Excess requests are rejected, never queued.
+ */
+export class AdmissionControl {
+  /** While `false`, requests fail with NODE_NOT_READY. */
+  isAccepting = false;
+  readonly #context: AdmissionContext;
+  #inFlight = 0;
+  #bytesInFlight = 0;
+  #openWrites = 0;
+  readonly #idleWaiters: (() => void)[] = [];
+
+  constructor(context: AdmissionContext) {
+    this.#context = context;
+  }
+
+  get inFlight(): number {
+    return this.#inFlight;
+  }
+
+  get isIdle(): boolean {
+    return this.#inFlight === 0 && this.#openWrites === 0;
+  }
+
+  /** Resolves once no request is in flight and no write is open. */
+  idle(): Promise<void> {
+    if (this.isIdle) return Promise.resolve();
+    return new Promise((resolve) => this.#idleWaiters.push(resolve));
+  }
+
+  /** Opens a write. It outlives its request until every replica has stored it or has a hint. */
+  readonly onWriteStart = (): void => {
+    this.#openWrites++;
+  };
+
+  readonly onWriteEnd = (): void => {
+    this.#openWrites--;
+    this.#notifyIfIdle();
+  };
+
+  #notifyIfIdle(): void {
+    while (this.isIdle && this.#idleWaiters.length > 0) this.#idleWaiters.shift()?.();
+  }
+
+  /** Calls `start` if the request is admitted, and reserves `bytes` until it settles. */
+  run<Result>(
+    bytes: number,
+    start: (resolve: (result: Result) => void, reject: (error: QuorateError) => void) => void,
+  ): Promise<Result> {
+    const refusal = this.refusal();
+    if (refusal !== undefined) return Promise.reject(refusal);
+    if (
+      this.#inFlight >= requestsInFlightMax ||
+      this.#bytesInFlight + bytes > requestBytesInFlightMax ||
+      this.#context.counts.readBytes > readBytesInFlightMax
+    ) {
+      return Promise.reject(QuorateError.overloaded({ inFlight: this.#inFlight }));
+    }
+    this.#inFlight++;
+    this.#bytesInFlight += bytes;
+    return new Promise<Result>((resolve, reject) => {
+      const settle = (result: Result) => {
+        this.#release(bytes);
+        resolve(result);
+      };
+      const fail = (error: QuorateError) => {
+        this.#release(bytes);
+        reject(error);
+      };
+      try {
+        start(settle, fail);
+      } catch (error: unknown) {
+        fail(QuorateError.from(error));
+      }
+    });
+  }
+
+  /** The error for new requests while the coordinator is closed to clients. */
+  refusal(): QuorateError | undefined {
+    if (this.isAccepting) return undefined;
+    const details = { node: this.#context.node, mayHaveApplied: false };
+    return new QuorateError('NODE_NOT_READY', details);
+  }
+
+  #release(bytes: number): void {
+    this.#inFlight--;
+    this.#bytesInFlight -= bytes;
+    this.#notifyIfIdle();
+  }
+}

@@ -1,0 +1,61 @@
+// Checks that fail a request before anything is sent, so that it has certainly not been applied.
+
+import { QuorateError } from '../../../base/quorate-error.ts';
+import { readClock } from '../../../runtime/clock.ts';
+import { isMet } from '../../protocol/quorum-tally.ts';
+import type { OperationContext } from './context.ts';
+import { haveCapacity, type ReplicaPlan } from './replica-plan.ts';
+
+/** @throws QuorateError OVERLOADED if too few links have capacity for the request. */
+export function requireCapacity(
+  context: OperationContext,
+  plan: ReplicaPlan,
+  asked: readonly string[],
+  bytes: number,
+): void {
+  if (haveCapacity(context.replicas, plan, asked, bytes)) return;
+  const { replicas } = context;
+  const withRoom = asked.filter((node) => replicas.clientOf(node).hasCapacity(bytes)).length;
+  // `roomy` is the deprecated name of `withRoom`.
+  throw QuorateError.overloaded({ required: plan.required, withRoom, roomy: withRoom });
+}
+
+/** @throws QuorateError CLOCK_SKEW if the local clock is unfit to version this write. */
+export function requireTrustedClock(context: OperationContext, plan: ReplicaPlan): void {
+  const { clock, clockMonitor } = context;
+  const verdict = clockMonitor.verdict(readClock(clock));
+  if (verdict === 'agrees' || (verdict === 'uncompared' && plan.isLinearizable)) return;
+  const message =
+    verdict === 'apart'
+      ? `the clock of ${context.node} is more than 250 ms off those of the other nodes: correct it`
+      : `writes at ${plan.level} trust clocks, and ${context.node} has not compared its clock with a majority of the other nodes yet: try again, or write at QUORUM`;
+  throw new QuorateError('CLOCK_SKEW', { verdict, mayHaveApplied: false }, message);
+}
+
+/** @throws QuorateError NOT_ENOUGH_REPLICAS unless the `able` replicas meet every quorum. */
+export function requireReplicas(plan: ReplicaPlan, able: readonly string[]): void {
+  const { quorums, required, replicas } = plan;
+  if (isMet(quorums, (node) => able.includes(node))) return;
+  throw new QuorateError('NOT_ENOUGH_REPLICAS', {
+    required,
+    alive: able.length,
+    mayHaveApplied: false,
+    replicas: replicas.map((node) => `${node}=${able.includes(node) ? 'up' : 'down'}`).join(' '),
+  });
+}
+
+/** @throws QuorateError DISK_FULL or NOT_ENOUGH_REPLICAS if too few replicas accept writes. */
+export function requireWritable(plan: ReplicaPlan): void {
+  const { quorums, required, readable, writable } = plan;
+  if (isMet(quorums, (node) => writable.includes(node))) return;
+  // Nodes that can be read but not written have full disks.
+  const isUp = (node: string) => readable.includes(node) || writable.includes(node);
+  const isDiskFull = isMet(quorums, isUp);
+  if (!isDiskFull) return requireReplicas(plan, writable);
+  throw new QuorateError('DISK_FULL', {
+    required,
+    alive: writable.length,
+    mayHaveApplied: false,
+    full: readable.filter((node) => !writable.includes(node)).join(' '),
+  });
+}
