@@ -143,8 +143,8 @@ export const mutants: readonly Mutant[] = [
         replace: 'newestSeen.clock === 0n',
       },
       {
-        file: 'src/server/replica/replica.js',
-        find: 'this.#hybridClock.observe(record.version.clock, realtimeMs);',
+        file: 'src/server/replica/replica-writes.js',
+        find: 'this.#context.hybridClock.observe(record.version.clock, realtimeMs);',
         replace: '',
       },
     ],
@@ -655,8 +655,8 @@ export const paxosMutants: readonly Mutant[] = [
     firstSeed: 18,
     edits: [
       {
-        file: 'src/server/replica/replica.js',
-        find: 'if (isCounted && this.#storage.isDoubted(request.key))',
+        file: 'src/server/replica/request-router.js',
+        find: 'if (isCounted && this.#context.storage.isDoubted(request.key))',
         replace: 'if (false)',
       },
     ],
@@ -874,9 +874,9 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     name: 'takes a version from the future on the word of one message',
     edits: [
       {
-        file: 'src/server/replica/replica.js',
-        find: 'return isDoubted ? this.#fetchInstead(request) : undefined;',
-        replace: 'return undefined;',
+        file: 'src/server/replica/replica-writes.js',
+        find: 'isSuspect ? this.#fetchInstead(request) :',
+        replace: '',
       },
     ],
     test: ['test/scenarios/false-messages.test.js', 'from a year ahead freezes no key'],

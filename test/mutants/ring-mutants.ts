@@ -79,8 +79,8 @@ export const ringMutants: readonly ScenarioPlant[] = [
     name: 'refuses old values while it copies the rest',
     edits: [
       {
-        file: 'src/server/replica/replica.js',
-        find: 'const isTrusted = isHeld && !this.#arrivals.isWhole(token);',
+        file: 'src/server/replica/replica-writes.js',
+        find: 'const isTrusted = isHeld && !this.#context.arrivals.isWhole(token);',
         replace: 'const isTrusted = false;',
       },
     ],

@@ -32,7 +32,7 @@ export const watchMutants: readonly Mutant[] = [
     name: 'tells watchers only of what one replica stored as a new write',
     edits: [
       {
-        file: 'src/server/replica/replica.js',
+        file: 'src/server/replica/replica-writes.js',
         find: 'if (versions[index] === record.version)',
         replace: "if (versions[index] === record.version && stores[index].operation === 'store')",
       },

@@ -5,7 +5,7 @@ import { allTokens } from '../../src/model/token-set.ts';
 import type { Clock } from '../../src/runtime/clock.ts';
 import { silentLogger } from '../../src/runtime/logger.ts';
 import type { NodeContext } from '../../src/server/protocol/node-context.ts';
-import type { BootstrapProgress } from '../../src/server/replica/replica.ts';
+import type { BootstrapProgress } from '../../src/server/replica/replica-context.ts';
 import { DurableRing, noStoredRing } from '../../src/server/storage/state/durable-ring.ts';
 import { MemoryStateFile } from '../../src/server/storage/state/state-file.ts';
 import { SeededRandom } from './simulated-time.ts';

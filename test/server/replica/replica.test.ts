@@ -19,7 +19,8 @@ import type {
   ReplicaRequest,
 } from '../../../src/server/protocol/replica-messages.ts';
 import { RecentChanges } from '../../../src/server/replica/recent-changes.ts';
-import { type GcRounds, Replica } from '../../../src/server/replica/replica.ts';
+import { Replica } from '../../../src/server/replica/replica.ts';
+import type { GcRounds } from '../../../src/server/replica/replica-context.ts';
 import { DurableStorage } from '../../../src/server/storage/records/durable-storage.ts';
 import { Outcomes } from '../../../src/server/storage/records/outcomes.ts';
 import { Promises } from '../../../src/server/storage/records/promises.ts';

@@ -66,6 +66,15 @@ export class GcThresholdStore {
   }
 
   /**
+   * Resolves once all earlier writes are durable, by queueing the unchanged row behind them.
+   *
+   * @throws StorageError.
+   */
+  flushBarrier(): Promise<void> {
+    return this.#write();
+  }
+
+  /**
    * Begins with tokens that this node has just got: they have no floor yet, and the seals of the others.
    *
    * @throws StorageError.

@@ -1,0 +1,215 @@
+import { assert } from '../../base/assert.ts';
+import type { Token } from '../../model/partitioner.ts';
+import {
+  clockToMs,
+  compareVersions,
+  isThresholdVersion,
+  type Version,
+} from '../../model/version.ts';
+import { type KeyedRecord, madeAt, type VersionedValue } from '../../model/versioned-value.ts';
+import { formatTime } from '../../runtime/format-time.ts';
+import { RepeatedWarnings } from '../../runtime/repeated-warnings.ts';
+import { isFromTheFuture, isTooFarAhead } from '../protocol/hybrid-clock.ts';
+import {
+  canStore,
+  type ReplicaReply,
+  type ReplicaStatus,
+  refused,
+} from '../protocol/replica-messages.ts';
+import { StorageError } from '../storage/tables/storage-error.ts';
+import type { StoreRequest } from './key-acceptor.ts';
+import type { ReplicaContext } from './replica-context.ts';
+import { isCorruptionError, type ReplicaReads } from './replica-reads.ts';
+import type { WriteAdmission } from './write-admission.ts';
+
+/**
+ * The write path of a replica: validates `store` and `spread` requests and applies their records.
+ *
+ * A write is acknowledged once it is durable, or if the replica holds a newer version. New writes
+ * below the token's closed timestamp are refused; see GcThresholdStore. A version from the future
+ * would block writes to its key until the clocks pass it, so it is accepted only if another replica
+ * already holds it.
+ */
+export class ReplicaWrites {
+  readonly #context: ReplicaContext;
+  readonly #reads: ReplicaReads;
+  readonly #admission: WriteAdmission;
+  readonly #status: () => ReplicaStatus;
+  readonly #warnings: RepeatedWarnings;
+
+  constructor(
+    context: ReplicaContext,
+    reads: ReplicaReads,
+    admission: WriteAdmission,
+    status: () => ReplicaStatus,
+  ) {
+    this.#context = context;
+    this.#reads = reads;
+    this.#admission = admission;
+    this.#status = status;
+    this.#warnings = new RepeatedWarnings(context);
+  }
+
+  /** Returns the reply to a write, or `undefined` if the caller must pass it to {@link apply}. */
+  admit(request: StoreRequest): ReplicaReply | Promise<ReplicaReply> | undefined {
+    const { clock, hybridClock } = this.#context;
+    const { operation, record } = request;
+    if (isThresholdVersion(record.version)) return this.#adoptThreshold(request);
+    const isSuspect =
+      operation === 'spread' &&
+      isFromTheFuture(madeAt(record), hybridClock.timeAt(clock.realtimeMs()));
+    return isSuspect ? this.#fetchInstead(request) : this.#refusal(request);
+  }
+
+  /** Stores a streamed record; see Replica.keepCopy. */
+  keepCopy(key: Uint8Array, record: VersionedValue, isTrusted: boolean): Promise<boolean> {
+    const token = this.#context.ring.current.partitioner.tokenOf(key);
+    if (!this.#admission.admits(token, key, record, isTrusted)) return Promise.resolve(true);
+    if (this.#status().takesOnlyDeletes && record.value) return Promise.resolve(false);
+    return this.#store(key, record).then(({ outcome }) => outcome === 'ok');
+  }
+
+  /** Why a write is refused; `undefined` if it is not. */
+  #refusal(request: StoreRequest): ReplicaReply | undefined {
+    const { operation, key, record, isHeld = false } = request;
+    const ring = this.#context.ring.current;
+    const token = ring.partitioner.tokenOf(key);
+    if (!ring.holds(this.#context.node, token)) return refused('not-a-replica');
+    if (!canStore(this.#status(), record.value === undefined)) return refused('read-only');
+    // Together with a node that slept through a change it would acknowledge for a ring that is gone.
+    if (this.#context.ring.isUncertain) return refused('rebuilding');
+    const { version } = record;
+    const isNew = operation === 'store';
+    if (
+      isNew &&
+      isTooFarAhead(
+        version.clock,
+        this.#context.hybridClock.timeAt(this.#context.clock.realtimeMs()),
+      )
+    ) {
+      return refused('clock-ahead');
+    }
+    // Until the floors are known, an old hint could bring back what the others have purged.
+    const isBlind = !(isNew || this.#status().servesReads || this.#context.knowsThresholds());
+    if (isBlind) return refused('rebuilding');
+    const isTrusted = isHeld && !this.#context.arrivals.isWhole(token);
+    return this.#admission.admits(token, key, record, isTrusted) ? undefined : this.#tooOld(token);
+  }
+
+  /** Between its seal and its floor a round was interrupted: what is refused there may yet be taken. */
+  #tooOld(token: Token): ReplicaReply {
+    const floors = this.#context.floors;
+    return refused(
+      floors.closedTimestampOf(token) > floors.gcThresholdOf(token) ? 'not-now' : 'below-floor',
+    );
+  }
+
+  #heldVersion(key: Uint8Array): Version | undefined {
+    try {
+      return this.#context.storage.versionOf(key);
+    } catch (error: unknown) {
+      if (!isCorruptionError(error)) throw error;
+      return undefined;
+    }
+  }
+
+  /** Ignores the record that was sent, and asks the other replicas on this node's own links. */
+  async #fetchInstead(request: StoreRequest): Promise<ReplicaReply> {
+    const refusal = this.#refusal(request);
+    if (refusal !== undefined) return refusal;
+    const { key, record } = request;
+    const { version } = record;
+    const isHeld = () => compareVersions(this.#heldVersion(key), version) >= 0;
+    if (!isHeld()) await this.#context.copies.fetch(key);
+    if (isHeld()) {
+      const clockMs = this.#context.clock.realtimeMs();
+      return { outcome: 'ok', version: this.#heldVersion(key), record: undefined, clockMs };
+    }
+    this.#warnings.warn(
+      'a record was refused: it claims to be from the future, and no other replica holds it; check the clock of the node that wrote it',
+      { writtenBy: version.node, writeTime: formatTime(clockToMs(version.clock)) },
+    );
+    return refused('clock-ahead');
+  }
+
+  /** A read writes back the floor with which another replica has answered. */
+  async #adoptThreshold(request: StoreRequest): Promise<ReplicaReply> {
+    const { key, record } = request;
+    const token = this.#context.ring.current.partitioner.tokenOf(key);
+    if (!this.#context.ring.current.holds(this.#context.node, token))
+      return refused('not-a-replica');
+    // Taking the floor would say that nothing is missing here; a tombstone speaks for its key alone.
+    if (!this.#context.arrivals.isWhole(token)) {
+      return this.#store(key, record);
+    }
+    try {
+      const isRaised = await this.#context.reclaim.raiseTo(token, record.version.clock);
+      if (!isRaised) return refused('rebuilding');
+      const answer = this.#reads.read(token, { operation: 'read-value', key });
+      const held = answer.record;
+      if (held === undefined || compareVersions(held.version, record.version) > 0) {
+        return { ...answer, record: undefined };
+      }
+      const { expireTimeMs } = held.value ?? {};
+      if (expireTimeMs === undefined || expireTimeMs > this.#context.clock.realtimeMs()) {
+        this.#context.logger.error('another replica has lost a record that is held here', {
+          token,
+        });
+        return refused('damaged');
+      }
+    } catch (error: unknown) {
+      return isCorruptionError(error)
+        ? refused('damaged')
+        : { outcome: 'unknown', reason: 'failed' };
+    }
+    return this.#store(key, record);
+  }
+
+  #store(key: Uint8Array, record: VersionedValue): Promise<ReplicaReply> {
+    return new Promise((resolve) => {
+      this.apply([{ key, record }], (_index, reply) => resolve(reply));
+    });
+  }
+
+  /** Stores records, and answers each by its index among them. */
+  apply(
+    stores: readonly KeyedRecord[],
+    respond: (index: number, reply: ReplicaReply) => void,
+  ): void {
+    const realtimeMs = this.#context.clock.realtimeMs();
+    for (const { key, record } of stores) {
+      this.#context.hybridClock.observe(record.version.clock, realtimeMs);
+      // Only what was chosen is stored.
+      if (record.origin !== undefined) this.#context.outcomes.noteChosen(key, record);
+    }
+    this.#context.storage.applyBatch(stores).then(
+      (versions) => {
+        assert(versions.length === stores.length, 'storage returns one version per record');
+        const clockMs = this.#context.clock.realtimeMs();
+        for (const [index, { key, record }] of stores.entries()) {
+          if (versions[index] === record.version) this.#context.changes.note(key, record.version);
+        }
+        for (let index = 0; index < versions.length; index++) {
+          respond(index, { outcome: 'ok', version: versions[index], record: undefined, clockMs });
+        }
+      },
+      (error: unknown) => {
+        this.#context.logger.error('storing failed', {
+          records: stores.length,
+          reason: String(error),
+        });
+        // Some of it may be there.
+        this.#context.changes.forget();
+        const reply: ReplicaReply = isFull(error)
+          ? refused('read-only')
+          : { outcome: 'unknown', reason: 'failed' };
+        for (let index = 0; index < stores.length; index++) respond(index, reply);
+      },
+    );
+  }
+}
+
+/** Whether nothing of a batch was stored because the disk is full. */
+function isFull(error: unknown): boolean {
+  return error instanceof StorageError && error.code === 'NO_SPACE';
+}

@@ -1,0 +1,153 @@
+import type { Token } from '../../model/partitioner.ts';
+import { TokenSet } from '../../model/token-set.ts';
+import { RepeatedWarnings } from '../../runtime/repeated-warnings.ts';
+import type { GcRequest } from '../protocol/gc-messages.ts';
+import type { AdvisoryLeaseRequest, VoteRequest } from '../protocol/paxos-messages.ts';
+import {
+  canStore,
+  type ReplicaReply,
+  type ReplicaRequest,
+  type ReplicaStatus,
+  refused,
+} from '../protocol/replica-messages.ts';
+import type { RingRequest } from '../protocol/topology-messages.ts';
+import type { KeyAcceptor } from './key-acceptor.ts';
+import type { ReplicaContext } from './replica-context.ts';
+import { isCorruptionError, type ReplicaReadRequest, type ReplicaReads } from './replica-reads.ts';
+import { ReplicaSlices } from './replica-slices.ts';
+import type { ReplicaWrites } from './replica-writes.ts';
+
+/** A reply, now or later; `undefined` for an admitted write, which the caller applies in a batch. */
+export type RouteResult = ReplicaReply | Promise<ReplicaReply> | undefined;
+
+/** Ring votes and advisory leases bypass the ring fence, and so the router. */
+type FencedRequest = Exclude<ReplicaRequest, RingRequest | AdvisoryLeaseRequest>;
+type KeyVoteRequest = Exclude<VoteRequest, { readonly operation: 'list-proposals' }>;
+
+interface Handlers {
+  readonly reads: ReplicaReads;
+  readonly writes: ReplicaWrites;
+  readonly acceptor: KeyAcceptor;
+}
+
+/**
+ * Dispatches a request that has passed the ring fence to its handler, provided that the replica's
+ * status and token ownership allow it. The compiler checks that every operation has a route.
+ */
+export class RequestRouter {
+  readonly #context: ReplicaContext;
+  readonly #handlers: Handlers;
+  readonly #status: () => ReplicaStatus;
+  readonly #slices: ReplicaSlices;
+  readonly #warnings: RepeatedWarnings;
+
+  constructor(context: ReplicaContext, handlers: Handlers, status: () => ReplicaStatus) {
+    this.#context = context;
+    this.#handlers = handlers;
+    this.#status = status;
+    this.#slices = new ReplicaSlices(context);
+    this.#warnings = new RepeatedWarnings(context);
+  }
+
+  route(request: FencedRequest): RouteResult {
+    const context = this.#context;
+    const { reads, writes, acceptor } = this.#handlers;
+    switch (request.operation) {
+      case 'read-value':
+      case 'read-version':
+      case 'query-version':
+        return this.#read(request);
+      case 'store':
+      case 'spread':
+        return writes.admit(request);
+      case 'prepare':
+      case 'accept':
+        return this.#refuseIfRebuilding() ?? this.#vote(request);
+      case 'list-proposals':
+        return this.#refuseIfRebuilding() ?? acceptor.list(request);
+      case 'query-clock':
+        return this.#refuseIfRebuilding() ?? reads.newestClock();
+      case 'compare':
+        return this.#refuseIfRebuilding() ?? reads.compare(request);
+      case 'list':
+        return this.#refuseIfRebuilding() ?? this.#slices.list(request);
+      case 'read-slice':
+        return this.#refuseIfRebuilding() ?? this.#slices.read(request);
+      case 'digest':
+        return this.#refuseIfRebuilding() ?? context.sharedDigests.answer(request);
+      case 'watch':
+        return this.#refuseIfRebuilding() ?? context.changes.answer(request);
+      case 'read-seals':
+        return this.#refuseIfRebuilding() ?? this.#closedTimestamps();
+      case 'read-arrivals':
+        return this.#refuseIfRebuilding() ?? this.#bootstrappedTokens();
+      case 'copy': {
+        const isDone = context.copies.want(request.round, TokenSet.fromBytes(request.tokens));
+        return { outcome: 'copying', isDone };
+      }
+      case 'hand-over':
+        return { outcome: 'copying', isDone: context.hasHandedOver() };
+      case 'unreadable':
+        return this.#refuseMalformed(request.reason);
+      default:
+        return context.reclaim.answer(request satisfies GcRequest);
+    }
+  }
+
+  #refuseIfRebuilding(): ReplicaReply | undefined {
+    return this.#status().servesReads ? undefined : refused('rebuilding');
+  }
+
+  /** The key's token, or `undefined` if this node is not one of its replicas. */
+  #ownedToken(key: Uint8Array): Token | undefined {
+    const { ring, node } = this.#context;
+    const token = ring.current.partitioner.tokenOf(key);
+    return ring.current.holds(node, token) ? token : undefined;
+  }
+
+  #read(request: ReplicaReadRequest): ReplicaReply {
+    const token = this.#ownedToken(request.key);
+    if (token === undefined) return refused('not-a-replica');
+    if (!this.#status().servesReads) return refused('rebuilding');
+    // Whoever heals or copies gets what is here, and the proposal too: it cannot wait for the votes.
+    const isCounted = request.epoch !== undefined;
+    if (isCounted && this.#context.storage.isDoubted(request.key)) return refused('not-now');
+    try {
+      return this.#handlers.reads.read(token, request);
+    } catch (error: unknown) {
+      if (!isCorruptionError(error)) throw error;
+      return refused('damaged');
+    }
+  }
+
+  #vote(request: KeyVoteRequest): ReplicaReply | Promise<ReplicaReply> {
+    const token = this.#ownedToken(request.key);
+    if (token === undefined) return refused('not-a-replica');
+    const hasNoValue = request.operation === 'prepare' || request.proposal.value === undefined;
+    if (!canStore(this.#status(), hasNoValue)) return refused('read-only');
+    try {
+      return request.operation === 'prepare'
+        ? this.#handlers.acceptor.prepare(token, request)
+        : this.#handlers.acceptor.accept(token, request);
+    } catch (error: unknown) {
+      if (!isCorruptionError(error)) throw error;
+      return refused('damaged');
+    }
+  }
+
+  #closedTimestamps(): ReplicaReply {
+    return { outcome: 'floors', floors: this.#context.floors.seals.toBytes() };
+  }
+
+  #bootstrappedTokens(): ReplicaReply {
+    return { outcome: 'arrived', tokens: this.#context.arrivals.whole().toBytes() };
+  }
+
+  #refuseMalformed(reason: string): ReplicaReply {
+    this.#warnings.warn(
+      'a request of another node makes no sense, and was refused: run the same version of Quorate on all nodes, and report it if they do',
+      { reason },
+    );
+    return refused('unreadable');
+  }
+}
