@@ -30,7 +30,7 @@ groups:
           severity: critical
         annotations:
           summary: "More than 1 % of the calls to {{ $labels.instance }} fail, through no fault of their callers."
-          action: Look up the reason, `sum by (outcome) (rate(quorate_requests_total[5m]))`, in docs/consistency.md.
+          action: Look up the reason, `sum by (outcome) (rate(quorate_requests_total[5m]))`, in docs/reference/errors.md.
 
       - alert: QuorateClockWrong
         expr: quorate_clock_apart == 1

@@ -250,7 +250,7 @@ export class Rebuild {
     if (clock.monotonicMs() - this.#toldAtMs < tellEveryMs) return;
     this.#toldAtMs = clock.monotonicMs();
     logger.warn(
-      'still rebuilding: every other replica must be there and answer; if one has lost its disk too, read "If most disks are lost" in docs/operations.md',
+      'still rebuilding: every other replica must be there and answer; if one has lost its disk too, read "If most disks are lost" in docs/backup.md',
       { waitsFor: this.#waitsFor().join(', '), keysCopied: this.#keysCopied },
     );
   }
