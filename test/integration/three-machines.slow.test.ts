@@ -1,19 +1,34 @@
-/** `docs/three-machines.md`, word for word. */
+/** Runs the `sh` samples of the deployment pages verbatim, as one operator's session. */
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
 import { after, before, it } from 'node:test';
 import { canMakeMachines, Machines } from '../support/machines.ts';
+import { samplesOf } from '../support/page-samples.ts';
+import { deploymentPages, readPages } from '../support/pages.ts';
 
-const page = readFileSync(new URL('../../../docs/three-machines.md', import.meta.url), 'utf8');
 const skip = canMakeMachines ? false : 'NOT TESTED: this process may not make namespaces';
 
-/** What the page has people type, by the heading above it. */
-const commands = new Map(
-  page.split(/^## /m).map((section) => {
-    const blocks = [...section.matchAll(/^```sh\n(.*?)^```/gms)].map(([, lines = '']) => lines);
-    return [section.split('\n', 1)[0] ?? '', blocks.join('\n')];
-  }),
+/** Samples that have not run yet. */
+const pending = new Set(
+  readPages()
+    .filter(({ path }) => deploymentPages.includes(path))
+    .flatMap(({ text }) => text.split(/^## /m))
+    .flatMap((section) =>
+      samplesOf(section)
+        .filter(({ language }) => language === 'sh')
+        .map(({ text }) => ({ heading: section.split('\n', 1)[0], text })),
+    ),
 );
+
+/** Takes the next sample under each heading, as one script. */
+function script(...headings: readonly string[]): string {
+  return headings
+    .map((heading) => {
+      const sample = [...pending].find((each) => each.heading === heading) ?? assert.fail(heading);
+      pending.delete(sample);
+      return sample.text;
+    })
+    .join('\n');
+}
 
 let machines: Machines;
 before(async () => {
@@ -21,49 +36,62 @@ before(async () => {
 });
 after(() => machines?.stop());
 
-/** Types what is below some headings, in one terminal. */
-const follow = (headings: readonly string[], first = '') =>
-  machines.run(
-    [first, ...headings.map((heading) => commands.get(heading) ?? assert.fail(heading))].join('\n'),
-  );
-/** A terminal that is opened later. */
-const later = 'cd ~/cluster; export QUORATE_CERTIFICATE=~/cluster/certificates/users/ops.pem';
+function asOperator(commands: string): Promise<string> {
+  const login = 'cd ~/cluster; export QUORATE_CERTIFICATE=~/cluster/certificates/users/ops.pem';
+  return machines.run(`${login}\n${commands}`);
+}
 
-it('leads from empty machines to a cluster and a backup', { skip }, async () => {
-  const output = await follow([
-    '1. Who takes part',
-    '2. Set the machines up',
-    '3. Use it',
-    '4. A backup every night',
-  ]);
+const greeting = /^hello from three machines$/m;
+
+it('secures three nodes and imports a CSV file', { skip }, async () => {
+  const output = await machines.run(
+    script('Create certificates and users', 'Install the nodes', 'Connect and load data'),
+  );
   assert.match(output, /All is well: any one node may fail/);
-  assert.match(output, /^hello from three machines$/m);
+  assert.match(output, greeting);
+});
+
+it('adds a user with an API token', { skip }, async () => {
+  assert.match(await asOperator(script('Add a user')), /^4$/m);
+});
+
+it('exports the cluster and restores a deleted key', { skip }, async () => {
+  const output = await asOperator(script('Export', 'Schedule exports', 'Restore deleted keys'));
+  assert.match(output, /^jsonl +2 +0 +yes$/m);
   assert.match(output, /^\d{4}-\d\d-\d\d-\d{6}\.ndjson$/m);
+  assert.match(output, greeting);
 });
 
-it('replaces a machine that has died with its disk', { skip }, async () => {
+it('serves without a lost disk, and rebuilds it', { skip }, async () => {
   await machines.replace('db2');
+  assert.match(await asOperator('quorate get greeting'), greeting);
+  await asOperator(script('Rebuild a lost disk'));
   assert.match(
-    await machines.run(`${later}; quorate get greeting`),
-    /^hello from three machines$/m,
+    await machines.run("ssh root@db2 'cat /var/lib/quorate.log'"),
+    /rebuilt: answers reads again/,
   );
-  await follow(['When a machine dies'], later);
-  const log = "ssh root@db2 'cat /var/lib/quorate.log'";
-  assert.match(await machines.run(log), /rebuilt: answers reads again/);
-  const entries = await machines.run(`${later}; quorate entries -s 10.0.0.2:9090`);
-  assert.match(entries, /greeting/);
+  assert.match(await asOperator('quorate entries -s 10.0.0.2:9090'), /greeting.*price:tea/s);
 });
 
-it('adds a machine, which starts again without being told how it joined', { skip }, async () => {
-  const plan = await follow(['Add a machine'], later);
-  const [, commit] = /to do it: (quorate ring join db4 --commit \S+)/.exec(plan) ?? [];
+it('restores the cluster from snapshots', { skip }, async () => {
+  await asOperator(`${script('Take snapshots')}quorate put greeting overwritten`);
+  assert.match(await asOperator(`${script('Restore snapshots')}quorate get greeting`), greeting);
+});
+
+it('adds a node that restarts without --join', { skip }, async () => {
+  const plan = await asOperator(script('Add a node'));
+  const [commit] = /quorate ring join db4 --commit \S+/.exec(plan) ?? assert.fail(plan);
   const restart = "ssh root@db4 'systemctl restart quorate'";
   const wait = 'until quorate ping -s 10.0.0.4:9090; do sleep 1; done';
-  const log = await machines.run(`${later}; ${restart}; ${wait}; ${commit}; quorate ring status`);
-  assert.match(log, /^join db4: \d+ of \d+ tokens have moved/m);
+  const output = await asOperator(`${restart}; ${wait}; ${commit}; quorate ring status`);
+  assert.match(output, /^join db4: \d+ of \d+ tokens have moved/m);
 });
 
-it('restarts all machines one by one, and renews the certificates', { skip }, async () => {
-  await follow(['Restart everything, one by one', 'New certificates'], later);
-  assert.match(await machines.run(`${later}; quorate status`), /All is well/);
+it('restarts the nodes in turn and renews certificates', { skip }, async () => {
+  await asOperator(script('Rolling restart', 'Renew certificates'));
+  assert.match(await asOperator('quorate status'), /All is well/);
+});
+
+it('has run every sample', { skip }, () => {
+  assert.deepEqual([...pending], []);
 });
