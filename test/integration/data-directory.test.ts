@@ -2,6 +2,7 @@
  * Data directories with real processes: the look at the data is a child process, and locks are
  * held, left and raced for by others.
  */
+
 import assert from 'node:assert/strict';
 import { type ChildProcess, execFileSync, fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -27,16 +28,14 @@ import { QuorateError } from '../../src/base/quorate-error.ts';
 import { SystemClock } from '../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../src/runtime/system-random.ts';
 import { nodeRing } from '../../src/server/node/node-ring.ts';
-import {
-  DataDirectory,
-  type DataDirectoryOptions,
-} from '../../src/server/storage/directory/data-directory.ts';
+import { DataDirectory } from '../../src/server/storage/directory/data-directory.ts';
 import {
   decodeIdentity,
   encodeIdentity,
   metaKeys,
 } from '../../src/server/storage/directory/directory-identity.ts';
 import { DirectoryLock } from '../../src/server/storage/directory/directory-lock.ts';
+import type { DataDirectoryOptions } from '../../src/server/storage/directory/open-directory.ts';
 import { DiskStateFile } from '../../src/server/storage/state/disk-state-file.ts';
 import { DurableState } from '../../src/server/storage/state/durable-state.ts';
 import { nodeStateFormat } from '../../src/server/storage/state/node-state.ts';

@@ -211,9 +211,9 @@ export const mutants: readonly Mutant[] = [
     name: 'acknowledges before the flush',
     edits: [
       {
-        file: storage,
-        find: 'await (others.size === 1 ? first : Promise.all(others));',
-        replace: 'Promise.all(others).catch(() => undefined);',
+        file: 'src/server/storage/records/record-writer.js',
+        find: 'await (flushes.size === 1 ? first : Promise.all(flushes));',
+        replace: 'Promise.all(flushes).catch(() => undefined);',
       },
     ],
     profile: { ...withKills, faultKinds: ['kill-all'] },
@@ -222,8 +222,8 @@ export const mutants: readonly Mutant[] = [
     name: 'says "already newer" before that is on the disk',
     edits: [
       {
-        file: storage,
-        find: 'others.add(flight.flushed);',
+        file: 'src/server/storage/records/record-writer.js',
+        find: 'flushes.add(flight.flushed);',
         replace: ';',
       },
     ],
@@ -233,9 +233,9 @@ export const mutants: readonly Mutant[] = [
     name: 'compares with what is on the disk alone, and lowers versions in flight',
     edits: [
       {
-        file: storage,
-        find: 'known.flight?.version ?? this.#versionToPass(key, known, record.version)',
-        replace: 'this.#versionToPass(key, known, record.version)',
+        file: 'src/server/storage/records/record-writer.js',
+        find: 'known.flight?.version ?? this.#versionToExceed(key, known, record.version)',
+        replace: 'this.#versionToExceed(key, known, record.version)',
       },
     ],
     profile: { ...busy, flushMsMax: 25, clients: 24 },
@@ -244,7 +244,7 @@ export const mutants: readonly Mutant[] = [
     name: 'takes an older version in place of a newer one',
     edits: [
       {
-        file: storage,
+        file: 'src/server/storage/records/record-writer.js',
         find: 'current !== undefined && compareVersions(current, record.version) >= 0',
         replace: 'current !== undefined && compareVersions(current, record.version) === 0',
       },
@@ -267,8 +267,8 @@ export const mutants: readonly Mutant[] = [
     name: 'changes a record whose transaction has begun',
     edits: [
       {
-        file: storage,
-        find: 'entered.waiting = undefined;',
+        file: 'src/server/storage/records/record-writer.js',
+        find: 'flight.waiting = undefined;',
         replace: ';',
       },
     ],
@@ -289,7 +289,7 @@ export const mutants: readonly Mutant[] = [
     name: 'deletes physically',
     edits: [
       {
-        file: storage,
+        file: 'src/server/storage/records/record-writer.js',
         find: 'const value = encodeRecord(key, record);',
         replace: 'const value = record.value && encodeRecord(key, record);',
       },
@@ -330,13 +330,13 @@ export const mutants: readonly Mutant[] = [
     firstSeed: 12,
     edits: [
       {
-        file: 'src/server/hinted-handoff/healer.js',
+        file: 'src/server/hinted-handoff/hint-dispatcher.js',
         find: 'const reply = await askReplica(this.#context, this.#target, request);',
         replace:
-          'ledger.removeHint(this.#target, key, record.version);\n        const reply = await askReplica(this.#context, this.#target, request);',
+          'ledger.hints.removeHint(this.#target, key, record.version);\n        const reply = await askReplica(this.#context, this.#target, request);',
       },
       {
-        file: 'src/server/hinted-handoff/healer.js',
+        file: 'src/server/hinted-handoff/hint-dispatcher.js',
         find: 'return !this.#pause.isEnded && this.#context.replicas.takesWrites(this.#target);',
         replace: 'return !this.#pause.isEnded;',
       },
@@ -348,8 +348,8 @@ export const mutants: readonly Mutant[] = [
     firstSeed: 56,
     edits: [
       {
-        file: 'src/server/hinted-handoff/repair-backlog.js',
-        find: 'const marked = this.mark(target, TokenSet.of(tokens));',
+        file: 'src/server/hinted-handoff/hint-store.js',
+        find: 'const marked = this.#dirty.mark(target, TokenSet.of(tokens));',
         replace: 'const marked = Promise.resolve(tokens);',
       },
     ],
@@ -380,7 +380,7 @@ export const mutants: readonly Mutant[] = [
     firstSeed: 48,
     edits: [
       {
-        file: 'src/server/hinted-handoff/repair-backlog.js',
+        file: 'src/server/hinted-handoff/dirty-tokens.js',
         find: 'return this.mark(node, tokens);',
         replace: 'return tokens;',
       },
@@ -445,18 +445,18 @@ export const mutants: readonly Mutant[] = [
     firstSeed: 76,
     edits: [
       {
-        file: storage,
-        find: "if (this.#isCorrupt(key))\n            throw new QuorateError('RECORD_DAMAGED');",
+        file: 'src/server/storage/records/corrupt-keys.js',
+        find: "if (this.has(key))\n            throw new QuorateError('RECORD_DAMAGED');",
         replace: '',
       },
       {
         file: storage,
-        find: 'return decodeVersion(key, bytes) ?? this.#throwDamaged(key);',
+        find: 'return decodeVersion(key, bytes) ?? this.#throwCorrupt(key);',
         replace: 'return decodeVersion(key, bytes);',
       },
       {
         file: storage,
-        find: 'return decodeRecord(key, bytes) ?? this.#throwDamaged(key);',
+        find: 'return decodeRecord(key, bytes) ?? this.#throwCorrupt(key);',
         replace: 'return decodeRecord(key, bytes);',
       },
     ],

@@ -1,5 +1,5 @@
 import { type RepairMode, repairModes } from '../../src/model/repair-mode.ts';
-import type { HintLimits } from '../../src/server/hinted-handoff/repair-backlog.ts';
+import type { HintLimits } from '../../src/server/hinted-handoff/hint-store.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 import type { FaultKind } from './faults.ts';
 import { zonedSizes } from './zone-faults.ts';

@@ -6,8 +6,9 @@ import type { Clock } from '../../src/runtime/clock.ts';
 import { silentLogger } from '../../src/runtime/logger.ts';
 import type { NodeContext } from '../../src/server/protocol/node-context.ts';
 import type { BootstrapProgress } from '../../src/server/replica/replica-context.ts';
-import { DurableRing, noStoredRing } from '../../src/server/storage/state/durable-ring.ts';
+import { DurableRing } from '../../src/server/storage/state/durable-ring.ts';
 import { MemoryStateFile } from '../../src/server/storage/state/state-file.ts';
+import { noStoredRing } from '../../src/server/storage/state/stored-ring.ts';
 import { SeededRandom } from './simulated-time.ts';
 
 /** An even ring of these nodes: three replicas for each token, and a key's first byte is its token. */

@@ -16,10 +16,7 @@ import type { Value, VersionedValue } from '../../src/model/versioned-value.ts';
 import { zonesOf } from '../../src/model/zones.ts';
 import type { Clock } from '../../src/runtime/clock.ts';
 import { type Logger, silentLogger } from '../../src/runtime/logger.ts';
-import {
-  defaultHintLimits,
-  type HintLimits,
-} from '../../src/server/hinted-handoff/repair-backlog.ts';
+import { defaultHintLimits, type HintLimits } from '../../src/server/hinted-handoff/hint-store.ts';
 import { type Membership, StaticMembership } from '../../src/server/membership/membership.ts';
 import { type Disk, openDisk } from '../../src/server/node/disk.ts';
 import { Engine } from '../../src/server/node/engine.ts';

@@ -3,15 +3,15 @@ import type { Clock } from '../../src/runtime/clock.ts';
 import type { OpenDirectory } from '../../src/server/node/disk.ts';
 import { metaKeys } from '../../src/server/storage/directory/directory-identity.ts';
 import {
-  lostRing,
-  noStoredRing,
-  type StoredRing,
-} from '../../src/server/storage/state/durable-ring.ts';
-import {
   initialNodeState,
   type NodeState,
   noProvenance,
 } from '../../src/server/storage/state/node-state.ts';
+import {
+  lostRing,
+  noStoredRing,
+  type StoredRing,
+} from '../../src/server/storage/state/stored-ring.ts';
 import { findCorruptRow, metaRows } from '../../src/server/storage/tables/meta-rows.ts';
 import { type TableChange, tableNames } from '../../src/server/storage/tables/tables.ts';
 import { PowerCutStateFile } from './power-cut-state-file.ts';

@@ -14,7 +14,7 @@ import type { ClockMonitor } from '../protocol/clock-monitor.ts';
 import type { KeyedVersion } from '../protocol/data-messages.ts';
 import { clockDriftMsMax } from '../protocol/hybrid-clock.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
-import type { Storage } from '../storage/records/storage.ts';
+import type { RecordStore } from '../storage/records/storage.ts';
 import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
 import { shortLivedAgeMs, thresholdClock } from './gc-participant.ts';
 
@@ -29,7 +29,7 @@ import { shortLivedAgeMs, thresholdClock } from './gc-participant.ts';
 export interface GcScanContext extends NodeContext {
   readonly clockMonitor: ClockMonitor;
   readonly floors: GcThresholdStore;
-  readonly storage: Storage;
+  readonly storage: RecordStore;
   readonly tombstoneAgeMs: number;
 }
 
@@ -84,7 +84,7 @@ export async function gcScan(context: GcScanContext, pause: Pause): Promise<GcSc
  *
  * @returns where to go on, if anywhere, and whether a record of another kind is there.
  */
-function skipLasting(storage: Pick<Storage, 'skim'>, start: Uint8Array) {
+function skipLasting(storage: Pick<RecordStore, 'skim'>, start: Uint8Array) {
   let next: Uint8Array | undefined;
   let isReached = false;
   let passed = 0;

@@ -11,7 +11,7 @@ import { GcThresholds, noThresholds } from '../protocol/gc-thresholds.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
 import type { ReplicaReply, ReplicaRequest } from '../protocol/replica-messages.ts';
-import type { Storage } from '../storage/records/storage.ts';
+import type { RecordStore } from '../storage/records/storage.ts';
 import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
 import { proposeCommit } from './gc-consensus.ts';
 import { shortLivedAgeMs, thresholdClock } from './gc-participant.ts';
@@ -66,7 +66,7 @@ export interface TombstoneGcContext extends NodeContext {
   readonly clockMonitor: ClockMonitor;
   readonly replicas: ReplicaDirectory;
   readonly floors: GcThresholdStore;
-  readonly storage: Storage;
+  readonly storage: RecordStore;
   readonly tombstoneAgeMs: number;
   readonly capabilities: Pick<CapabilityGate, 'allSupport'>;
   readonly recovery: Pick<GcRecovery, 'start' | 'stop'>;

@@ -1,7 +1,7 @@
 import type { Clock } from '../../runtime/clock.ts';
-import { noStoredRing } from '../storage/state/durable-ring.ts';
 import { initialNodeState, type NodeState, noProvenance } from '../storage/state/node-state.ts';
 import { MemoryStateFile } from '../storage/state/state-file.ts';
+import { noStoredRing } from '../storage/state/stored-ring.ts';
 import { MemoryTables } from '../storage/tables/memory-tables.ts';
 import type { OpenDirectory } from './disk.ts';
 

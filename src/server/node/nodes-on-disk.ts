@@ -5,7 +5,7 @@ import { alternateZones } from '../../model/placement.ts';
 import { ringOfOrigin } from '../../model/ring-origin.ts';
 import { ringFileName } from '../storage/directory/files.ts';
 import { DiskStateFile } from '../storage/state/disk-state-file.ts';
-import { ringFormat } from '../storage/state/durable-ring.ts';
+import { ringFormat } from '../storage/state/stored-ring.ts';
 
 /**
  * The nodes of a cluster that ran here before. A replicas file says how it began; since then nodes may have

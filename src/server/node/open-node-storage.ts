@@ -3,7 +3,7 @@ import { QuorateError } from '../../base/quorate-error.ts';
 import type { NodeAddress } from '../../model/node-address.ts';
 import type { Ring } from '../../model/ring.ts';
 import { ringOfOrigin } from '../../model/ring-origin.ts';
-import { defaultHintLimits, type HintLimits } from '../hinted-handoff/repair-backlog.ts';
+import { defaultHintLimits, type HintLimits } from '../hinted-handoff/hint-store.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import { DataDirectory } from '../storage/directory/data-directory.ts';
 import { RestoreMarker } from '../storage/state/restore-marker.ts';

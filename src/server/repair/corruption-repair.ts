@@ -11,7 +11,7 @@ import type { NodeContext } from '../protocol/node-context.ts';
 import { byVersion, type Proposal } from '../protocol/paxos-messages.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
 import type { ReplicaReply } from '../protocol/replica-messages.ts';
-import type { Storage } from '../storage/records/storage.ts';
+import type { CorruptionRegistry } from '../storage/records/storage.ts';
 
 /**
  * Heals records whose bytes do not match their checksum: each is a small lost disk. The newest
@@ -28,7 +28,7 @@ import type { Storage } from '../storage/records/storage.ts';
  * then the newest record left takes its place.
  */
 export interface CorruptionRepairContext extends NodeContext {
-  readonly storage: Storage;
+  readonly storage: CorruptionRegistry;
   readonly replicas: ReplicaDirectory;
   readonly ledger: Pick<RepairBacklog, 'mark'>;
   /** Told of what is stored here. */

@@ -5,7 +5,7 @@ import { compareVersions, formatVersion, type Version } from '../../model/versio
 import type { Timer } from '../../runtime/clock.ts';
 import type { RepairBacklog } from '../hinted-handoff/repair-backlog.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
-import type { Storage } from '../storage/records/storage.ts';
+import type { ProposalStore, RecordStore } from '../storage/records/storage.ts';
 import { visibleVersion } from '../storage/records/visible-version.ts';
 import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
 
@@ -20,7 +20,7 @@ import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
  * this replica answers no reads of their keys before it is sure.
  */
 export interface PaxosRepairContext extends NodeContext {
-  readonly storage: Storage;
+  readonly storage: ProposalStore & RecordStore;
   readonly floors: GcThresholdStore;
   readonly ledger: Pick<RepairBacklog, 'mark'>;
   /** What those hear who watch. */

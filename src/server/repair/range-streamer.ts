@@ -13,7 +13,7 @@ import type { NodeContext } from '../protocol/node-context.ts';
 import { byVersion } from '../protocol/paxos-messages.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
 import type { SharedDigests } from '../storage/records/shared-digests.ts';
-import type { Storage } from '../storage/records/storage.ts';
+import type { ProposalStore, RecordStore } from '../storage/records/storage.ts';
 import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
 import type { StoredTimestamps } from '../storage/state/stored-timestamps.ts';
 import { CopyRounds } from './copy-rounds.ts';
@@ -36,7 +36,7 @@ import type { ThresholdExchange } from './threshold-exchange.ts';
  * requests come first.
  */
 export interface RangeStreamerContext extends NodeContext {
-  readonly storage: Storage;
+  readonly storage: ProposalStore & RecordStore;
   readonly replicas: ReplicaDirectory;
   readonly floors: GcThresholdStore;
   readonly floorsOf: Pick<ThresholdExchange, 'ask'>;

@@ -1,7 +1,7 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { Timer } from '../../runtime/clock.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
-import type { Storage } from '../storage/records/storage.ts';
+import type { RecordStore } from '../storage/records/storage.ts';
 
 /**
  * Walks through all records in the background, again and again, to find damage even where nobody
@@ -12,7 +12,7 @@ import type { Storage } from '../storage/records/storage.ts';
  * last keys.
  */
 export interface ScrubberContext extends NodeContext {
-  readonly storage: Storage;
+  readonly storage: RecordStore;
   /** How long one pass takes; 24 h by default. */
   readonly scrubPassMs?: number | undefined;
 }

@@ -8,12 +8,12 @@ import { formatKey } from '../config/key-spelling.ts';
 import { restAfter } from '../process/pause.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
 import { isSameValue } from '../protocol/import-decision.ts';
-import type { Storage } from '../storage/records/storage.ts';
+import type { RecordStore } from '../storage/records/storage.ts';
 import { RangeComparison, type RangeComparisonContext } from './range-comparison.ts';
 
 /** What a SplitDetector needs from its node. */
 export interface SplitDetectorContext extends RangeComparisonContext {
-  readonly storage: Storage;
+  readonly storage: RecordStore;
 }
 
 interface Scan {

@@ -2,7 +2,7 @@ import type { Token } from '../../model/partitioner.ts';
 import { compareVersions, haveSameRoot, laterClock } from '../../model/version.ts';
 import { isAbsentBefore, madeAt, type VersionedValue } from '../../model/versioned-value.ts';
 import type { Outcomes } from '../storage/records/outcomes.ts';
-import type { Storage } from '../storage/records/storage.ts';
+import type { RecordStore } from '../storage/records/storage.ts';
 import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
 import { isCorruptionError } from './replica-reads.ts';
 
@@ -15,7 +15,7 @@ import { isCorruptionError } from './replica-reads.ts';
  * its chain: then nobody could tell it from one that was forgotten.
  */
 export interface AdmissionContext {
-  readonly storage: Storage;
+  readonly storage: RecordStore;
   readonly floors: GcThresholdStore;
   readonly outcomes: Outcomes;
   readonly reclaim: WatchedRounds;

@@ -4,10 +4,8 @@ import { formatHex } from '../../../src/base/bytes.ts';
 import { tokenCount } from '../../../src/model/partitioner.ts';
 import { TokenSet } from '../../../src/model/token-set.ts';
 import { Healer } from '../../../src/server/hinted-handoff/healer.ts';
-import {
-  defaultHintLimits,
-  RepairBacklog,
-} from '../../../src/server/hinted-handoff/repair-backlog.ts';
+import { defaultHintLimits } from '../../../src/server/hinted-handoff/hint-store.ts';
+import { RepairBacklog } from '../../../src/server/hinted-handoff/repair-backlog.ts';
 import type { ReplicaClient } from '../../../src/server/protocol/ports.ts';
 import type {
   ReplicaReply,
@@ -225,7 +223,7 @@ describe('Healer', () => {
     third?.(stored);
     await settlePromises();
     assert.deepEqual(
-      [...ledger.hintsFor('b')].map(({ key }) => key[1]),
+      [...ledger.hints.hintsFor('b')].map(({ key }) => key[1]),
       [1],
     );
   });
@@ -297,7 +295,7 @@ describe('Healer', () => {
     await time.advance(50);
     while ((await target.answer()) > 0) await time.advance(50);
     assert.deepEqual(
-      [...ledger.hintsFor('b')].map(({ key }) => key[1]),
+      [...ledger.hints.hintsFor('b')].map(({ key }) => key[1]),
       [0],
     );
     await time.advance(1_000);

@@ -12,8 +12,8 @@ import {
   defaultHintLimits,
   type Hint,
   type HintLimits,
-  RepairBacklog,
-} from '../../../src/server/hinted-handoff/repair-backlog.ts';
+} from '../../../src/server/hinted-handoff/hint-store.ts';
+import { RepairBacklog } from '../../../src/server/hinted-handoff/repair-backlog.ts';
 import { DurableState } from '../../../src/server/storage/state/durable-state.ts';
 import { initialNodeState, type NodeState } from '../../../src/server/storage/state/node-state.ts';
 import { MemoryStateFile } from '../../../src/server/storage/state/state-file.ts';
@@ -81,7 +81,7 @@ for (const { name, open } of kinds) {
     const keep = (key: number, record: VersionedValue, target = 'b') =>
       ledger.keep(target, numberKey(key), record);
     const kept = (target = 'b') =>
-      [...ledger.hintsFor(target)].map(({ key, record }) => [key[0], record.version]);
+      [...ledger.hints.hintsFor(target)].map(({ key, record }) => [key[0], record.version]);
     const dirtyOf = (target = 'b') => ledger.dirtyTokens(target).tokens();
 
     it('says whether anybody may lack something of some tokens that is older than a clock', async () => {
@@ -89,11 +89,11 @@ for (const { name, open } of kinds) {
       const isClear = (token: number, { clock } = v3) =>
         ledger.isClear(TokenSet.of([token, 9]), clock);
       assert.deepEqual([isClear(7), isClear(8), isClear(7, v2)], [false, true, true]);
-      ledger.removeHint('b', numberKey(7), v2);
+      ledger.hints.removeHint('b', numberKey(7), v2);
       assert.equal(isClear(7), true);
       await ledger.mark('c', TokenSet.of([7]));
       assert.deepEqual([isClear(7, v1), isClear(8, v1)], [false, true]);
-      ledger.unmark('c', TokenSet.of([7]));
+      ledger.dirty.unmark('c', TokenSet.of([7]));
       // Too many to look through count as if one of them were.
       for (let index = 0; index <= 10_000; index++) {
         ledger.keep('b', Uint8Array.of(70, index >> 8, index), textRecord(v2));
@@ -108,7 +108,7 @@ for (const { name, open } of kinds) {
         [3, v1],
         [1, v2],
       ]);
-      const [first, second] = ledger.hintsFor('b');
+      const [first, second] = ledger.hints.hintsFor('b');
       assert.deepEqual(first?.record, textRecord(v1, 'one'));
       assert.equal(second?.record.value, undefined);
     });
@@ -116,7 +116,7 @@ for (const { name, open } of kinds) {
     it('keeps the hints of each target apart', () => {
       keep(1, textRecord(v1), 'b');
       keep(1, textRecord(v2), 'c');
-      ledger.removeHint('b', numberKey(1), v1);
+      ledger.hints.removeHint('b', numberKey(1), v1);
       assert.deepEqual(kept('b'), []);
       assert.deepEqual(kept('c'), [[1, v2]]);
       assert.equal(ledger.hintSummary('d').count, 0);
@@ -143,11 +143,11 @@ for (const { name, open } of kinds) {
 
     it('forgets a delivered hint by its exact version only', () => {
       keep(1, textRecord(v2));
-      ledger.removeHint('b', numberKey(1), v1);
-      ledger.removeHint('b', numberKey(1), v3);
-      ledger.removeHint('b', numberKey(2), v2);
+      ledger.hints.removeHint('b', numberKey(1), v1);
+      ledger.hints.removeHint('b', numberKey(1), v3);
+      ledger.hints.removeHint('b', numberKey(2), v2);
       assert.deepEqual(kept(), [[1, v2]]);
-      ledger.removeHint('b', numberKey(1), v2);
+      ledger.hints.removeHint('b', numberKey(1), v2);
       assert.deepEqual(kept(), []);
       assert.deepEqual(ledger.hintSummary('b'), {
         count: 0,
@@ -176,7 +176,7 @@ for (const { name, open } of kinds) {
       for (const key of [1, 2, 3]) keep(key, record);
       assert.equal(ledger.hintSummary('b').count, 2);
       assert.deepEqual(dirtyOf(), [3]);
-      ledger.removeHint('b', numberKey(1), v1);
+      ledger.hints.removeHint('b', numberKey(1), v1);
       keep(4, record);
       assert.equal(ledger.hintSummary('b').count, 2);
       assert.equal(ledger.hintSummary('b').dropped, 1);
@@ -194,7 +194,7 @@ for (const { name, open } of kinds) {
 
     it('gives up what can never be delivered and marks its token DIRTY', () => {
       keep(1, textRecord(v1));
-      ledger.abandonHint('b', numberKey(1), v1);
+      ledger.hints.abandonHint('b', numberKey(1), v1);
       assert.deepEqual(kept(), []);
       assert.deepEqual(dirtyOf(), [1]);
       assert.equal(ledger.hintSummary('b').dropped, 1);
@@ -202,7 +202,7 @@ for (const { name, open } of kinds) {
 
     it('keeps a newer version than the one that is given up', () => {
       keep(1, textRecord(v2));
-      ledger.abandonHint('b', numberKey(1), v1);
+      ledger.hints.abandonHint('b', numberKey(1), v1);
       assert.deepEqual(kept(), [[1, v2]]);
     });
 
@@ -214,11 +214,11 @@ for (const { name, open } of kinds) {
       keep(1, textRecord(v2));
       keep(3, textRecord(v1));
       await time.advance(399);
-      ledger.expireHints('b');
+      ledger.hints.expireHints('b');
       assert.equal(ledger.hintSummary('b').count, 3);
       assert.equal(ledger.hintSummary('b').oldestAgeMs, 999);
       await time.advance(1);
-      ledger.expireHints('b');
+      ledger.hints.expireHints('b');
       assert.deepEqual(kept(), [[3, v1]]);
       assert.deepEqual(dirtyOf(), [1, 2]);
       assert.equal(ledger.hintSummary('b').oldestAgeMs, 400);
@@ -233,14 +233,14 @@ for (const { name, open } of kinds) {
       keep(4, expiring);
       keep(3, textRecord(v3, 'three'));
       keep(7, textRecord(v1), 'd');
-      ledger.removeHint('b', numberKey(9), v2);
+      ledger.hints.removeHint('b', numberKey(9), v2);
       keep(5, deleted);
-      const before = [...ledger.hintsFor('b')];
+      const before = [...ledger.hints.hintsFor('b')];
       const summary = ledger.hintSummary('b');
       await ledger.settled();
       await time.advance(250);
       reopen();
-      assert.deepEqual([...ledger.hintsFor('b')].map(plain), before.map(plain));
+      assert.deepEqual([...ledger.hints.hintsFor('b')].map(plain), before.map(plain));
       assert.deepEqual(ledger.hintSummary('b'), { ...summary, oldestAgeMs: 750 });
       assert.deepEqual(kept('d'), [[7, v1]]);
       keep(6, textRecord(v1));
@@ -260,10 +260,10 @@ for (const { name, open } of kinds) {
       await ledger.settled();
       await time.advance(999);
       reopen({ hintAgeMsMax: 1_000 });
-      ledger.expireHints('b');
+      ledger.hints.expireHints('b');
       assert.equal(ledger.hintCount('b'), 1);
       await time.advance(1);
-      ledger.expireHints('b');
+      ledger.hints.expireHints('b');
       assert.deepEqual([ledger.hintCount('b'), dirtyOf()], [0, [1]]);
       await ledger.settled();
       assert.equal(tables.count('hints'), 0);
@@ -272,8 +272,8 @@ for (const { name, open } of kinds) {
     it('leaves no row of what was delivered or given up', async () => {
       for (const key of [1, 2, 3, 4]) keep(key, textRecord(v1));
       await ledger.settled();
-      ledger.removeHint('b', numberKey(1), v1);
-      ledger.abandonHint('b', numberKey(2), v1);
+      ledger.hints.removeHint('b', numberKey(1), v1);
+      ledger.hints.abandonHint('b', numberKey(2), v1);
       await ledger.settled();
       assert.equal(tables.count('hints'), 2);
       assert.equal(ledger.dropHints('b'), 2);
@@ -295,9 +295,9 @@ for (const { name, open } of kinds) {
 
     it('shows while it is walked through what comes and not what goes', () => {
       for (const key of [1, 2, 3]) keep(key, textRecord(v1));
-      const walk = ledger.hintsFor('b');
+      const walk = ledger.hints.hintsFor('b');
       assert.equal(walk.next().value?.key[0], 1);
-      ledger.removeHint('b', numberKey(2), v1);
+      ledger.hints.removeHint('b', numberKey(2), v1);
       keep(4, textRecord(v1));
       assert.deepEqual(
         [...walk].map(({ key }) => key[0]),
@@ -409,7 +409,7 @@ for (const { name, open } of kinds) {
       ) => {
         reopen({ hintsPerTargetMax, hintBytesPerTargetMax });
         for (const [key, record] of written) ledger.keep('b', key, record);
-        const found = [...ledger.hintsFor('b')];
+        const found = [...ledger.hints.hintsFor('b')];
         const { count, bytes } = ledger.hintSummary('b');
         const byKey = new Map(found.map((hint) => [formatHex(hint.key), hint.record.version]));
         assert.deepEqual([count, byKey.size], [found.length, found.length]);
@@ -426,7 +426,7 @@ for (const { name, open } of kinds) {
         }
         await ledger.settled();
         reopen();
-        assert.deepEqual([...ledger.hintsFor('b')].map(plain), found.map(plain));
+        assert.deepEqual([...ledger.hints.hintsFor('b')].map(plain), found.map(plain));
         assert.deepEqual([ledger.hintCount('b'), ledger.hintSummary('b').bytes], [count, bytes]);
         ledger.dropHints('b');
         await ledger.settled();
@@ -475,7 +475,7 @@ describe('a RepairBacklog on a disk that fails', () => {
     await time.advance(10);
     disk.cut();
     reopen();
-    const found = [...ledger.hintsFor('b')].map(({ key }) => key[0]);
+    const found = [...ledger.hints.hintsFor('b')].map(({ key }) => key[0]);
     // The older version of key 1 is still on the disk: it is sent once more, which does no harm.
     assert.deepEqual(found, [1, 5]);
   });
@@ -492,7 +492,7 @@ describe('a RepairBacklog on a disk that fails', () => {
   it('marks nothing for a version that failed when a newer one or the delivery took its place', async () => {
     disk.failFlush(1);
     keep(1);
-    ledger.removeHint('b', numberKey(1), v1);
+    ledger.hints.removeHint('b', numberKey(1), v1);
     await time.advance(10);
     assert.ok(ledger.dirtyTokens('b').isEmpty);
   });
@@ -501,7 +501,7 @@ describe('a RepairBacklog on a disk that fails', () => {
     keep(1);
     await time.advance(10);
     disk.isFull = true;
-    ledger.removeHint('b', numberKey(1), v1);
+    ledger.hints.removeHint('b', numberKey(1), v1);
     await time.advance(10);
     disk.isFull = false;
     await time.advance(2_000);
@@ -511,7 +511,7 @@ describe('a RepairBacklog on a disk that fails', () => {
     disk.cut();
     reopen();
     assert.deepEqual(
-      [...ledger.hintsFor('b')].map(({ record }) => record.version),
+      [...ledger.hints.hintsFor('b')].map(({ record }) => record.version),
       [v3],
     );
     await time.advance(10);
@@ -526,7 +526,7 @@ describe('a RepairBacklog on a disk that fails', () => {
     disk.cut();
     reopen();
     assert.deepEqual(
-      [...ledger.hintsFor('b')].map(({ key }) => key[0]),
+      [...ledger.hints.hintsFor('b')].map(({ key }) => key[0]),
       [1],
     );
   });
@@ -542,7 +542,7 @@ describe('a RepairBacklog on a disk that fails', () => {
     reopen();
     keep(1);
     await time.advance(10);
-    ledger.abandonHint('b', numberKey(1), v1);
+    ledger.hints.abandonHint('b', numberKey(1), v1);
     await time.advance(10);
     assert.equal(ledger.hintCount('b'), 0);
     assert.equal(disk.tables.count('hints'), 1);
@@ -582,7 +582,7 @@ describe('the dirty tokens of a RepairBacklog', () => {
     const { ledger, state } = open(file);
     await Promise.all([ledger.mark('b', TokenSet.of([1])), ledger.mark('c', TokenSet.of([9]))]);
     await ledger.mark('b', TokenSet.of([2, 3]));
-    ledger.unmark('b', TokenSet.of([1, 3]));
+    ledger.dirty.unmark('b', TokenSet.of([1, 3]));
     await state.stop();
     assert.deepEqual([dirtyIn(file, 'b'), dirtyIn(file, 'c')], [[2], [9]]);
     assert.equal(file.read().ceiling, 7n, 'the rest of the state is left alone');

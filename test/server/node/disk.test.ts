@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { TokenSet } from '../../../src/model/token-set.ts';
 import { SystemClock } from '../../../src/runtime/system-clock.ts';
-import { defaultHintLimits } from '../../../src/server/hinted-handoff/repair-backlog.ts';
+import { defaultHintLimits } from '../../../src/server/hinted-handoff/hint-store.ts';
 import { openDisk } from '../../../src/server/node/disk.ts';
 import { MemoryDirectory } from '../../../src/server/node/memory-directory.ts';
 import { numberKey, textRecord, versionAt } from '../../model/samples.ts';

@@ -13,10 +13,10 @@ import { lineageOf } from '../../protocol/cluster-lineage.ts';
 import { decodeHint, encodeHint } from '../records/hint-row.ts';
 import { decodeRecord, encodeRecord } from '../records/record-format.ts';
 import { DiskStateFile, type StateFormat } from '../state/disk-state-file.ts';
-import { noStoredRing, ringFormat } from '../state/durable-ring.ts';
 import { thresholdsKey } from '../state/gc-threshold-store.ts';
 import { type NodeState, nodeStateFormat, noProvenance } from '../state/node-state.ts';
 import { RestoreMarker } from '../state/restore-marker.ts';
+import { noStoredRing, ringFormat } from '../state/stored-ring.ts';
 import { checkpointChanges } from '../tables/journaled-tables.ts';
 import { LmdbTables } from '../tables/lmdb-tables.ts';
 import { metaChanges } from '../tables/meta-rows.ts';
@@ -54,7 +54,7 @@ export interface SnapshotSource {
   /** Copies all that is durable to a new file. */
   readonly copyTo: (path: string) => Promise<void>;
   /** What the node keeps in its small files, asked for when the copy of the data is complete. */
-  readonly kept: () => SnapshotState;
+  readonly readState: () => SnapshotState;
 }
 
 export interface SnapshotState {
@@ -71,7 +71,7 @@ export interface SnapshotState {
  */
 export async function writeSnapshot(
   components: { readonly clock: Clock },
-  { identity, copyTo, kept }: SnapshotSource,
+  { identity, copyTo, readState }: SnapshotSource,
   directory: string,
 ): Promise<void> {
   if (!isAbsolute(directory))
@@ -82,9 +82,9 @@ export async function writeSnapshot(
     if (readdirSync(directory).length > 0) throw refused(directory, 'is not empty: name a new one');
     const snapshotMs = components.clock.realtimeMs();
     await copyTo(part);
-    const lineage = lineageOf(kept().state.provenance.clusterId);
+    const lineage = lineageOf(readState().state.provenance.clusterId);
     await writeIdentity(components, part, { ...identity, snapshotMs, ...(lineage && { lineage }) });
-    const { state, ring } = kept();
+    const { state, ring } = readState();
     const keptRing = { ...noStoredRing, ring };
     DiskStateFile.create(ringFormat, join(directory, ringFileName), identity.dataId, keptRing);
     DiskStateFile.create(nodeStateFormat, join(directory, stateFileName), identity.dataId, {

@@ -9,7 +9,7 @@ import { isAbsentBefore } from '../../../model/versioned-value.ts';
 import type { DigestRequest, RangeDigest } from '../../protocol/repair-messages.ts';
 import type { GcThresholdStore } from '../state/gc-threshold-store.ts';
 import { decodeRecord } from './record-format.ts';
-import type { Storage } from './storage.ts';
+import type { RecordStore } from './storage.ts';
 import { VersionSums } from './version-sums.ts';
 
 /**
@@ -22,7 +22,7 @@ import { VersionSums } from './version-sums.ts';
  */
 export interface RangeDigestsContext {
   readonly ring: RingView;
-  readonly storage: Pick<Storage, 'isUnsettled' | 'skim'>;
+  readonly storage: Pick<RecordStore, 'isUnsettled' | 'skim'>;
   readonly floors: Pick<GcThresholdStore, 'gcThresholdOf'>;
 }
 

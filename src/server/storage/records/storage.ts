@@ -5,177 +5,145 @@ import type { KeyedVersion } from '../../protocol/data-messages.ts';
 import type { KeyedProposal, Proposal } from '../../protocol/paxos-messages.ts';
 import type { RangeSlice } from '../tables/tables.ts';
 
+/** A replica's local storage. The three parts share one transaction path. */
+export interface Storage extends RecordStore, ProposalStore, CorruptionRegistry {
+  /** Resolves when all applied writes are durable. No method may be called afterwards. */
+  close(): Promise<void>;
+}
+
 /**
- * One node's records, in key order. Narrow on purpose: replication, healing and promises are
- * decided above.
- *
- * Reads are synchronous and see only what is durable. `applyBatch` compares and stores as one step
- * per record, and its promise settles after the flush; once it has settled a get sees the batch. A
- * record that was accepted here before is on the disk already, and waits for no other flush.
- *
- * A record whose bytes do not match their checksum is **damaged**. It is neither served nor counted
- * as absent: until {@link heal} has stored the newest record of all other replicas over it, `get`
- * and `versionOf` throw, even if a newer record was stored there meanwhile, because what was
- * acknowledged before may have been newer still. The same goes for a key whose proposal is damaged.
+ * A replica's records, in key order. Reads are synchronous and see only durable data. Point reads
+ * of a corrupt key throw QuorateError RECORD_DAMAGED. Writes reject with StorageError if any part
+ * did not become durable.
  */
-export interface Storage {
-  /**
-   * The record of a key, or `undefined` if the key was never written. The caller owns its bytes.
-   *
-   * @throws QuorateError RECORD_DAMAGED.
-   */
+export interface RecordStore {
+  /** Returns the key's record, if any. The caller owns the bytes. */
   get(key: Uint8Array): VersionedValue | undefined;
-  /**
-   * Like {@link get} without a copy of the value: valid until the next call of any method.
-   *
-   * @throws QuorateError RECORD_DAMAGED.
-   */
+  /** Like {@link get}, but zero-copy: the value is valid until the next call of any method. */
   view(key: Uint8Array): VersionedValue | undefined;
-  /**
-   * The version of a key's record, without its value.
-   *
-   * @throws QuorateError RECORD_DAMAGED.
-   */
   versionOf(key: Uint8Array): Version | undefined;
   /**
-   * Like {@link versionOf}, but cheaper for a key that is being written: the version may not be
-   * durable yet. Use it to choose a greater one, never as proof of what is held.
+   * Like {@link versionOf}, but cached, and the version may not be durable yet. Use it to choose a
+   * higher version, never as proof that a record is stored.
    */
   newestVersionOf(key: Uint8Array): Version | undefined;
   /**
-   * An upper bound on the clocks of all versions ever stored here or being stored; 0 if there are
-   * none. After a restart it may be half a second too high. `undefined` if unknown, as while a key
-   * is damaged.
+   * An upper bound on the clocks of all versions ever stored or in flight; 0 if there are none.
+   * May be 500 ms too high after a restart. `undefined` if unknown, as while any key is corrupt.
    */
   newestClock(): bigint | undefined;
   /**
-   * Stores each record unless the key holds the same or a newer version; a version never goes down.
-   * The whole batch becomes durable with one flush. When this settles, what a key already held is
-   * durable too.
+   * Stores each record unless its key has the same or a newer version, comparing and storing
+   * atomically. The batch shares one flush; a record that is already durable as a proposal does
+   * not wait for it.
    *
-   * @returns for each record in order, the version that its key now holds.
-   * @throws StorageError if any of it is not durable.
+   * @returns the version that each key now has, which is durable and visible to reads.
    */
   applyBatch(records: readonly KeyedRecord[]): Promise<readonly Version[]>;
   /**
-   * A slice of the records in key order, without those of damaged keys. Long scans are made of
-   * many slices. Each record is checked, so a walk over everything is a scrub. Conditional writes may
-   * appear here 100 ms late.
+   * Returns one slice of a scan, skipping corrupt keys. Checksums are verified, so a full scan is a
+   * scrub. Conditional writes may appear here up to 100 ms late.
    */
   range(slice: RangeSlice): readonly KeyedRecord[];
-  /**
-   * The first keys of a range, or its last in descending order, with those of damaged records. It does
-   * not look at the records: use it to find the few that matter among many.
-   */
+  /** Lists the first (or last) keys of a range, corrupt ones included, without decoding records. */
   keys(range: KeyRange, limit: number, isReverse?: boolean): readonly Uint8Array[];
   /**
-   * Visits the records of a range as they are in their table, in key order, until the visitor says false.
-   * Nothing is checked or copied, so their bytes are valid only during the visit, in which no other method
-   * may be called. It takes a fraction of what reading them does.
+   * Visits raw table rows until `visit` returns false. Much cheaper than reading, because nothing
+   * is verified or copied. The visitor must not retain the bytes or call other methods.
    */
   skim(range: KeyRange, visit: (key: Uint8Array, record: Uint8Array) => boolean): void;
   /**
-   * Whether {@link skim} does not show all that a range holds: a key is damaged, or its newest record is
-   * still on its way to the table.
+   * Whether {@link skim} is incomplete for a range: a key is corrupt, or has a record that is
+   * committed but not yet applied to the table.
    */
   isUnsettled(range: KeyRange): boolean;
   /**
-   * Visits the records of a range as they are stored (see `record-layout.ts`), forwards or backwards, until
-   * the visitor says false. They are checked, and those of damaged keys left out. They are valid during the
-   * visit, in which no other method may be called.
+   * Visits verified, encoded records (see `record-layout.ts`) until `visit` returns false, skipping
+   * corrupt keys. The visitor must not retain the bytes or call other methods.
    *
-   * @param isWanted is asked first, since a look at a key costs far less than a check.
-   * @returns the key with which it ended before the range did.
+   * @param isWanted filters keys before the much more expensive checksum verification.
+   * @returns the last key examined if the visit stopped early.
    */
   visit(
     walk: RecordWalk,
     isWanted: (key: Uint8Array) => boolean,
     visit: (key: Uint8Array, record: Uint8Array) => boolean,
   ): Uint8Array | undefined;
-  /** How many keys are held, tombstones and damaged ones included. */
+  /** Number of keys, including tombstones and corrupt records. */
   entryCount(): number;
-  /** The keys that were found damaged and are not healed yet, in no order. */
-  damagedKeys(): readonly Uint8Array[];
-  /**
-   * Treats keys as damaged: their records here are lost, and another replica that should have them
-   * cannot read its own. Settles when that is durable.
-   *
-   * @throws StorageError when it is not.
-   */
-  markCorrupt(keys: readonly Uint8Array[]): Promise<void>;
-  /** Calls back once for each key that is found damaged, in the same turn of the event loop. */
-  onCorruption(listener: (key: Uint8Array) => void): void;
-  /**
-   * Heals a damaged key with the newest record of ALL other replicas, `undefined` if none has one,
-   * and with the proposal among theirs that has the greatest ballot. Newer ones that were stored or
-   * accepted meanwhile stay.
-   *
-   * @throws StorageError if it is not durable; then the key is still damaged.
-   */
-  heal(
-    key: Uint8Array,
-    newest: VersionedValue | undefined,
-    proposal?: Proposal | undefined,
-  ): Promise<void>;
-  /**
-   * What this replica has accepted as the next record of a key, if that is not stored yet. No read sees
-   * it. It goes in the transaction that stores a record of its version or a newer one.
-   *
-   * @throws QuorateError RECORD_DAMAGED.
-   */
-  proposalOf(key: Uint8Array): Proposal | undefined;
-  /**
-   * Keeps a proposal in place of the one before.
-   *
-   * @throws StorageError if it is not durable; then the one before is still there.
-   */
-  propose(key: Uint8Array, proposal: Proposal): Promise<void>;
-  /** What settles when a version that is being accepted is durable; `undefined` if none is. */
-  accepting(key: Uint8Array, version: Version): Promise<void> | undefined;
-  /**
-   * Whether a former run of the process may have shown what it had accepted of a key, and did not get
-   * to store it. Until {@link trust} the record of the key may be older than what readers have seen.
-   */
-  isDoubted(key: Uint8Array): boolean;
-  /** The keys in doubt, in no order. */
-  doubtedKeys(): readonly Uint8Array[];
-  /** The proposal of a key was copied from another replica, which may have shown it. */
-  doubt(key: Uint8Array): void;
-  /** Ends the doubt: what may have been chosen is stored wherever it has to be. */
-  trust(key: Uint8Array): void;
-  /** Removes a proposal that cannot be chosen any more, unless another has taken its place. */
-  dropProposal(key: Uint8Array, proposal: Proposal): Promise<void>;
-  /** The next proposals in key order from `start` on, itself included, but for damaged ones. */
-  proposals(start: Uint8Array, limit: number): ProposalSlice;
-  /** How many keys have a proposal. */
-  proposalCount(): number;
-  /**
-   * Removes the record of each key that holds exactly the given version, as if it had never been
-   * there. This is how tombstones go; a client's delete writes one.
-   *
-   * @throws StorageError when something of it is not durable.
-   */
+  /** Purges each record that has exactly the given version, leaving no tombstone. */
   remove(keyed: readonly KeyedVersion[]): Promise<void>;
-  /**
-   * Drops the bytes of expired values, of each key that holds exactly the given version. The rest of the
-   * record stays.
-   *
-   * @throws StorageError when something of it is not durable.
-   */
+  /** Drops the expired value of each record with exactly the given version, keeping its metadata. */
   dropValues(keyed: readonly KeyedVersion[]): Promise<void>;
-  /** Settles when all that was applied is durable; nothing may be called after it. */
-  close(): Promise<void>;
 }
 
-/** Where a visit goes. */
+/**
+ * The Paxos proposals that this replica has accepted but not committed, at most one per key. Reads
+ * never see a proposal. The transaction that stores the same or a newer version deletes it.
+ */
+export interface ProposalStore {
+  /** @throws QuorateError RECORD_DAMAGED. */
+  proposalOf(key: Uint8Array): Proposal | undefined;
+  /**
+   * Durably replaces the key's proposal.
+   *
+   * @throws StorageError if the write fails; the previous proposal then remains.
+   */
+  propose(key: Uint8Array, proposal: Proposal): Promise<void>;
+  /** Returns the pending flush of the proposal for this version, if there is one. */
+  accepting(key: Uint8Array, version: Version): Promise<void> | undefined;
+  /**
+   * Whether the key is in doubt: a previous run may have served its proposal as committed and
+   * exited before applying it. Until {@link trust}, the record may be older than one already read.
+   */
+  isDoubted(key: Uint8Array): boolean;
+  /** The keys in doubt, unordered. */
+  doubtedKeys(): readonly Uint8Array[];
+  /** Puts a key in doubt because its proposal came from a replica that may have served it. */
+  doubt(key: Uint8Array): void;
+  /** Clears the doubt, once any value that may have been chosen has been committed. */
+  trust(key: Uint8Array): void;
+  /** Removes a proposal that can no longer be chosen, unless another has replaced it. */
+  dropProposal(key: Uint8Array, proposal: Proposal): Promise<void>;
+  /** Lists proposals in key order from `start`, inclusive, skipping corrupt ones. */
+  proposals(start: Uint8Array, limit: number): ProposalSlice;
+  proposalCount(): number;
+}
+
+/**
+ * Tracks corrupt keys, whose record or proposal failed its checksum. A corrupt key is neither
+ * served nor treated as absent until it is repaired. A later write does not clear the state,
+ * because the lost record may have been newer still.
+ */
+export interface CorruptionRegistry {
+  /** The corrupt keys awaiting repair, unordered. */
+  damagedKeys(): readonly Uint8Array[];
+  /**
+   * Durably marks keys whose local records are lost and whose copies on another replica are corrupt.
+   *
+   * @throws StorageError if the write fails.
+   */
+  markCorrupt(keys: readonly Uint8Array[]): Promise<void>;
+  /** Calls the listener synchronously, once for each key found corrupt. */
+  onCorruption(listener: (key: Uint8Array) => void): void;
+  /**
+   * Repairs a key with the newest record and the highest-ballot proposal among ALL other replicas.
+   * A newer record or proposal that arrived in the meantime is preserved.
+   *
+   * @throws StorageError if the write fails; the key then remains corrupt.
+   */
+  heal(key: Uint8Array, newest: VersionedValue | undefined, proposal?: Proposal): Promise<void>;
+}
+
+/** Bounds and direction of {@link RecordStore.visit}. */
 export interface RecordWalk {
   readonly range: KeyRange;
   readonly isReverse: boolean;
-  /** How many keys it looks at, wanted or not. */
+  /** Maximum number of keys to examine, including those filtered out. */
   readonly keysMax: number;
 }
 
-/** Some proposals, and the key at which the next slice begins; `undefined` after the last. */
+/** One page of proposals. `next` starts the following page and is `undefined` on the last. */
 export interface ProposalSlice {
   readonly found: readonly KeyedProposal[];
   readonly next: Uint8Array | undefined;

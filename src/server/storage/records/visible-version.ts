@@ -1,6 +1,6 @@
 import { compareVersions, thresholdVersion, type Version } from '../../../model/version.ts';
 import { isAbsentBefore } from '../../../model/versioned-value.ts';
-import type { Storage } from './storage.ts';
+import type { RecordStore } from './storage.ts';
 
 /**
  * The version that a read of a key reports. The GC threshold stands in for absent keys only: a live
@@ -9,7 +9,7 @@ import type { Storage } from './storage.ts';
  * @throws QuorateError RECORD_DAMAGED.
  */
 export function visibleVersion(
-  storage: Pick<Storage, 'versionOf' | 'view'>,
+  storage: Pick<RecordStore, 'versionOf' | 'view'>,
   key: Uint8Array,
   gcThreshold: bigint,
 ): Version | undefined {

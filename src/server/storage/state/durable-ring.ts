@@ -1,42 +1,15 @@
-import { decodeText, encodeText } from '../../../base/bytes.ts';
 import type { QuorateError } from '../../../base/quorate-error.ts';
 import type { Ring, RingKeeper } from '../../../model/ring.ts';
-import { formatVersion, parseVersion, type Version } from '../../../model/version.ts';
-import { mayAccept, mayPromise } from '../../paxos/acceptor.ts';
 import { type ReplicaReply, refused } from '../../protocol/replica-messages.ts';
-import type { RingRequest, RingVote } from '../../protocol/topology-messages.ts';
-import { formatRing, parseRing } from '../../ring/ring-text.ts';
-import type { StateFormat } from './disk-state-file.ts';
+import type { RingRequest } from '../../protocol/topology-messages.ts';
 import { DurableState } from './durable-state.ts';
+import { voteOnRing } from './ring-vote.ts';
 import type { StateFile } from './state-file.ts';
-
-/** What is kept of the ring. */
-export interface StoredRing {
-  /** `undefined` as long as it is the first one, which the replicas file describes. */
-  readonly ring: Ring | undefined;
-  /** The greatest ballot that is promised for the next one. */
-  readonly promised: Version | undefined;
-  /** What was accepted as the next one. */
-  readonly accepted: RingVote | undefined;
-  /** The first epoch that this node helps to decide: it may have voted on others and not know it. */
-  readonly votesFrom: number;
-}
-
-export const noStoredRing: StoredRing = {
-  ring: undefined,
-  promised: undefined,
-  accepted: undefined,
-  votesFrom: 0,
-};
-
-/** What a node begins with that has lost its disk, and with it what it had promised. */
-export function lostRing(ring: Ring | undefined): StoredRing {
-  return { ...noStoredRing, ring, votesFrom: Number.MAX_SAFE_INTEGER };
-}
+import { noStoredRing, type StoredRing } from './stored-ring.ts';
 
 /**
- * The current ring, and this node's votes about the next, in a file of their own that takes them even when
- * the disk is full: a node that could not follow the others would stop at every change.
+ * Persists the current ring and this node's votes on the next. They have a preallocated file of
+ * their own, so that a node with a full disk can still follow ring changes.
  */
 export class DurableRing implements RingKeeper {
   readonly #first: Ring;
@@ -44,7 +17,7 @@ export class DurableRing implements RingKeeper {
   readonly #listeners: ((ring: Ring, before: Ring) => void)[] = [];
   #current: Ring;
 
-  /** @param first the first ring of the cluster. */
+  /** @param first the cluster's initial ring. */
   constructor(file: StateFile<StoredRing>, first: Ring, onFailure: (error: QuorateError) => void) {
     this.#first = first;
     this.#state = new DurableState(file, onFailure);
@@ -57,58 +30,52 @@ export class DurableRing implements RingKeeper {
 
   adopt(ring: Ring): Promise<void> | undefined {
     if (ring.epoch <= this.#current.epoch) return undefined;
-    // What was voted on is decided.
+    // The epoch is decided, so its acceptor state is obsolete.
     const after = ({ votesFrom }: StoredRing) => ({ ...noStoredRing, ring, votesFrom });
     return this.#state
-      .update((kept) => (this.#ringIn(kept).epoch >= ring.epoch ? kept : after(kept)))
-      .then(() => this.#follow());
+      .update((stored) => (this.#ringIn(stored).epoch >= ring.epoch ? stored : after(stored)))
+      .then(() => this.#publish());
   }
 
   onChange(listener: (ring: Ring, before: Ring) => void): void {
     this.#listeners.push(listener);
   }
 
-  /** Promises a ballot for the ring after the current one, or accepts it; settles when that is durable. */
+  /** Handles a prepare or accept for the next ring, and replies once the vote is durable. */
   async vote({ epoch, vote }: RingRequest & { readonly epoch?: number | undefined }) {
-    let answer: ReplicaReply = refused('stale-ring');
-    await this.#state.update((kept) => {
-      const ring = this.#ringIn(kept);
-      if (ring.epoch !== epoch) return kept;
-      answer = refused('not-now');
-      if (kept.votesFrom > epoch + 1) return kept;
-      const { promised, accepted } = kept;
-      const { ballot } = vote;
-      const isWanted = vote.ring === undefined ? mayPromise : mayAccept;
-      if (promised !== undefined && !isWanted(promised, ballot)) {
-        answer = { outcome: 'outvoted', promised };
-        return kept;
-      }
-      answer = { outcome: 'ring-promised', accepted };
-      return { ...kept, promised: ballot, accepted: vote.ring === undefined ? accepted : vote };
+    let reply: ReplicaReply = refused('stale-ring');
+    await this.#state.update((stored) => {
+      if (this.#ringIn(stored).epoch !== epoch) return stored;
+      const result = voteOnRing(stored, epoch + 1, vote);
+      reply = result.reply;
+      return result.state;
     });
-    return answer;
+    return reply;
   }
 
-  /** Whether this node lost its disk, and has not found out since what the ring is. */
+  /** Whether this node lost its disk and has not yet confirmed the current ring. */
   get isUncertain(): boolean {
     return this.#state.latest.votesFrom === Number.MAX_SAFE_INTEGER;
   }
 
-  /** Whether this node has a vote on the next ring. */
+  /** Whether this node may vote on the next ring. */
   get hasVote(): boolean {
     return this.#state.latest.votesFrom <= this.#current.epoch + 1;
   }
 
-  /** The current ring is known to be the newest. Settles when that is durable. */
+  /**
+   * Records that the current ring is the newest. The node still abstains on the next epoch, on
+   * which it may have voted before it lost its disk.
+   */
   async confirm(): Promise<void> {
     const { epoch, owners } = this.#current;
-    // With two voters both have to agree, so the other one knows whatever was decided.
+    // With two acceptors every quorum includes the other node, which remembers any decision.
     const isOpenVoteSafe = new Set(owners).size <= 2;
     const votesFrom = epoch + (isOpenVoteSafe ? 1 : 2);
-    await this.#state.update((kept) => ({ ...kept, votesFrom }));
+    await this.#state.update((stored) => ({ ...stored, votesFrom }));
   }
 
-  /** Settles when nothing is being written. */
+  /** Waits for pending writes. */
   stop(): Promise<void> {
     return this.#state.stop();
   }
@@ -117,7 +84,7 @@ export class DurableRing implements RingKeeper {
     return ring ?? this.#first;
   }
 
-  #follow(): void {
+  #publish(): void {
     const before = this.#current;
     const durable = this.#ringIn(this.#state.durable);
     if (durable.epoch <= before.epoch) return;
@@ -125,32 +92,3 @@ export class DurableRing implements RingKeeper {
     for (const listener of this.#listeners) listener(durable, before);
   }
 }
-
-/** How the ring is kept on disk. Many nodes that own single tokens need the most room. */
-export const ringFormat: StateFormat<StoredRing> = {
-  slotBytes: 512 * 1024,
-  encode: ({ ring, promised, accepted, votesFrom }) =>
-    encodeText(
-      JSON.stringify({
-        ring: ring && formatRing(ring),
-        promised: promised && formatVersion(promised),
-        accepted: accepted?.ring && [formatVersion(accepted.ballot), formatRing(accepted.ring)],
-        votesFrom,
-      }),
-    ),
-  decode: (bytes) => {
-    if (bytes.length === 0) return { state: noStoredRing };
-    try {
-      const { ring, promised, accepted, votesFrom } = JSON.parse(decodeText(bytes) ?? '');
-      const [ballot, next] = accepted ?? [];
-      const vote = accepted && { ballot: parseVersion(ballot), ring: parseRing(next) };
-      const isWhole =
-        (ring === undefined || parseRing(ring)) && (!vote || (vote.ballot && vote.ring));
-      if (!isWhole) return undefined;
-      const kept = { ring: ring && parseRing(ring), promised: promised && parseVersion(promised) };
-      return { state: { ...kept, accepted: vote, votesFrom: Number(votesFrom) } };
-    } catch {
-      return undefined;
-    }
-  },
-};

@@ -1,11 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { nextEpoch } from '../../../../src/server/ring/ring-change.ts';
-import {
-  DurableRing,
-  noStoredRing,
-  ringFormat,
-} from '../../../../src/server/storage/state/durable-ring.ts';
+import { DurableRing } from '../../../../src/server/storage/state/durable-ring.ts';
+import { noStoredRing, ringFormat } from '../../../../src/server/storage/state/stored-ring.ts';
 import { ringOf } from '../../../support/node-context.ts';
 import { PowerCutStateFile } from '../../../support/power-cut-state-file.ts';
 import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';

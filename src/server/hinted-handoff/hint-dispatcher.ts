@@ -1,0 +1,134 @@
+import { recordBytes } from '../../model/versioned-value.ts';
+import type { Pause } from '../process/pause.ts';
+import { askReplica } from '../protocol/ask-replica.ts';
+import type { NodeContext } from '../protocol/node-context.ts';
+import type { ReplicaDirectory } from '../protocol/ports.ts';
+import type { Hint } from './hint-store.ts';
+import type { RepairBacklog } from './repair-backlog.ts';
+
+interface HintDispatcherContext extends NodeContext {
+  readonly ledger: Pick<RepairBacklog, 'hints'>;
+  readonly replicas: ReplicaDirectory;
+}
+
+const batchMin = 16;
+const batchMax = 128;
+const batchBytesMax = 1024 * 1024;
+/** Batch interval: 100,000 hints take 40 s from one node, or 13 s if spread over three. */
+const batchIntervalMs = 50;
+/** Minimum pause between batches. */
+const pauseMsMin = 5;
+const slowBatchMs = 100;
+
+/**
+ * Delivers hints to one target. A hint is deleted, by exact key and version, only after the target
+ * has acknowledged it durably.
+ *
+ * Delivery is throttled in favor of the target's clients. One batch is in flight at a time. Batches
+ * are small, because a client request may queue behind one, and shrink while the target is slow.
+ */
+export class HintDispatcher {
+  readonly #context: HintDispatcherContext;
+  readonly #target: string;
+  readonly #pause: Pause;
+  /** The last replica change for which all hints have been reassigned. */
+  #reassignedAtEpoch = 0;
+
+  /** @param pause paces the batches; ending it stops delivery. */
+  constructor(context: HintDispatcherContext, target: string, pause: Pause) {
+    this.#context = context;
+    this.#target = target;
+    this.#pause = pause;
+  }
+
+  /** Redirects hints for tokens that the target no longer replicates to their new replicas. */
+  async reassign(): Promise<void> {
+    const { ledger, ring } = this.#context;
+    const { lastMove, partitioner } = ring.current;
+    if (lastMove === this.#reassignedAtEpoch) return;
+    const target = this.#target;
+    const hints = ledger.hints.hintsFor(target);
+    for (let batch = take(hints, batchMax); batch.length > 0; batch = take(hints, batchMax)) {
+      for (const { key, record } of batch) {
+        const token = partitioner.tokenOf(key);
+        if (ring.current.holds(target, token)) continue;
+        const { enteredAt } = ring.current.placeOf(token);
+        for (const replica of Object.keys(enteredAt)) ledger.hints.keep(replica, key, record);
+        ledger.hints.removeHint(target, key, record.version);
+      }
+      await this.#pause.rest(pauseMsMin);
+      if (this.#pause.isEnded) return;
+    }
+    this.#reassignedAtEpoch = lastMove;
+  }
+
+  /** Sends the target's hints while it accepts writes. */
+  async replay(): Promise<void> {
+    const { ledger, logger } = this.#context;
+    const target = this.#target;
+    if (ledger.hints.hintCount(target) === 0 || !this.#canSend()) return;
+    logger.info('replaying hints', { target });
+    let delivered = 0;
+    // Repeat, because a newer version may have replaced a hint that the iterator had passed.
+    for (let mayHaveMore = true; mayHaveMore; ) {
+      const pass = await this.#sendBatches(ledger.hints.hintsFor(target));
+      delivered += pass.settled;
+      mayHaveMore = pass.settled > 0 && pass.failed === 0;
+    }
+    logger.info('hints replayed', { target, delivered, left: ledger.hints.hintCount(target) });
+  }
+
+  /** Sends batches until the hints run out or a whole batch fails. */
+  async #sendBatches(hints: Iterator<Hint>) {
+    const { clock } = this.#context;
+    const pass = { settled: 0, failed: 0 };
+    for (let batchSize = batchMin; this.#canSend(); ) {
+      const batch = take(hints, batchSize);
+      if (batch.length === 0) break;
+      const sentAtMs = clock.monotonicMs();
+      const outcomes = await Promise.all(batch.map((hint) => this.#deliver(hint)));
+      const settled = outcomes.filter(Boolean).length;
+      pass.settled += settled;
+      pass.failed += batch.length - settled;
+      // Continue after a partial failure, so that one rejected hint does not block the others.
+      if (settled === 0) break;
+      const tookMs = clock.monotonicMs() - sentAtMs;
+      const isSlow = settled < batch.length / 2 || tookMs > slowBatchMs;
+      batchSize = Math.min(batchMax, Math.max(batchMin, isSlow ? batchSize / 2 : batchSize * 2));
+      await this.#pause.rest(Math.max(pauseMsMin, batchIntervalMs - tookMs));
+    }
+    return pass;
+  }
+
+  /** @returns whether the hint was delivered or discarded. */
+  async #deliver({ key, record }: Hint): Promise<boolean> {
+    const { ledger } = this.#context;
+    const request = { operation: 'spread', key, record } as const;
+    const reply = await askReplica(this.#context, this.#target, request);
+    const refusal = reply.outcome === 'refused' ? reply.reason : undefined;
+    // `below-floor`: the hint is older than the token's GC threshold, so no replica may store it.
+    if (reply.outcome === 'ok' || refusal === 'below-floor') {
+      ledger.hints.removeHint(this.#target, key, record.version);
+      return true;
+    }
+    if (refusal !== 'not-a-replica') return false;
+    ledger.hints.abandonHint(this.#target, key, record.version);
+    return true;
+  }
+
+  #canSend(): boolean {
+    return !this.#pause.isEnded && this.#context.replicas.takesWrites(this.#target);
+  }
+}
+
+/** Takes up to `count` hints, stopping early at the batch's byte limit. */
+function take(hints: Iterator<Hint>, count: number): readonly Hint[] {
+  const taken: Hint[] = [];
+  for (let bytes = 0; taken.length < count && bytes < batchBytesMax; ) {
+    const next = hints.next();
+    if (next.done === true) break;
+    taken.push(next.value);
+    bytes += recordBytes(next.value.key, next.value.record);
+  }
+  return taken;
+}

@@ -1,0 +1,268 @@
+/**
+ * Creates and recovers the files of a data directory.
+ *
+ * Existing files are opened only if they are the complete data of this node in this cluster.
+ * Anything else is left untouched and refused with an error that names the remedy.
+ *
+ * Creation takes several steps, so a marker file exists until the last is durable. A start that
+ * finds the marker repeats the creation, which is safe because no write was acknowledged yet.
+ */
+
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { decodeText, encodeText, formatHex, parseHex } from '../../../base/bytes.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import { formatTime } from '../../../runtime/format-time.ts';
+import { drawId, type Random } from '../../../runtime/random.ts';
+import { DiskStateFile, type StateFormat } from '../state/disk-state-file.ts';
+import {
+  initialNodeState,
+  type NodeState,
+  nodeStateFormat,
+  noProvenance,
+  replacedMax,
+} from '../state/node-state.ts';
+import type { StateFile } from '../state/state-file.ts';
+import { lostRing, noStoredRing, ringFormat, type StoredRing } from '../state/stored-ring.ts';
+import type { JournaledTables } from '../tables/journaled-tables.ts';
+import { LmdbTables } from '../tables/lmdb-tables.ts';
+import {
+  type DirectoryIdentity,
+  dataFormat,
+  dataFormatBefore,
+  encodeIdentity,
+  metaKeys,
+} from './directory-identity.ts';
+import {
+  type Beginning,
+  dataFileName,
+  discardedName,
+  endBeginning,
+  firstDenied,
+  flushFolder,
+  hasContent,
+  hasOwnFiles,
+  type Inherited,
+  moveAside,
+  readBeginning,
+  ringFileName,
+  stateFileName,
+  writeBeginning,
+} from './files.ts';
+import { createJournal, openJournal } from './journaled-data.ts';
+import { migrationCommand } from './migration-advice.ts';
+import { probe } from './probe.ts';
+import * as refusal from './refusal.ts';
+import { restoreSnapshot } from './snapshot.ts';
+
+export interface DirectoryComponents {
+  readonly clock: Clock;
+  readonly random: Random;
+}
+
+/** Identifies the node that opens a directory and selects a recovery mode. */
+export interface DataDirectoryOptions {
+  readonly clusterName: string;
+  readonly node: string;
+  /** Move existing files aside and start empty. An unfinished rebuild is resumed instead. */
+  readonly rebuild: boolean;
+  /** Accept a snapshot as the node's data; see {@link restoreSnapshot}. Refused by default. */
+  readonly restore?: boolean;
+}
+
+export interface DirectoryFiles {
+  readonly identity: DirectoryIdentity;
+  readonly database: LmdbTables;
+  readonly tables: JournaledTables;
+  readonly stateFile: StateFile<NodeState>;
+  readonly ringFile: StateFile<StoredRing>;
+}
+
+/** Opens or creates the files of a directory. The caller must hold its lock. */
+export async function openOrCreate(
+  components: DirectoryComponents,
+  path: string,
+  options: DataDirectoryOptions,
+): Promise<DirectoryFiles> {
+  const marker = readBeginning(path);
+  if (marker !== undefined) {
+    checkOwner(path, marker, options);
+    const rebuild = options.rebuild || marker.isRebuilding;
+    return createFiles(components, path, { ...options, rebuild }, marker);
+  }
+  if (!hasOwnFiles(path)) return createFiles(components, path, options);
+  if (!options.rebuild) return openExisting(components, path, options);
+  const found = await openToRebuild(components, path, options);
+  return found instanceof Uint8Array || found === undefined
+    ? createFiles(components, path, options, { inherited: inherit(path, true, found) })
+    : found;
+}
+
+/**
+ * Returns the open files if an unfinished rebuild can be resumed. Otherwise the data is to be
+ * replaced, and the result is its ring origin, if readable.
+ */
+async function openToRebuild(
+  components: DirectoryComponents,
+  path: string,
+  options: DataDirectoryOptions,
+): Promise<DirectoryFiles | Uint8Array | undefined> {
+  try {
+    const opened = await openExisting(components, path, options);
+    if (opened.tables.get('meta', metaKeys.rebuilding) !== undefined) return opened;
+    const ring = opened.tables.get('meta', metaKeys.ring);
+    await opened.tables.close();
+    await opened.stateFile.close();
+    await opened.ringFile.close();
+    return ring;
+  } catch (error: unknown) {
+    const reason = refusal.refusalReason(error);
+    if (reason === undefined || !replaceable.includes(reason)) throw error;
+  }
+  return undefined;
+}
+
+async function openExisting(
+  components: DirectoryComponents,
+  path: string,
+  options: DataDirectoryOptions,
+): Promise<DirectoryFiles> {
+  const denied = firstDenied(path);
+  if (denied !== undefined) throw refusal.denied(path, denied);
+  if (!hasContent(path, dataFileName)) {
+    throw refusal.lostIdentity(path, `${dataFileName} is missing or empty`);
+  }
+  // Probe read-only first: opening a foreign database for writing would add tables to it.
+  const { clock } = components;
+  const { fault, identity } = await probe(join(path, dataFileName), clock);
+  if (fault !== undefined) throw refusal.damaged(path, `${dataFileName} ${fault}`);
+  if (identity === undefined) {
+    throw refusal.lostIdentity(path, `${dataFileName} does not say whose it is`);
+  }
+  checkOwner(path, identity, options);
+  if (identity.format > dataFormat) throw refusal.later(path);
+  if (identity.format < dataFormatBefore) {
+    throw refusal.needsMigration(path, await migrationCommand(clock, path, identity));
+  }
+  if (identity.snapshotMs !== undefined) {
+    if (options.restore !== true) throw refusal.snapshot(path, formatTime(identity.snapshotMs));
+    return openFiles(components, path, await restoreSnapshot(components, path, identity));
+  }
+  return openFiles(components, path, identity);
+}
+
+async function openFiles(
+  { clock }: DirectoryComponents,
+  path: string,
+  identity: DirectoryIdentity,
+): Promise<DirectoryFiles> {
+  const { dataId } = identity;
+  const ringPath = join(path, ringFileName);
+  if (identity.format < dataFormat && !existsSync(ringPath)) {
+    DiskStateFile.create(ringFormat, ringPath, dataId, noStoredRing);
+  }
+  const stateFile = await openFile(nodeStateFormat, path, stateFileName, dataId);
+  const ringFile = await openFile(ringFormat, path, ringFileName, dataId);
+  try {
+    const database = new LmdbTables({ clock }, join(path, dataFileName));
+    const current = { ...identity, format: dataFormat };
+    if (identity.format !== dataFormat) {
+      createJournal(path, dataId);
+      flushFolder(path);
+      const value = encodeIdentity(current);
+      database.writeNow([{ table: 'meta', key: metaKeys.identity, value }]);
+    }
+    const tables = await openJournal({ clock }, path, database, dataId);
+    return { identity: current, stateFile, ringFile, database, tables };
+  } catch (error: unknown) {
+    await stateFile.close();
+    await ringFile.close();
+    throw error;
+  }
+}
+
+async function openFile<State>(
+  format: StateFormat<State>,
+  path: string,
+  name: string,
+  dataId: string,
+): Promise<DiskStateFile<State>> {
+  const file = await DiskStateFile.open(format, join(path, name), dataId);
+  if (typeof file === 'string') throw refusal.damaged(path, `the file ${name} is ${file}`);
+  return file;
+}
+
+/** Creates empty data with a new data id, moving any existing files aside. */
+async function createFiles(
+  { clock, random }: DirectoryComponents,
+  path: string,
+  { clusterName, node, rebuild }: DataDirectoryOptions,
+  before: Pick<Beginning, 'discarded' | 'inherited'> = {},
+): Promise<DirectoryFiles> {
+  const nowMs = clock.realtimeMs();
+  const { discarded = discardedName(path, nowMs), inherited = inherit(path, rebuild) } = before;
+  const owner = { cluster: clusterName, node };
+  writeBeginning(path, { ...owner, isRebuilding: rebuild, discarded, inherited });
+  const state = decodeHexState(nodeStateFormat, inherited.state) ?? initialNodeState;
+  const ring = decodeHexState(ringFormat, inherited.ring)?.ring;
+  const origin = inherited.origin === undefined ? undefined : encodeText(inherited.origin);
+  const storedRing = rebuild ? lostRing(ring) : noStoredRing;
+  moveAside(path, discarded);
+  const dataId = drawId(random);
+  const identity = { ...owner, format: dataFormat, dataId, createdMs: nowMs };
+  DiskStateFile.create(nodeStateFormat, join(path, stateFileName), dataId, state);
+  DiskStateFile.create(ringFormat, join(path, ringFileName), dataId, storedRing);
+  const stateFile = await openFile(nodeStateFormat, path, stateFileName, dataId);
+  const ringFile = await openFile(ringFormat, path, ringFileName, dataId);
+  createJournal(path, dataId);
+  const database = new LmdbTables({ clock }, join(path, dataFileName));
+  const mark = { table: 'meta', key: metaKeys.rebuilding, value: encodeText('{}') } as const;
+  database.writeNow([
+    { table: 'meta', key: metaKeys.identity, value: encodeIdentity(identity) },
+    { table: 'meta', key: metaKeys.ring, value: origin },
+    ...(rebuild ? [mark] : []),
+  ]);
+  const tables = await openJournal({ clock }, path, database, dataId);
+  endBeginning(path);
+  return { identity, database, tables, stateFile, ringFile };
+}
+
+/** Collects the state that survives a rebuild. For `origin`, see `metaKeys.ring`. */
+function inherit(path: string, isRebuilding: boolean, origin?: Uint8Array): Inherited {
+  const state = inheritedState(join(path, stateFileName), isRebuilding);
+  const ring = DiskStateFile.salvage(ringFormat, join(path, ringFileName))?.state.ring;
+  return {
+    state: formatHex(nodeStateFormat.encode(state)),
+    ring: formatHex(ringFormat.encode({ ...noStoredRing, ring })),
+    origin: origin && decodeText(origin),
+  };
+}
+
+function decodeHexState<State>(format: StateFormat<State>, digits: string): State | undefined {
+  return format.decode(parseHex(digits) ?? new Uint8Array())?.state;
+}
+
+/** The clock ceiling and the peers' dirty tokens belong to the node, so they outlive its data. */
+function inheritedState(path: string, isRebuilding: boolean): NodeState {
+  const salvaged = DiskStateFile.salvage(nodeStateFormat, path);
+  if (salvaged === undefined) return initialNodeState;
+  const { dataId, state } = salvaged;
+  const replaced = isRebuilding ? [...state.provenance.replaced, dataId].slice(-replacedMax) : [];
+  return { ...state, provenance: { ...noProvenance, replaced } };
+}
+
+function checkOwner(
+  path: string,
+  found: Pick<DirectoryIdentity, 'cluster' | 'node'>,
+  expected: DataDirectoryOptions,
+): void {
+  if (found.cluster === expected.clusterName && found.node === expected.node) return;
+  throw refusal.otherOwner(path, found, expected);
+}
+
+/** Refusals that --rebuild overrides. */
+const replaceable: readonly refusal.DirectoryRefusalReason[] = [
+  'damaged',
+  'lost-identity',
+  'snapshot',
+];

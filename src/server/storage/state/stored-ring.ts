@@ -1,0 +1,62 @@
+import { decodeText, encodeText } from '../../../base/bytes.ts';
+import type { Ring } from '../../../model/ring.ts';
+import { formatVersion, parseVersion, type Version } from '../../../model/version.ts';
+import type { RingVote } from '../../protocol/topology-messages.ts';
+import { formatRing, parseRing } from '../../ring/ring-text.ts';
+import type { StateFormat } from './disk-state-file.ts';
+
+/** The contents of the `ring` file: the current ring and the Paxos acceptor state for the next. */
+export interface StoredRing {
+  /** `undefined` while the initial ring, from the replicas file, is current. */
+  readonly ring: Ring | undefined;
+  /** Highest ballot promised for the next ring. */
+  readonly promised: Version | undefined;
+  /** Proposal accepted for the next ring. */
+  readonly accepted: RingVote | undefined;
+  /** First epoch this node may vote on. Its votes on earlier epochs may have been lost. */
+  readonly votesFrom: number;
+}
+
+export const noStoredRing: StoredRing = {
+  ring: undefined,
+  promised: undefined,
+  accepted: undefined,
+  votesFrom: 0,
+};
+
+/** The state after a disk loss. The node has forgotten its promises, so it abstains. */
+export function lostRing(ring: Ring | undefined): StoredRing {
+  return { ...noStoredRing, ring, votesFrom: Number.MAX_SAFE_INTEGER };
+}
+
+/** The on-disk encoding. The slot is sized for the largest ring, with one node per token. */
+export const ringFormat: StateFormat<StoredRing> = {
+  slotBytes: 512 * 1024,
+  encode: ({ ring, promised, accepted, votesFrom }) =>
+    encodeText(
+      JSON.stringify({
+        ring: ring && formatRing(ring),
+        promised: promised && formatVersion(promised),
+        accepted: accepted?.ring && [formatVersion(accepted.ballot), formatRing(accepted.ring)],
+        votesFrom,
+      }),
+    ),
+  decode: (bytes) => {
+    if (bytes.length === 0) return { state: noStoredRing };
+    try {
+      const { ring, promised, accepted, votesFrom } = JSON.parse(decodeText(bytes) ?? '');
+      const [ballot, next] = accepted ?? [];
+      const vote = accepted && { ballot: parseVersion(ballot), ring: parseRing(next) };
+      const isValid =
+        (ring === undefined || parseRing(ring)) && (!vote || (vote.ballot && vote.ring));
+      if (!isValid) return undefined;
+      const stored = {
+        ring: ring && parseRing(ring),
+        promised: promised && parseVersion(promised),
+      };
+      return { state: { ...stored, accepted: vote, votesFrom: Number(votesFrom) } };
+    } catch {
+      return undefined;
+    }
+  },
+};
