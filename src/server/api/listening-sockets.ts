@@ -1,0 +1,112 @@
+import { createServer, type RequestListener, type Server } from 'node:http';
+import type { Socket } from 'node:net';
+import { QuorateError } from '../../base/quorate-error.ts';
+import { formatHostPort } from '../../model/node-address.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import { systemResolver } from '../../runtime/host-resolver.ts';
+import type { Logger } from '../../runtime/logger.ts';
+import { httpIdleMsMax } from './http2-keepalive.ts';
+import { listenAddresses } from './listen-addresses.ts';
+
+interface ListeningComponents {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly onConnection: (socket: Socket) => void;
+  /** Handles the requests of connections passed to `serveHttp1`. */
+  readonly onRequest: RequestListener;
+  /** Required to pass a socket to another process, which would not receive bytes already read. */
+  readonly pauseOnConnect: boolean;
+}
+
+/**
+ * Idle time before TCP keepalive probes start. A watcher on HTTP/1.1 sends nothing, so without
+ * probes its connection would stay open forever after a network failure.
+ */
+const probeAfterMs = 60_000;
+
+/**
+ * Binds one port on every address of a host. Each socket belongs to an HTTP server, because Node
+ * enforces request timeouts only on a server that listens itself.
+ */
+export class ListeningSockets {
+  readonly #components: ListeningComponents;
+  readonly #listeners: Server[] = [];
+  readonly #closed = new AbortController();
+  #serveHttp1: ((socket: Socket) => void) | undefined;
+
+  constructor(components: ListeningComponents) {
+    this.#components = components;
+  }
+
+  /** Returns the bound port. @throws QuorateError CONFIGURATION, ending with `advice`. */
+  async listen(host: string, port: number, advice: string): Promise<number> {
+    const address = formatHostPort({ host, port });
+    const components = { ...this.#components, resolver: systemResolver };
+    const ips = await listenAddresses(components, host, this.#closed.signal);
+    if (ips.length === 0) return port;
+    try {
+      let bound: number | undefined;
+      let missing: unknown;
+      for (const ip of ips) {
+        try {
+          bound = await this.#listenOn(ip, bound ?? port);
+        } catch (error: unknown) {
+          // Many machines without IPv6 still resolve localhost to ::1.
+          if (!isAddressUnavailable(error)) throw error;
+          missing = error;
+        }
+      }
+      if (bound === undefined) throw missing;
+      return bound;
+    } catch (error: unknown) {
+      for (const listener of this.#listeners) listener.close();
+      const message = `cannot listen on ${address}: it is in use or not an address of this machine. Stop what runs there, or ${advice}`;
+      throw new QuorateError('CONFIGURATION', { address }, message, { cause: error });
+    }
+  }
+
+  serveHttp1(socket: Socket): void {
+    this.#serveHttp1?.(socket);
+  }
+
+  /** Stops accepting connections, and aborts a `listen` that is still resolving the host. */
+  close(): void {
+    this.#closed.abort();
+    for (const listener of this.#listeners) listener.close();
+  }
+
+  closeIdleConnections(): void {
+    for (const listener of this.#listeners) listener.closeIdleConnections();
+  }
+
+  #listenOn(ip: string, port: number): Promise<number> {
+    const { logger, onConnection, onRequest, pauseOnConnect } = this.#components;
+    const options = {
+      keepAlive: true,
+      keepAliveInitialDelay: probeAfterMs,
+      keepAliveTimeout: httpIdleMsMax,
+    };
+    const listener = createServer(options, onRequest).on('checkContinue', onRequest);
+    const [serveHttp1] = listener.listeners('connection') as ((socket: Socket) => void)[];
+    listener.removeAllListeners('connection');
+    listener.on('connection', onConnection);
+    Object.assign(listener, { pauseOnConnect });
+    this.#listeners.push(listener);
+    return new Promise((resolve, reject) => {
+      listener.once('error', reject);
+      listener.listen(port, ip, () => {
+        this.#serveHttp1 ??= (socket) => serveHttp1?.call(listener, socket);
+        listener.off('error', reject).on('error', (error) => {
+          logger.warn('cannot accept a connection', { reason: error.message });
+        });
+        const address = listener.address();
+        resolve(typeof address === 'object' && address !== null ? address.port : port);
+      });
+    });
+  }
+}
+
+function isAddressUnavailable(error: unknown): boolean {
+  const { code = '' } = error as NodeJS.ErrnoException;
+  return ['EADDRNOTAVAIL', 'EAFNOSUPPORT'].includes(code);
+}
