@@ -98,6 +98,7 @@ export const packageHomes: Record<string, readonly string[]> = {
   'sorted-btree': ['server/storage/tables/sorted-map'],
   'node-zookeeper-client': ['zookeeper/'],
   pino: ['runtime/pino-logger'],
+  'prom-client': ['server/api/metrics/process-metrics'],
   yargs: ['cli/framework/command-parser'],
   'csv-parse': ['cli/backup/formats/csv'],
   dotenv: ['cli/backup/formats/env'],

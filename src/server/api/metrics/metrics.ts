@@ -1,35 +1,34 @@
 import type { Clock } from '../../../runtime/clock.ts';
-import { ProcessStats } from '../../../runtime/process-stats.ts';
 import type { EngineService } from '../request/engine.ts';
 import { ActivityHistory } from './activity-history.ts';
 import { type ApiStats, writeDoor } from './api-metrics.ts';
 import { CallCounts } from './call-counts.ts';
 import { writeCalls } from './call-metrics.ts';
 import { writeEngine } from './engine-metrics.ts';
-import { writeProcess } from './process-metrics.ts';
 import { PrometheusText } from './prometheus-text.ts';
 
-/** The numbers of one node. All protocols have to use its `engine`, so that their calls are counted. */
+/** Collects a node's metrics. Every protocol must call through `engine` to be counted. */
 export class Metrics {
   readonly engine: EngineService;
   readonly activity: ActivityHistory;
   readonly #calls: CallCounts;
-  /** For questions of our own. */
+  /** Used by scrapes, which must not count as client calls. */
   readonly #uncounted: EngineService;
-  readonly #door: () => ApiStats;
-  readonly #process = new ProcessStats();
+  readonly #apiStats: () => ApiStats;
 
-  /** @param handlers those of the engine, behind whatever may refuse a call. */
+  /**
+   * @param handlers the engine's handlers with authorization applied, so that denials are counted.
+   */
   constructor(
     clock: Clock,
     engine: EngineService,
     handlers: EngineService['handlers'],
-    door: () => ApiStats,
+    apiStats: () => ApiStats,
   ) {
     const calls = new CallCounts(clock);
     this.#calls = calls;
     this.#uncounted = engine;
-    this.#door = door;
+    this.#apiStats = apiStats;
     this.engine = {
       node: engine.node,
       handlers: calls.counted(handlers),
@@ -50,16 +49,16 @@ export class Metrics {
 
   stop(): void {
     this.activity.stop();
-    this.#process.stop();
   }
 
-  /** All of it as Prometheus reads it: text format 0.0.4. */
+  /** Renders all metrics in the Prometheus text format. */
   async text(): Promise<string> {
     const text = new PrometheusText();
     writeCalls(text, this.#calls);
-    writeDoor(text, this.#door());
+    writeDoor(text, this.#apiStats());
     await writeEngine(text, this.#uncounted);
-    await writeProcess(text, this.#process);
+    const { writeProcess } = await import('./process-metrics.ts');
+    await writeProcess(text);
     return text.toString();
   }
 }

@@ -1,41 +1,64 @@
-import type { ProcessStats } from '../../../runtime/process-stats.ts';
+/**
+ * The standard `process_*` and `nodejs_*` metrics, collected by prom-client. Importing this module
+ * starts collectors that cannot be stopped, so it is imported on the first scrape.
+ */
+import { constants, PerformanceObserver } from 'node:perf_hooks';
+import { getHeapStatistics } from 'node:v8';
+import { type Counter, collectDefaultMetrics, type Histogram, Registry } from 'prom-client';
+import { cumulative, Latencies } from '../../../base/latencies.ts';
 import type { PrometheusText } from './prometheus-text.ts';
 
-/** The process, under the names that Prometheus clients and Node services have everywhere. */
-export async function writeProcess(text: PrometheusText, numbers: ProcessStats): Promise<void> {
-  const { cpuSeconds, memoryBytes, garbage, startMs } = numbers;
-  const files = await numbers.files();
-  const { user, system } = cpuSeconds;
-  text.counter('process_cpu_user_seconds_total', 'Processor time in the program.', [[user]]);
-  text.counter('process_cpu_system_seconds_total', 'Processor time in the kernel.', [[system]]);
-  text.counter('process_cpu_seconds_total', 'Processor time.', [[user + system]]);
-  text.gauge('process_start_time_seconds', 'When the process started, since 1970.', [
-    [startMs / 1_000],
-  ]);
-  text.gauge('process_resident_memory_bytes', 'Memory that the process occupies.', [
-    [memoryBytes.rss],
-  ]);
-  text.gauge('process_open_fds', 'Open files and sockets.', [[files.open]]);
-  text.gauge('process_max_fds', 'How many files and sockets may be open.', [[files.max]]);
-  text.gauge('nodejs_heap_size_total_bytes', 'Size of the heap.', [[memoryBytes.heapTotal]]);
-  text.gauge('nodejs_heap_size_used_bytes', 'What of the heap is in use.', [
-    [memoryBytes.heapUsed],
-  ]);
-  text.gauge('nodejs_heap_size_limit_bytes', 'The process ends when its heap needs more.', [
-    [memoryBytes.heapLimit],
-  ]);
-  text.gauge('nodejs_external_memory_bytes', 'Memory of buffers outside the heap.', [
-    [memoryBytes.external],
-  ]);
-  text.histogram(
-    'nodejs_gc_duration_seconds',
-    'Garbage collections since the first scrape.',
-    [...garbage].map(([kind, latencies]) => [latencies, { kind }]),
-  );
-  const lagMs = numbers.takeLagMs();
-  for (const name of ['mean', 'p50', 'p99', 'max'] as const) {
-    const help = `How late the event loop was since the last scrape (${name}).`;
-    text.gauge(`nodejs_eventloop_lag_${name}_seconds`, help, [[lagMs[name] / 1_000]]);
+const lagResolutionMs = 20;
+const sampledLag = /^nodejs_eventloop_lag_(min|max|mean|p\d+)_seconds$/;
+const gcKinds: ReadonlyMap<number, string> = new Map([
+  [constants.NODE_PERFORMANCE_GC_MINOR, 'minor'],
+  [constants.NODE_PERFORMANCE_GC_MAJOR, 'major'],
+  [constants.NODE_PERFORMANCE_GC_INCREMENTAL, 'incremental'],
+  [constants.NODE_PERFORMANCE_GC_WEAKCB, 'weakcb'],
+]);
+const registry = startCollectors();
+
+export async function writeProcess(text: PrometheusText): Promise<void> {
+  for (const { name, type, help, values } of await registry.getMetricsAsJSON()) {
+    // promtool rejects gauges named `_total`. Each is the sum of a gauge that is kept.
+    if (String(type) === 'gauge' && name.endsWith('_total')) continue;
+    const series = values.map((each) => ({
+      ...each,
+      value: (sampledLag.test(name) ? lagSeconds(each.value) : each.value) || 0,
+    }));
+    text.family(name, String(type), help, series);
   }
-  text.gauge('nodejs_version_info', 'The version of Node.js.', [[1, { version: process.version }]]);
+  text.gauge('nodejs_heap_size_limit_bytes', 'Heap size at which the process runs out of memory.', [
+    [getHeapStatistics().heap_size_limit],
+  ]);
+}
+
+/** Node reports the whole interval between samples, and a minimum of 2^63 ns if there are none. */
+function lagSeconds(intervalSeconds: number): number {
+  return intervalSeconds > 1e9 ? 0 : Math.max(0, intervalSeconds - lagResolutionMs / 1_000);
+}
+
+function startCollectors(): Registry {
+  const register = new Registry();
+  const { user, system } = process.cpuUsage();
+  collectDefaultMetrics({
+    register,
+    eventLoopMonitoringPrecision: lagResolutionMs,
+    gcDurationBuckets: cumulative(new Latencies().counts).map(({ withinMs }) => withinMs / 1_000),
+  });
+  // prom-client counts CPU time from now, not from the start of the process.
+  const usedMicroseconds = { cpu_user: user, cpu_system: system, cpu: user + system };
+  for (const [name, used] of Object.entries(usedMicroseconds)) {
+    (register.getSingleMetric(`process_${name}_seconds_total`) as Counter).inc(used / 1e6);
+  }
+  const gc = register.getSingleMetric('nodejs_gc_duration_seconds') as Histogram;
+  for (const kind of gcKinds.values()) gc.zero({ kind });
+  // prom-client 15 records only the first collection of each event-loop turn.
+  new PerformanceObserver((list) => {
+    for (const entry of list.getEntries().slice(1)) {
+      const { detail } = entry as unknown as { detail: { kind: number } };
+      gc.observe({ kind: String(gcKinds.get(detail.kind)) }, entry.duration / 1_000);
+    }
+  }).observe({ entryTypes: ['gc'] });
+  return register;
 }

@@ -1,26 +1,31 @@
 import { cumulative, type Latencies, sum } from '../../../base/latencies.ts';
 
-/** Names and values that tell the series of one metric apart; each of a small, known set. */
+/** Label values must come from small, fixed sets to bound cardinality. */
 export type Labels = Readonly<Record<string, string>>;
 
-/** One number. `undefined` is left out: nobody knows it now. */
+/** A value with its labels. An `undefined` value omits the series. */
 export type Sample = readonly [number | boolean | undefined, Labels?];
+
+interface Series {
+  /** Set for the `_bucket`, `_sum` and `_count` series of a histogram. */
+  readonly metricName?: string;
+  readonly labels: Readonly<Record<string, unknown>>;
+  readonly value: number;
+}
 
 /** Writes metrics in the text format of Prometheus, version 0.0.4. */
 export class PrometheusText {
   #text = '';
 
-  /** Something that only grows while the process runs. */
   counter(name: string, help: string, samples: readonly Sample[]): void {
     this.#metric(name, 'counter', help, samples);
   }
 
-  /** Something that goes up and down. */
   gauge(name: string, help: string, samples: readonly Sample[]): void {
     this.#metric(name, 'gauge', help, samples);
   }
 
-  /** How long something takes, in seconds. */
+  /** Writes latency histograms, in seconds. */
   histogram(name: string, help: string, series: readonly (readonly [Latencies, Labels?])[]): void {
     this.#head(name, 'histogram', help);
     for (const [{ counts, sumMs }, labels = {}] of series) {
@@ -32,6 +37,13 @@ export class PrometheusText {
       this.#line(`${name}_sum`, sumMs / 1_000, labels);
       this.#line(`${name}_count`, total, labels);
     }
+  }
+
+  /** Writes a metric family collected by prom-client. */
+  family(name: string, type: string, help: string, series: readonly Series[]): void {
+    this.#head(name, type, help);
+    for (const { metricName = name, value, labels } of series)
+      this.#line(metricName, value, labels);
   }
 
   toString(): string {
@@ -49,8 +61,10 @@ export class PrometheusText {
     this.#text += `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n`;
   }
 
-  #line(name: string, value: number, labels: Labels): void {
-    const pairs = Object.entries(labels).map(([label, text]) => `${label}="${escaped(text)}"`);
+  #line(name: string, value: number, labels: Series['labels']): void {
+    const pairs = Object.entries(labels).map(
+      ([label, text]) => `${label}="${escaped(String(text))}"`,
+    );
     const all = pairs.length === 0 ? '' : `{${pairs.join(',')}}`;
     this.#text += `${name}${all} ${value}\n`;
   }
