@@ -23,24 +23,24 @@ const clock = new Intl.DateTimeFormat(undefined, {
 });
 const exactClock = new Intl.DateTimeFormat(undefined, { timeStyle: 'medium', hourCycle: 'h23' });
 
-/** Reads and writes over the last 15 minutes. The cursor runs through all charts at once. */
+/** Plots the last 15 minutes of requests. All charts share one cursor. */
 export function ActivityChart({ title, unit = '', points: seconds, series, format }: ChartProps) {
   const points = useMemo(() => smoothed(seconds), [seconds]);
   const box = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot>(undefined);
   const [cursor, setCursor] = useState<number>();
   useEffect(() => {
-    const place = box.current;
-    if (place === null) return;
+    const container = box.current;
+    if (container === null) return;
     const chart = new uPlot(
-      optionsOf(place, { series, format }, ({ cursor: { idx } }) => setCursor(idx ?? undefined)),
+      optionsOf(container, { series, format }, ({ cursor: { idx } }) => setCursor(idx ?? undefined)),
       [[], ...series.map(() => [])],
-      place,
+      container,
     );
     plot.current = chart;
-    const resized = new ResizeObserver(() => chart.setSize({ width: place.clientWidth, height }));
-    resized.observe(place);
-    // The colours are read when it draws.
+    const resized = new ResizeObserver(() => chart.setSize({ width: container.clientWidth, height }));
+    resized.observe(container);
+    // uPlot reads the colours only when it draws.
     const scheme = matchMedia('(prefers-color-scheme: dark)');
     const redraw = () => chart.redraw(false, true);
     scheme.addEventListener('change', redraw);
@@ -75,13 +75,13 @@ export function ActivityChart({ title, unit = '', points: seconds, series, forma
         })}
       </dl>
       <div ref={box} class="plot">
-        {isIdle && <p>No calls in the last minutes</p>}
+{isIdle && <p>No recent requests</p>}
       </div>
     </section>
   );
 }
 
-/** uPlot's columns: the seconds, then each series. */
+/** Converts points to uPlot's columns: timestamps in seconds, then one column per series. */
 function columnsOf(
   points: readonly ActivityPoint[],
   series: ChartProps['series'],
@@ -93,11 +93,11 @@ function columnsOf(
 }
 
 function optionsOf(
-  place: Element,
+  container: Element,
   { series, format }: Pick<ChartProps, 'series' | 'format'>,
   onCursor: (chart: uPlot) => void,
 ): uPlot.Options {
-  const colour = (name: string) => () => getComputedStyle(place).getPropertyValue(`--${name}`);
+  const colour = (name: string) => () => getComputedStyle(container).getPropertyValue(`--${name}`);
   const font = '11px Inter, system-ui, sans-serif';
   const dots = {
     show: false,
@@ -105,7 +105,7 @@ function optionsOf(
     filter: ({ data }: uPlot, at: number) => dotsOf([...(data[at] ?? [])]),
   };
   return {
-    width: place.clientWidth,
+    width: container.clientWidth,
     height,
     legend: { show: false },
     padding: [8, 16, 0, 0],

@@ -1,19 +1,19 @@
 import type { ActivityPoint } from '../src/server/api/http/routes/dashboard-state.ts';
 
-/** One line of a chart, a value for each second. uPlot joins what `undefined` parts, and not what `null` does. */
+/** One value per second. uPlot draws across `undefined` and leaves a gap at `null`. */
 type Column = readonly (number | null | undefined)[];
 
-/** A line through 900 single seconds is a hedge. */
-const secondsTogether = 5;
-/** Nobody knows how fast calls would have been while there were none for longer. */
-const secondsJoined = 60;
-/** A shorter line is hard to see among 900 seconds. */
+/** Without smoothing, a line of 900 samples is too noisy to read. */
+const smoothingSeconds = 5;
+/** Latency is unknown while there are no requests, so longer idle periods become gaps. */
+const bridgedSecondsMax = 60;
+/** Shorter line segments are barely visible on a 900-second axis. */
 const lineSecondsMin = 10;
 
-/** For each second the mean of the calls in the last few, and the slowest of their percentiles. */
+/** Applies a moving average to request rates and a moving maximum to p99 latencies. */
 export function smoothed(seconds: readonly ActivityPoint[]): readonly ActivityPoint[] {
   return seconds.map(({ timeMs }, index) => {
-    const last = seconds.slice(Math.max(0, index + 1 - secondsTogether), index + 1);
+    const last = seconds.slice(Math.max(0, index + 1 - smoothingSeconds), index + 1);
     return {
       timeMs,
       reads: mean(last.map(({ reads }) => reads)),
@@ -33,25 +33,25 @@ function slowest(values: readonly (number | undefined)[]): number | undefined {
   return known.length === 0 ? undefined : Math.max(...known);
 }
 
-/** Parts the line where nothing was known for long. */
+/** Breaks the line wherever samples are missing for more than `bridgedSecondsMax`. */
 export function parted(column: Column): Column {
   let lastIndex = 0;
   return column.map((value, index) => {
     if (typeof value === 'number') lastIndex = index;
-    return value === undefined && index - lastIndex > secondsJoined ? null : value;
+    return value === undefined && index - lastIndex > bridgedSecondsMax ? null : value;
   });
 }
 
-/** Where a part of the line is so short that it takes a dot to be seen. */
+/** Returns the last index of each segment that is too short to be visible without a dot. */
 export function dotsOf(column: Column): number[] {
   const dots: number[] = [];
-  let part: number[] = [];
+  let segment: number[] = [];
   [...column, null].forEach((value, index) => {
-    if (typeof value === 'number') part.push(index);
+    if (typeof value === 'number') segment.push(index);
     if (value !== null) return;
-    const [first = 0, last = 0] = [part[0], part.at(-1)];
-    if (part.length > 0 && last - first < lineSecondsMin) dots.push(last);
-    part = [];
+    const [first = 0, last = 0] = [segment[0], segment.at(-1)];
+    if (segment.length > 0 && last - first < lineSecondsMin) dots.push(last);
+    segment = [];
   });
   return dots;
 }

@@ -1,7 +1,7 @@
-/** Numbers and times as people read them. */
+/** Formats counts, durations and sizes for display. */
 const whole = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });
 
-/** A number, or a rate: 0.2 and 2.5, but 25 and 2,500. */
+/** Formats a count or rate, with one decimal below 10: 0.2, 2.5, 25, 2,500. */
 export function formatCount(count: number): string {
   return count < 9.95 ? String(Math.round(count * 10) / 10) : whole.format(count);
 }

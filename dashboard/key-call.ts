@@ -1,17 +1,17 @@
+/**
+ * Sends single-key requests to the JSON API and describes their outcomes. A write with an unknown
+ * outcome is never shown as failed, because it may still take effect.
+ */
 import type { ConsistencyLevel } from '../src/model/consistency-level.ts';
 
-/**
- * Calls for one key, in the JSON of the contract, and what became of them in words. A write whose
- * outcome is uncertain is never shown as failed: it may appear later.
- */
 export interface KeyRequest {
   readonly verb: Verb;
   readonly key: string;
   readonly level: ConsistencyLevel;
-  /** What to write, and what the text stands for. */
+  /** The value to write, interpreted according to `kind`. */
   readonly value: string;
   readonly kind: ValueKind;
-  /** For how long the value is there; empty for ever. */
+  /** A duration such as `60s`; empty for no expiry. */
   readonly ttl: string;
   /** Makes a write a compare-and-set. */
   readonly condition?: { readonly ifVersion: string } | { readonly ifAbsent: true };
@@ -20,13 +20,13 @@ export interface KeyRequest {
 export type Verb = 'read' | 'write' | 'delete';
 export type ValueKind = 'text' | 'json';
 
-/** The answer of Get, Put or Delete, as protobuf writes it in JSON: what is zero or empty is left out. */
+/** A Get, Put or Delete response in protobuf's JSON mapping, which omits default values. */
 export interface KeyAnswer {
   readonly found?: boolean;
   readonly value?: string;
   readonly rawValue?: string;
   readonly json?: unknown;
-  /** The JSON as it was written, laid out for people where that changes nothing. */
+  /** The stored JSON text, pretty-printed only if that is lossless. */
   readonly jsonText?: string;
   readonly version?: string;
   readonly writeTime?: string;
@@ -64,7 +64,7 @@ export interface KeyError {
 export interface Outcome {
   readonly request: KeyRequest;
   readonly result: KeyAnswer | KeyError;
-  /** Whether the key has changed under the eyes of whoever looks. */
+  /** Whether a watch event, rather than the user, triggered the read. */
   readonly isNews?: boolean;
 }
 
@@ -76,7 +76,7 @@ const conflict: KeyError = {
   isConflict: true,
 };
 
-/** Makes the call; never fails. */
+/** Sends the request. Never rejects: errors are part of the outcome. */
 export async function callKey(request: KeyRequest): Promise<Outcome> {
   const { verb, kind, value, ttl } = request;
   if (verb === 'write' && Number.parseFloat(ttl) <= 0) {
@@ -89,23 +89,23 @@ export async function callKey(request: KeyRequest): Promise<Outcome> {
     return { request, result: { message: `This is not JSON: ${error}`, mayHaveApplied: false } };
   }
   try {
-    return { request, result: await resultOf(request) };
+    return { request, result: await sendRequest(request) };
   } catch {
-    const message = 'The node went away before it answered.';
+    const message = 'The connection was lost before the node responded.';
     return { request, result: { message, mayHaveApplied: verb !== 'read' } };
   }
 }
 
-async function resultOf(request: KeyRequest): Promise<KeyAnswer | KeyError> {
+async function sendRequest(request: KeyRequest): Promise<KeyAnswer | KeyError> {
   const { verb, key, level, value, kind, ttl, condition } = request;
   const isJson = verb === 'write' && kind === 'json';
-  if (isJson && !isExact(value)) return putAsItIs(request);
+  if (isJson && !isExact(value)) return putVerbatim(request);
   const form = isJson ? { json: JSON.parse(value) as unknown } : { value };
   const written = verb === 'write' ? { ...form, ...condition, ...(ttl !== '' && { ttl }) } : {};
   const response = await fetch(`./quorate.v1.KeyValueService/${methods[verb]}`, {
     method: 'POST',
     headers: jsonType,
-    body: JSON.stringify({ ...formOf(key), consistency: level, explain: true, ...written }),
+    body: JSON.stringify({ ...keyField(key), consistency: level, explain: true, ...written }),
   });
   const result = (await response.json()) as KeyAnswer | KeyError;
   if (isError(result)) return result;
@@ -113,14 +113,14 @@ async function resultOf(request: KeyRequest): Promise<KeyAnswer | KeyError> {
   const { json, ...rest } = { ...result, clockOffsetMs: clockOffsetOf(response) };
   if (json === undefined) return rest;
   const stored = await fetch(`${urlOf(key)}&consistency=${level}`);
-  return { ...rest, jsonText: layOut(stored.ok ? await stored.text() : JSON.stringify(json)) };
+  return { ...rest, jsonText: prettyPrint(stored.ok ? await stored.text() : JSON.stringify(json)) };
 }
 
 /**
- * The contract has numbers in JSON as doubles, which would round long ones. Under its path a value is
- * stored as it is, but nobody explains what the replicas said.
+ * Writes JSON verbatim through the REST route, because protobuf's `Value` would round long numbers
+ * to doubles. This route returns no per-replica explanation.
  */
-async function putAsItIs({
+async function putVerbatim({
   key,
   level,
   value,
@@ -147,21 +147,21 @@ function clockOffsetOf({ headers }: Response): number {
 
 const jsonType = { 'content-type': 'application/json' };
 
-/** Whether JSON says the same when it has been read and written again. */
+/** Whether the JSON survives parsing and serialization unchanged, apart from whitespace. */
 function isExact(text: string): boolean {
   const dense = text.replace(/("(?:[^"\\]|\\.)*")|\s+/g, '$1');
   return dense === JSON.stringify(JSON.parse(text));
 }
 
-const layOut = (json: string) =>
+const prettyPrint = (json: string) =>
   isExact(json) ? JSON.stringify(JSON.parse(json), undefined, 2) : json;
 
-/** The bytes of a key that is typed as `hex:00ff`, here and on the command line. */
+/** The hex digits of a key written as `hex:00ff`, the same syntax as on the command line. */
 function digitsOf(key: string): string | undefined {
   return /^hex:((?:[0-9a-f]{2})+)$/i.exec(key)?.[1];
 }
 
-function formOf(key: string): { readonly textKey: string } | { readonly rawKey: string } {
+function keyField(key: string): { readonly textKey: string } | { readonly rawKey: string } {
   const digits = digitsOf(key);
   if (digits === undefined) return { textKey: key };
   const bytes = digits.match(/../g)?.map((pair) => Number.parseInt(pair, 16)) ?? [];
@@ -175,7 +175,7 @@ function urlOf(key: string): string {
   return `./v1/keys/?key=hex:${digits}`;
 }
 
-/** What was read, as a text to change and write back in the same kind. */
+/** The editor's initial text and kind, taken from the last read of `key`. */
 export function draftOf(outcome: Outcome | undefined, key: string | undefined) {
   const none = { value: '', kind: 'text' } as const;
   if (outcome === undefined || outcome.request.key !== key || isError(outcome.result)) return none;
@@ -184,69 +184,69 @@ export function draftOf(outcome: Outcome | undefined, key: string | undefined) {
   return { value: jsonText, kind: 'json' } as const;
 }
 
-/** An error has its figures in brackets, as logs want them. */
-const figures = / \((\w+=.*)\)$/s;
+/** Matches the `(name=value, ...)` details at the end of an error message. */
+const detailsPattern = / \((\w+=.*)\)$/s;
 
-/** What went wrong, in a few words. */
-export const briefly = (message: string) => message.replace(figures, '');
+/** An error message without its details. */
+export const briefly = (message: string) => message.replace(detailsPattern, '');
 
-/** The same, with who did what. */
+/** An error message with its details rewritten as a readable list. */
 export const inFull = (message: string) =>
-  message.replace(figures, (_, text: string) => {
+  message.replace(detailsPattern, (_, text: string) => {
     const parts = text.replace('replicas=', '').split(/,? (?=\S+=)/);
     return `: ${parts.join(', ').replaceAll('=', ' ')}`;
   });
 
 export const isError = (result: KeyAnswer | KeyError): result is KeyError => 'message' in result;
 
-/** What became of a call, as one sentence. */
+/** Summarizes the outcome of a request in one line. */
 export function outcomeSentence(
   { request: { verb }, result }: Outcome,
   ago: (time: string) => string,
 ): string {
   const done = verb === 'delete' ? 'deleted' : 'written';
   if (isError(result)) {
-    if (verb === 'read') return 'Not read';
+if (verb === 'read') return 'Read failed';
     return result.mayHaveApplied ? `It may have been ${done}: read it again` : `Not ${done}`;
   }
   if (result.explanation?.superseded) {
-    return 'Something newer was written at the same moment, and stays';
+    return 'Superseded by a newer concurrent write';
   }
-  if (verb === 'read') return findingSentence(result, ago);
+  if (verb === 'read') return describeRead(result, ago);
   return verb === 'delete' ? 'Deleted' : 'Written';
 }
 
-function findingSentence(
+function describeRead(
   { found, version = '', writeTime, expireTime }: KeyAnswer,
   ago: (time: string) => string,
 ): string {
   if (found) return writeTime === undefined ? 'Found' : `Written ${ago(writeTime)} ago`;
   if (expireTime !== undefined) return `Expired ${ago(expireTime)} ago`;
   if (version === '') return 'Never written';
-  // The version of what is forgotten is the floor of its token.
-  if (version.endsWith('!') || writeTime === undefined) return 'Not there';
+  // After tombstone GC, the version is the token's GC threshold rather than a deletion time.
+if (version.endsWith('!') || writeTime === undefined) return 'Not found';
   return `Deleted ${ago(writeTime)} ago`;
 }
 
-/** What one replica said, in a few words. */
+/** A short label for one replica's response. */
 export function replicaSentence(
   { state, hinted, version = '' }: ReplicaReport,
   { request, result }: Outcome,
 ): string {
-  if (hinted) return state === 'STATE_DOWN' ? 'down, gets it later' : 'gets it later';
-  // A write goes to all of them, whether or not somebody waits for their word.
-  if (state === 'STATE_PENDING' && request.verb !== 'read') return 'about to have it';
-  if (state !== 'STATE_ANSWERED') return stateWords[state] ?? 'unknown';
-  if (request.verb !== 'read') return 'has it';
-  if (version === '') return 'has nothing';
+if (hinted) return state === 'STATE_DOWN' ? 'down, hinted' : 'hinted';
+  // The coordinator sends a write to every replica, even if it does not wait for all of them.
+if (state === 'STATE_PENDING' && request.verb !== 'read') return 'in flight';
+  if (state !== 'STATE_ANSWERED') return stateLabels[state] ?? 'unknown';
+if (request.verb !== 'read') return 'acknowledged';
+if (version === '') return 'has no record';
   const newest = isError(result) ? '' : result.version;
   return version === newest ? 'has this version' : 'has an older version';
 }
 
-const stateWords: Readonly<Record<string, string>> = {
+const stateLabels: Readonly<Record<string, string>> = {
   STATE_PENDING: 'not needed',
-  STATE_NOT_ASKED: 'not asked',
-  STATE_TIMED_OUT: 'no answer in time',
+  STATE_NOT_ASKED: 'not contacted',
+  STATE_TIMED_OUT: 'timed out',
   STATE_DOWN: 'down',
   STATE_FAILED: 'refused',
 };

@@ -4,12 +4,11 @@ import type { ConsistencyLevel } from '../src/model/consistency-level.ts';
 import { useKeys } from './use-keys.ts';
 
 interface KeyListProps {
-  /** What was typed. */
   readonly prefix: string;
   readonly level: ConsistencyLevel;
   /** The key whose value is shown. */
   readonly chosen: string | undefined;
-  /** What was written last. */
+  /** The outcome of the last write. The list reloads when it changes. */
   readonly written: unknown;
   readonly onChoose: (key: string) => void;
 }
@@ -17,7 +16,7 @@ interface KeyListProps {
 const pageKeys = 50;
 const limitMax = 1_000;
 
-/** The keys that begin with what was typed: choose one to see its value. */
+/** A selectable list of the keys with a prefix. */
 export function KeyList({ prefix, level, chosen, written, onChoose }: KeyListProps) {
   const [limit, setLimit] = useState(pageKeys);
   useEffect(() => setLimit(pageKeys), [prefix]);
@@ -25,7 +24,7 @@ export function KeyList({ prefix, level, chosen, written, onChoose }: KeyListPro
   if (problem !== undefined) return <p class="list faint">The keys cannot be listed: {problem}</p>;
   if (keys === undefined) return <ul class="list" />;
   if (keys.length === 0) {
-    const none = prefix === '' ? 'There are no keys yet: write one.' : 'No key begins like this.';
+const none = prefix === '' ? 'There are no keys yet: write one.' : 'No keys have this prefix.';
     return <p class="list faint">{none}</p>;
   }
   const entry = chosen !== undefined && keys.includes(chosen) ? chosen : keys[0];
@@ -51,7 +50,7 @@ export function KeyList({ prefix, level, chosen, written, onChoose }: KeyListPro
               More…
             </button>
           ) : (
-            'Type more to see the others.'
+            'Type a longer prefix to narrow the list.'
           )}
         </li>
       )}
@@ -59,7 +58,7 @@ export function KeyList({ prefix, level, chosen, written, onChoose }: KeyListPro
   );
 }
 
-/** Arrow keys go through the list, so that Tab leads past it. */
+/** Moves focus with the arrow keys, so that the list needs only one tab stop. */
 function moveFocus(event: TargetedKeyboardEvent<HTMLUListElement>): void {
   const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
   if (step === undefined) return;

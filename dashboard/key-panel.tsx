@@ -28,14 +28,14 @@ interface KeyPanelProps {
 
 const verbs = { read: 'Read', write: 'Write', delete: 'Delete' } as const;
 
-/** Reads, writes or deletes one key at a chosen level, and shows what each replica said. */
+/** Reads, writes or deletes one key at a chosen level, and shows each replica's response. */
 export function KeyPanel({ state, onFound }: KeyPanelProps) {
   const [verb, setVerb] = useState<Verb>('read');
   const { outcome, isCalling, call } = useOutcome(onFound);
   const [level, setLevel] = useState<ConsistencyLevel>('QUORUM');
   const [prefix, setPrefix] = useState('');
   const keyInput = useRef<HTMLInputElement>(null);
-  useSlash(keyInput);
+  useSlashShortcut(keyInput);
   const base = useEditBase(outcome, verb === 'write');
   const typedKey = keyInput.current?.value;
   const shown = outcome?.request;
@@ -67,7 +67,7 @@ export function KeyPanel({ state, onFound }: KeyPanelProps) {
           ref={keyInput}
           name="key"
           aria-label="Key"
-          placeholder="key, or how it begins"
+          placeholder="key or prefix"
           onInput={({ currentTarget }) => {
             onFound(undefined);
             setPrefix(currentTarget.value);
@@ -110,9 +110,9 @@ export function KeyPanel({ state, onFound }: KeyPanelProps) {
         />
         <div class="answer" aria-live="polite" aria-relevant="additions">
           {outcome === undefined ? (
-            <p class="faint">Choose a key to see its value, and what each replica says about it.</p>
+<p class="faint">Choose a key to see its value and each replica's response.</p>
           ) : (
-            <Answer
+            <OutcomeView
               state={state}
               outcome={outcome}
               onReadAgain={() => void call({ ...outcome.request, verb: 'read' })}
@@ -132,7 +132,7 @@ interface VerbChoiceProps {
 function VerbChoice({ verb, setVerb }: VerbChoiceProps): JSX.Element {
   return (
     <fieldset class="verbs">
-      <legend>What to do with a key</legend>
+<legend>Operation</legend>
       {Object.entries(verbs).map(([name, label]) => (
         <label key={name}>
           <input
@@ -159,8 +159,8 @@ function useEditBase(outcome: Outcome | undefined, isEditing: boolean): EditBase
   return base.current;
 }
 
-/** `/` leads to the key from anywhere on the page. */
-function useSlash(keyInput: RefObject<HTMLInputElement | null>): void {
+/** Focuses the key input when the user presses `/` outside a form field. */
+function useSlashShortcut(keyInput: RefObject<HTMLInputElement | null>): void {
   useEffect(() => {
     const focus = (event: KeyboardEvent) => {
       const isTyping = (event.target as Element).matches(
@@ -175,13 +175,13 @@ function useSlash(keyInput: RefObject<HTMLInputElement | null>): void {
   }, []);
 }
 
-interface AnswerProps {
+interface OutcomeViewProps {
   readonly state: DashboardState;
   readonly outcome: Outcome;
   readonly onReadAgain: () => void;
 }
 
-function Answer({ state, outcome, onReadAgain }: AnswerProps) {
+function OutcomeView({ state, outcome, onReadAgain }: OutcomeViewProps) {
   const { request, result } = outcome;
   const ago = (time: string) => formatSpan(Date.now() - Date.parse(time));
   const tone = !isError(result) ? '' : result.mayHaveApplied ? 'warning' : 'bad';

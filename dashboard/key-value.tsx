@@ -4,7 +4,7 @@ import type { KeyAnswer } from './key-call.ts';
 const shownCharactersMax = 4_000;
 const shownBytesMax = 64;
 
-/** A value as its kind deserves: text, JSON, pictures, and the first bytes of all else. */
+/** Renders a value as text, JSON, an image, or a hex dump of its first bytes. */
 export function KeyValue({ answer }: { readonly answer: KeyAnswer }) {
   const { found, value, rawValue, jsonText } = answer;
   if (!found) return null;
@@ -13,21 +13,21 @@ export function KeyValue({ answer }: { readonly answer: KeyAnswer }) {
 }
 
 function Text({ text }: { readonly text: string }) {
-  if (text === '') return <p class="faint">an empty text</p>;
+if (text === '') return <p class="faint">empty string</p>;
   const isLong = text.length > shownCharactersMax;
   return (
     <>
       <pre>{text.slice(0, shownCharactersMax)}</pre>
-      {isLong && <p class="faint">the beginning of {formatBytes(new Blob([text]).size)}</p>}
+{isLong && <p class="faint">truncated from {formatBytes(new Blob([text]).size)}</p>}
     </>
   );
 }
 
-/** How pictures begin, in base64. */
-const pictures = { '/9j/': 'jpeg', iVBORw0KGgo: 'png', R0lGOD: 'gif', UklGR: 'webp' } as const;
+/** The magic bytes of image formats, in base64. */
+const imageSignatures = { '/9j/': 'jpeg', iVBORw0KGgo: 'png', R0lGOD: 'gif', UklGR: 'webp' } as const;
 
 function Bytes({ base64 }: { readonly base64: string }) {
-  const [, type] = Object.entries(pictures).find(([start]) => base64.startsWith(start)) ?? [];
+  const [, type] = Object.entries(imageSignatures).find(([start]) => base64.startsWith(start)) ?? [];
   const length = (base64.length * 3) / 4 - (/=*$/.exec(base64)?.[0].length ?? 0);
   const size = formatBytes(length);
   if (type !== undefined) {
@@ -38,7 +38,7 @@ function Bytes({ base64 }: { readonly base64: string }) {
   return (
     <>
       <pre>{hex}</pre>
-      <p class="faint">{length > shownBytesMax ? `the first of ${size}` : size}</p>
+<p class="faint">{length > shownBytesMax ? `truncated from ${size}` : size}</p>
     </>
   );
 }

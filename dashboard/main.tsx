@@ -1,4 +1,4 @@
-/** The page that every node serves: whether all is well, and what the cluster is doing. */
+/** Entry point of the dashboard, which every node serves. */
 import { render } from 'preact';
 import { Page } from './page.tsx';
 

@@ -1,6 +1,6 @@
 /**
- * The colour that a node has all over the page. Neighbours on the ring differ as much as possible,
- * however many there are; lightness and strength follow the colour scheme in the style sheet.
+ * A node's colour throughout the page. Consecutive nodes get distant hues at any cluster size. The
+ * style sheet sets lightness and chroma for the colour scheme.
  */
 export function nodeColour(index: number): string {
   const hue = hues[index] ?? (index * goldenAngle) % 360;

@@ -6,7 +6,7 @@ import { nodeColour } from './node-colour.ts';
 
 type NodeState = DashboardState['nodes'][number];
 
-/** All nodes, each with a link to the same page as that node sees it. */
+/** Lists all nodes, with links to their own dashboards. */
 export function NodeTable({ state }: { readonly state: DashboardState }) {
   // An unreachable node may hold the only record of which writes other replicas missed.
   const seesAll = state.nodes.every(({ liveness }) => liveness === 'up');
@@ -57,25 +57,25 @@ interface RowProps {
 function Row({ node, index, isSelf, seesAll, hasZones }: RowProps) {
   const address = formatHostPort(node);
   const { name, liveness, entries, roundTripMs, clockAheadMs, problem } = node;
-  const missed = formatDebt(node);
+  const missed = formatBacklog(node);
   const isUp = liveness === 'up';
   return (
     <tr class={liveness}>
       <th scope="row">
         <i class="swatch" style={{ '--colour': nodeColour(index) }} />
         {isSelf ? name : <a href={`//${address}/`}>{name}</a>}{' '}
-        {isSelf && <span class="tag">this node</span>} <Standing node={node} />
+        {isSelf && <span class="tag">this node</span>} <StatusTag node={node} />
       </th>
       <td class="address">{address}</td>
-      {hasZones && <Figure label="zone" value={node.zone ?? false} />}
-      <Figure label="version" value={node.version ?? false} />
-      <Figure label="keys" value={entries !== undefined && formatCount(entries)} />
+      {hasZones && <StatCell label="zone" value={node.zone ?? false} />}
+      <StatCell label="version" value={node.version ?? false} />
+      <StatCell label="keys" value={entries !== undefined && formatCount(entries)} />
       {isUp || isSelf ? (
         <>
-          <Figure label="round trip" value={roundTripMs !== undefined && formatMs(roundTripMs)} />
-          <Figure
+          <StatCell label="round trip" value={roundTripMs !== undefined && formatMs(roundTripMs)} />
+          <StatCell
             label="clock"
-            value={clockAheadMs !== undefined && formatAhead(clockAheadMs)}
+            value={clockAheadMs !== undefined && formatClockOffset(clockAheadMs)}
             isAlarming={Math.abs(clockAheadMs ?? 0) > clockApartMsMax}
           />
         </>
@@ -84,9 +84,9 @@ function Row({ node, index, isSelf, seesAll, hasZones }: RowProps) {
           {problem}
         </td>
       )}
-      <Figure label="disk" value={formatDisk(node)} />
-      <Figure label={node.downForMs === undefined ? 'uptime' : ''} value={formatUptime(node)} />
-      <Figure
+      <StatCell label="disk" value={formatDisk(node)} />
+      <StatCell label={node.downForMs === undefined ? 'uptime' : ''} value={formatUptime(node)} />
+      <StatCell
         label="missed"
         value={missed || (!seesAll && 'unknown')}
         isAlarming={missed !== false}
@@ -95,40 +95,40 @@ function Row({ node, index, isSelf, seesAll, hasZones }: RowProps) {
   );
 }
 
-interface FigureProps {
+interface StatCellProps {
   readonly label: string;
   readonly value: string | false;
   readonly isAlarming?: boolean;
 }
 
-/** A cell; on a phone it has its label with it, and is left out without a value. */
-function Figure({ label, value, isAlarming = false }: FigureProps) {
-  const look = value === false ? 'none' : isAlarming ? 'alarming' : '';
+/** A table cell. Narrow screens show its label inline and hide it if it has no value. */
+function StatCell({ label, value, isAlarming = false }: StatCellProps) {
+  const modifier = value === false ? 'none' : isAlarming ? 'alarming' : '';
   return (
-    <td class={`number ${look}`} data-label={label}>
+    <td class={`number ${modifier}`} data-label={label}>
       {value === false ? '–' : value}
     </td>
   );
 }
 
-/** What is not as it should be. */
-function Standing({ node }: { readonly node: NodeState }) {
+/** A tag for the node's most serious problem, if any. */
+function StatusTag({ node }: { readonly node: NodeState }) {
   const { liveness, servesReads, takesWrites } = node;
   if (liveness === 'down') return <span class="tag bad">down</span>;
-  if (liveness === 'unknown') return <span class="tag">not met yet</span>;
+if (liveness === 'unknown') return <span class="tag">no contact yet</span>;
   if (!takesWrites) return <span class="tag warning">disk full</span>;
   if (!servesReads) return <span class="tag healing">rebuilding</span>;
   if (node.health?.failing.length) return <span class="tag bad">requests fail</span>;
   return null;
 }
 
-function formatAhead(ms: number): string {
+function formatClockOffset(ms: number): string {
   if (Math.abs(ms) < 0.5) return '±0 ms';
   const sign = ms > 0 ? '+' : '−';
   return `${sign}${Math.abs(ms) < 10_000 ? `${Math.round(Math.abs(ms))} ms` : formatSpan(Math.abs(ms))}`;
 }
 
-function formatDebt({ missedWrites, mayLack }: NodeState): string | false {
+function formatBacklog({ missedWrites, mayLack }: NodeState): string | false {
   if (mayLack > missedWrites) return `up to ${formatCount(mayLack)}`;
   return missedWrites > 0 && formatCount(missedWrites);
 }

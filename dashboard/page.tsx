@@ -14,13 +14,14 @@ export interface FoundKey {
   readonly token: number;
 }
 
+/** The dashboard's layout: health summary, ring, charts, key browser and node table. */
 export function Page() {
-  const sight = useCluster();
+  const cluster = useCluster();
   const [found, setFound] = useState<FoundKey>();
-  const { state, activity, silentSinceMs } = sight;
+  const { state, activity, silentSinceMs } = cluster;
   if (state === undefined) {
     return (
-      <p class="waiting">{silentSinceMs === undefined ? '' : 'The node does not answer yet.'}</p>
+<p class="waiting">{silentSinceMs === undefined ? '' : 'Waiting for the node to respond.'}</p>
     );
   }
   return (
@@ -34,7 +35,7 @@ export function Page() {
           {state.user !== undefined && ` · signed in as ${state.user}`}
         </span>
       </header>
-      <Status sight={sight} state={state} />
+      <Status cluster={cluster} state={state} />
       {state.failures.map((line) => (
         <p key={line} class="notice bad">
           Failing: {line}
@@ -46,7 +47,7 @@ export function Page() {
       {state.zones?.isTolerant === false && (
         <p class="notice warning">Zones: {state.zones.message}</p>
       )}
-      {state.change && <Change {...state.change} />}
+      {state.change && <RingChange {...state.change} />}
       {state.warnings.map((sentence) => (
         <p key={sentence} class="notice warning">
           {sentence}
@@ -55,7 +56,7 @@ export function Page() {
       <main>
         <Ring state={state} found={found} />
         <ActivityChart
-          title="Calls"
+          title="Requests"
           unit="/s"
           points={activity}
           series={[
@@ -66,7 +67,7 @@ export function Page() {
           format={formatCount}
         />
         <ActivityChart
-          title="99 of 100 answered within"
+          title="p99 latency"
           points={activity}
           series={[
             ['reads', (point) => point.readMsP99],
@@ -81,15 +82,18 @@ export function Page() {
   );
 }
 
-/** The sentence at the top. If the node itself is silent, it is the page that has to say so. */
-function Status({ sight, state }: { readonly sight: Sight; readonly state: DashboardState }) {
-  const { silentSinceMs } = sight;
-  const isSilent = silentSinceMs !== undefined;
-  const headline = isSilent
+/**
+ * The health summary. The node computes it; the page substitutes its own if the node is
+ * unreachable.
+ */
+function Status({ cluster, state }: { readonly cluster: Sight; readonly state: DashboardState }) {
+  const { silentSinceMs } = cluster;
+  const isUnreachable = silentSinceMs !== undefined;
+  const headline = isUnreachable
     ? {
         tone: 'bad',
-        state: `${state.node} does not answer`,
-        effect: `below is how it was ${formatSpan(Date.now() - silentSinceMs)} ago`,
+        state: `${state.node} is not responding`,
+        effect: `last updated ${formatSpan(Date.now() - silentSinceMs)} ago`,
       }
     : state.headline;
   useEffect(() => {
@@ -106,9 +110,9 @@ function Status({ sight, state }: { readonly sight: Sight; readonly state: Dashb
         <span aria-live="polite">{headline.state}</span>{' '}
         <span class="effect">· {headline.effect}</span>
       </h1>
-      {isSilent && (
+      {isUnreachable && (
         <nav>
-          See it from{' '}
+Switch to{' '}
           {others.map((node) => (
             <a key={node.name} href={`//${formatHostPort(node)}/`}>
               {node.name}
@@ -120,8 +124,8 @@ function Status({ sight, state }: { readonly sight: Sight; readonly state: Dashb
   );
 }
 
-/** What an operator is changing about the ring, how far it is, and what is in the way. */
-function Change({ sentence, obstacle, done }: NonNullable<DashboardState['change']>) {
+/** The progress of a ring change, and anything that blocks it. */
+function RingChange({ sentence, obstacle, done }: NonNullable<DashboardState['change']>) {
   return (
     <div class={obstacle === undefined ? 'change' : 'change held-up'}>
       <span>{sentence}</span>
@@ -141,7 +145,7 @@ function Logo() {
 
 const iconColours = { good: '#30a46c', healing: '#3e8bf0', warning: '#e2a336', bad: '#e5484d' };
 
-/** A tab among thirty others still tells by its icon whether all is well. */
+/** Colours the favicon by cluster health. */
 function showIcon(tone: string): void {
   const colour = iconColours[tone as keyof typeof iconColours];
   const image = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 20 20"><circle cx="10" cy="10" r="7" fill="none" stroke="${colour}" stroke-width="4" pathLength="3" stroke-dasharray="0.86 0.14"/></svg>`;

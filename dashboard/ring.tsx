@@ -17,17 +17,16 @@ const ownerWidth = 22;
 const copyWidth = 9;
 const gap = 3;
 const letterWidth = 6.5;
-/** Half the width of the picture without names, and the most it may have with them. */
+/** Half the SVG's width without node labels, and its maximum with them. */
 const halfMin = outerRadius + 12;
 const halfMax = outerRadius + 60;
 
 /**
- * The ring, with a band for each copy: the owner outside, the others inside. A node that is down is
- * hollow in all of them, so that one sees how many copies each part still has. Pointer and arrow keys
- * tell who holds a part. While a part changes hands, the colour of the node
- * that copies it runs outside the ring.
+ * Draws the token ring with one band per replica, the owner outermost. Arcs of nodes that are down
+ * are hollow, which shows how many live replicas each range has. The pointer or the arrow keys
+ * select a range. A moving range has an outer arc in the colour of its new replica.
  *
- * The bands are circles with a dash: `pathLength` makes one token one unit of it.
+ * Each arc is a dashed circle whose `pathLength` makes one unit equal to one token.
  */
 export function Ring({ state, found }: RingProps) {
   const { tokenRanges: ranges, reach } = state;
@@ -40,7 +39,7 @@ export function Ring({ state, found }: RingProps) {
     event.preventDefault();
     setPointed(((pointed ?? -step) + step + ranges.length) % ranges.length);
   };
-  const names = ownerNames(state);
+  const names = ownerLabels(state);
   const width = Math.max(halfMin, ...names.map((name) => name.half));
   const hasNames = width <= halfMax;
   const half = hasNames ? width : halfMin;
@@ -50,7 +49,7 @@ export function Ring({ state, found }: RingProps) {
         class="dial"
         role="slider"
         tabIndex={0}
-        aria-label="Who holds which keys"
+        aria-label="Token ranges and their replicas"
         aria-valuemin={0}
         aria-valuemax={ranges.length - 1}
         aria-valuenow={pointed ?? 0}
@@ -67,7 +66,7 @@ export function Ring({ state, found }: RingProps) {
               {range.preferenceList.map((holder, copy) => (
                 <Arc key={holder} state={state} range={range} holder={holder} copy={copy} />
               ))}
-              {range.next.length > 0 && <Arrival state={state} range={range} />}
+              {range.next.length > 0 && <BootstrapArc state={state} range={range} />}
               {reach[index] !== 'all' && (
                 <circle {...dash(range, outerRadius + 7, 2)} class="lost" stroke-width="3" />
               )}
@@ -109,8 +108,8 @@ function Arc({ state, range, holder, copy }: ArcProps) {
   );
 }
 
-/** The node that copies a part, to hold it from then on. */
-function Arrival({ state, range }: Pick<ArcProps, 'state' | 'range'>) {
+/** Marks a moving range with the colour of the node that is bootstrapping it. */
+function BootstrapArc({ state, range }: Pick<ArcProps, 'state' | 'range'>) {
   const entering = range.next.find((node) => !range.preferenceList.includes(node));
   const index = state.nodes.findIndex(({ name }) => name === entering);
   return (
@@ -126,7 +125,7 @@ function middleOf(copy: number): number {
   return outerRadius - ownerWidth - gap - copyWidth / 2 - (copy - 1) * (copyWidth + gap);
 }
 
-/** A circle of which only a range of tokens is drawn, with half a gap at both ends. */
+/** Circle attributes that draw only one token range, with half a gap at each end. */
 function dash({ first, last }: Range, radius: number, gapWidth: number) {
   const isWhole = last - first + 1 === tokenCount;
   const gapTokens = isWhole ? 0 : (gapWidth / (2 * Math.PI * radius)) * tokenCount;
@@ -144,9 +143,9 @@ function pointAt(token: number, radius: number): { readonly x: number; readonly 
   return { x: radius * Math.sin(angle), y: -radius * Math.cos(angle) };
 }
 
-/** Where the names of the owners go, if each has one part of the ring, and how far they reach. */
-function ownerNames({ nodes, tokenRanges: ranges }: DashboardState) {
-  const parts = ownerParts(ranges);
+/** Positions the owners' labels. Returns none unless each owner's tokens are contiguous. */
+function ownerLabels({ nodes, tokenRanges: ranges }: DashboardState) {
+  const parts = mergeByOwner(ranges);
   if (new Set(parts.map(({ name }) => name)).size < parts.length) return [];
   return parts.map(({ name, first, last }) => {
     const { x, y } = pointAt((first + last + 1) / 2, outerRadius + 18);
@@ -158,8 +157,8 @@ function ownerNames({ nodes, tokenRanges: ranges }: DashboardState) {
   });
 }
 
-/** What each owner has side by side: other nodes hold the copies of some of it. */
-function ownerParts(ranges: readonly Range[]) {
+/** Merges adjacent ranges that have the same owner, even if their other replicas differ. */
+function mergeByOwner(ranges: readonly Range[]) {
   const parts: { readonly name: string; first: number; last: number }[] = [];
   for (const { first, last, preferenceList } of ranges) {
     const [name = ''] = preferenceList;
@@ -167,7 +166,7 @@ function ownerParts(ranges: readonly Range[]) {
     if (before?.name === name) before.last = last;
     else parts.push({ name, first, last });
   }
-  // The last token is beside the first one.
+  // The ring wraps around from the last token to the first.
   const [start, end] = [parts[0], parts.at(-1)];
   if (start !== undefined && end !== undefined && start !== end && start.name === end.name) {
     start.first = end.first - tokenCount;
@@ -176,7 +175,7 @@ function ownerParts(ranges: readonly Range[]) {
   return parts;
 }
 
-/** A looked-up key, as a line across all its copies. */
+/** Marks the selected key's token with a line across all replica bands. */
 function Mark({ token, copies }: { readonly token: number; readonly copies: number }) {
   const from = pointAt(token + 0.5, middleOf(copies - 1) - copyWidth / 2 - 5);
   const to = pointAt(token + 0.5, outerRadius + 6);
@@ -188,7 +187,7 @@ function Mark({ token, copies }: { readonly token: number; readonly copies: numb
   );
 }
 
-/** What stands inside the ring: how many nodes are up, or who holds what is pointed at. */
+/** The centre of the ring: the number of live nodes, or the replicas of the selected range. */
 function Hub({ state, range, found }: RingProps & { readonly range: Range | undefined }) {
   const { nodes } = state;
   const copies = copiesOf(state);
@@ -229,7 +228,7 @@ function Hub({ state, range, found }: RingProps & { readonly range: Range | unde
           );
         })}
       </ol>
-      {range.next.length > 0 && <span>on the way to {range.next.join(', ')}</span>}
+{range.next.length > 0 && <span>moving to {range.next.join(', ')}</span>}
     </div>
   );
 }
@@ -254,6 +253,6 @@ function describeRange({ nodes }: DashboardState, range: Range | undefined): str
     const isUp = nodes.find(({ name }) => name === holder)?.liveness === 'up';
     return isUp ? holder : `${holder}, which is down`;
   });
-  const next = range.next.length === 0 ? '' : `; on the way to ${range.next.join(', ')}`;
+const next = range.next.length === 0 ? '' : `; moving to ${range.next.join(', ')}`;
   return `Tokens ${formatCount(range.first)} to ${range.last}: ${holders.join('; ')}${next}`;
 }

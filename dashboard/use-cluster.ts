@@ -4,77 +4,77 @@ import type {
   DashboardState,
 } from '../src/server/api/http/routes/dashboard-state.ts';
 
-/**
- * Asks the node once a second how the cluster is, while somebody looks, and only for the seconds that
- * are new. Plain requests instead of a stream: a browser has six connections to a host, and with
- * streams the seventh tab would wait forever.
- */
+/** The result of polling the node that serves the page. */
 export interface Sight {
-  /** What the node said last; `undefined` before the first answer. */
+  /** The latest response; `undefined` before the first one. */
   readonly state: DashboardState | undefined;
   readonly activity: readonly ActivityPoint[];
-  /** Since when the node has not answered, in milliseconds since 1970; `undefined` while it does. */
+  /** When polls started failing, in Unix milliseconds; `undefined` if the last poll succeeded. */
   readonly silentSinceMs: number | undefined;
 }
 
-const everyMs = 1_000;
-const answerMsMax = 2_000;
+const pollIntervalMs = 1_000;
+const timeoutMs = 2_000;
 const pointsMax = 15 * 60;
 
+/**
+ * Polls the cluster state and new activity samples every second while the tab is visible. A stream
+ * would occupy one of the browser's six connections per host, and a seventh tab would never load.
+ */
 export function useCluster(): Sight {
-  const [sight, setSight] = useState<Sight>({
+  const [cluster, setCluster] = useState<Sight>({
     state: undefined,
     activity: [],
     silentSinceMs: undefined,
   });
   useEffect(() => {
     let timer: ReturnType<typeof setTimeout> | undefined;
-    let isAsking = false;
+    let isPolling = false;
     let latestMs = 0;
-    let wasSilent = false;
-    const ask = async () => {
-      if (isAsking || document.hidden) return;
-      isAsking = true;
+    let wasUnreachable = false;
+    const poll = async () => {
+      if (isPolling || document.hidden) return;
+      isPolling = true;
       clearTimeout(timer);
-      const askedAtMs = Date.now();
+      const polledAtMs = Date.now();
       try {
-        const state = await askNode(latestMs);
-        if (wasSilent) await reloadIfChanged();
-        wasSilent = false;
+        const state = await fetchState(latestMs);
+        if (wasUnreachable) await reloadIfChanged();
+        wasUnreachable = false;
         latestMs = state.activity.at(-1)?.timeMs ?? latestMs;
         const newFromMs = state.activity[0]?.timeMs ?? Number.POSITIVE_INFINITY;
-        // They come anew when the clock of the node was set back.
+        // Timestamps repeat if the node's clock steps back; the new samples replace the old ones.
         const isKept = ({ timeMs }: ActivityPoint) => timeMs < newFromMs;
-        setSight(({ activity }) => ({
+        setCluster(({ activity }) => ({
           state,
           activity: [...activity.filter(isKept), ...state.activity].slice(-pointsMax),
           silentSinceMs: undefined,
         }));
       } catch {
-        wasSilent = true;
-        setSight((last) => ({ ...last, silentSinceMs: last.silentSinceMs ?? askedAtMs }));
+        wasUnreachable = true;
+        setCluster((last) => ({ ...last, silentSinceMs: last.silentSinceMs ?? polledAtMs }));
       }
-      isAsking = false;
-      timer = setTimeout(ask, Math.max(0, askedAtMs + everyMs - Date.now()));
+      isPolling = false;
+      timer = setTimeout(poll, Math.max(0, polledAtMs + pollIntervalMs - Date.now()));
     };
-    document.addEventListener('visibilitychange', ask);
-    void ask();
+    document.addEventListener('visibilitychange', poll);
+    void poll();
     return () => {
-      document.removeEventListener('visibilitychange', ask);
+      document.removeEventListener('visibilitychange', poll);
       clearTimeout(timer);
     };
   }, []);
-  return sight;
+  return cluster;
 }
 
-async function askNode(afterMs: number): Promise<DashboardState> {
-  const signal = AbortSignal.timeout(answerMsMax);
+async function fetchState(afterMs: number): Promise<DashboardState> {
+  const signal = AbortSignal.timeout(timeoutMs);
   const response = await fetch(`./dashboard/state?after=${afterMs}`, { signal });
-  if (!response.ok) throw new Error(`the node answers ${response.status}`);
+  if (!response.ok) throw new Error(`the node responded with HTTP ${response.status}`);
   return (await response.json()) as DashboardState;
 }
 
-/** A node that was away may have come back as a newer one, with another page. */
+/** Reloads the page if the node serves a different script, as it does after an upgrade. */
 async function reloadIfChanged(): Promise<void> {
   const own = document.querySelector('script')?.getAttribute('src') ?? '';
   const response = await fetch('./', { headers: { accept: 'text/html' } });

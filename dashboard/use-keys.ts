@@ -2,72 +2,75 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import type { ConsistencyLevel } from '../src/model/consistency-level.ts';
 import { briefly, type KeyAnswer } from './key-call.ts';
 
-/** The keys that begin with what was typed, asked for anew every few seconds while somebody looks. */
+/** The latest result of listing a prefix. */
 export interface ListedKeys {
-  /** As on the command line: text, or `hex:` and digits. `undefined` before the first answer. */
+  /** Text or `hex:` keys, as on the command line. `undefined` before the first response. */
   readonly keys: readonly string[] | undefined;
   readonly hasMore: boolean;
-  /** Why the node could not list them. */
+  /** The error message, if listing failed. */
   readonly problem?: string | undefined;
 }
 
 /** A page of keys, or an error. */
-interface ListAnswer {
+interface ListResponse {
   readonly keys?: readonly string[];
   readonly next?: string;
   readonly message?: string;
 }
 
-const everyMs = 5_000;
-/** Whoever types asks once, not for each letter. */
-const typingMs = 150;
-/** Nobody can read a value that changes more often. */
-const changesMs = 200;
-/** How soon to look at a key again that the node could not watch. */
-const watchAgainMs = 3_000;
+const pollIntervalMs = 5_000;
+const debounceMs = 150;
+/** Throttles live updates to a readable rate. */
+const throttleMs = 200;
+const reconnectDelayMs = 3_000;
 
-interface WantedKeys {
+interface KeyQuery {
   readonly prefix: string;
   readonly level: ConsistencyLevel;
   readonly limit: number;
 }
 
-/** @param written what was written last: a new key is there at once. */
-export function useKeys({ prefix, level, limit }: WantedKeys, written: unknown): ListedKeys {
+/**
+ * Lists the keys with a prefix every few seconds while the tab is visible.
+ *
+ * @param written the outcome of the last write; a change reloads the list without waiting for the
+ * next poll.
+ */
+export function useKeys({ prefix, level, limit }: KeyQuery, written: unknown): ListedKeys {
   const [listed, setListed] = useState<ListedKeys>({ keys: undefined, hasMore: false });
   useEffect(() => {
-    const ending = new AbortController();
+    const controller = new AbortController();
     let timer: ReturnType<typeof setTimeout>;
-    const ask = async () => {
+    const poll = async () => {
       if (!document.hidden) await list();
-      // One after the other: a browser has six connections to a host, and the page needs the others.
-      if (!ending.signal.aborted) timer = setTimeout(ask, everyMs);
+      // Polls never overlap, because a browser allows only six connections per host.
+      if (!controller.signal.aborted) timer = setTimeout(poll, pollIntervalMs);
     };
     const list = async () => {
       const query = new URLSearchParams({ prefix, consistency: level, limit: String(limit) });
       try {
-        const response = await fetch(`./v1/keys?${query}`, { signal: ending.signal });
-        const { keys = [], next, message } = (await response.json()) as ListAnswer;
+        const response = await fetch(`./v1/keys?${query}`, { signal: controller.signal });
+        const { keys = [], next, message } = (await response.json()) as ListResponse;
         setListed({ keys, hasMore: next !== undefined, problem: message && briefly(message) });
       } catch {
-        // The page says it if the node is silent.
+        // The health summary already reports an unreachable node.
       }
     };
-    timer = setTimeout(ask, typingMs);
+    timer = setTimeout(poll, debounceMs);
     return () => {
-      ending.abort();
+      controller.abort();
       clearTimeout(timer);
     };
   }, [prefix, level, limit, written]);
   return listed;
 }
 
-/** A change in a `WatchResponse`, as the contract has it in JSON. */
+/** A change in a `WatchResponse`, in protobuf's JSON mapping. */
 type Change = Pick<KeyAnswer, 'version' | 'found'>;
 
 /**
- * Tells how a key is, and then each of its changes, while somebody looks: a hidden page gives its connection back, since a
- * browser has only six to a host.
+ * Watches a key and reports its current state, then its changes. A hidden tab closes the stream,
+ * because a browser allows only six connections per host.
  */
 export function useChanges(key: string | undefined, onChange: (change: Change) => void): void {
   const latest = useRef(onChange);
@@ -75,14 +78,14 @@ export function useChanges(key: string | undefined, onChange: (change: Change) =
   useEffect(() => {
     if (key === undefined) return;
     let changes: EventSource | undefined;
-    let telling: ReturnType<typeof setTimeout> | undefined;
-    let waiting: ReturnType<typeof setTimeout> | undefined;
+    let throttleTimer: ReturnType<typeof setTimeout> | undefined;
+    let reconnectTimer: ReturnType<typeof setTimeout> | undefined;
     let last: Change = {};
-    const tell = () => {
-      telling = undefined;
+    const notify = () => {
+      throttleTimer = undefined;
       latest.current(last);
     };
-    const look = () => {
+    const reconnect = () => {
       changes?.close();
       changes = undefined;
       if (document.hidden) return;
@@ -91,20 +94,20 @@ export function useChanges(key: string | undefined, onChange: (change: Change) =
         const { changes: [change] = [] } = JSON.parse(data) as { changes?: readonly Change[] };
         if (change === undefined) return;
         last = change;
-        telling ??= setTimeout(tell, changesMs);
+        throttleTimer ??= setTimeout(notify, throttleMs);
       };
-      // After an error, such as that of a node that starts, a browser does not connect again.
+      // EventSource does not reconnect after an HTTP error, such as one from a starting node.
       changes.onerror = () => {
-        if (changes?.readyState === EventSource.CLOSED) waiting = setTimeout(look, watchAgainMs);
+        if (changes?.readyState === EventSource.CLOSED) reconnectTimer = setTimeout(reconnect, reconnectDelayMs);
       };
     };
-    look();
-    document.addEventListener('visibilitychange', look);
+    reconnect();
+    document.addEventListener('visibilitychange', reconnect);
     return () => {
-      document.removeEventListener('visibilitychange', look);
+      document.removeEventListener('visibilitychange', reconnect);
       changes?.close();
-      clearTimeout(telling);
-      clearTimeout(waiting);
+      clearTimeout(throttleTimer);
+      clearTimeout(reconnectTimer);
     };
   }, [key]);
 }

@@ -10,7 +10,7 @@ import {
 import type { FoundKey } from './page.tsx';
 import { useChanges } from './use-keys.ts';
 
-/** The last call for a key. What was read stays current for as long as it is shown. */
+/** Holds the outcome of the latest key request. A watch keeps a displayed read up to date. */
 export function useOutcome(onFound: (found: FoundKey | undefined) => void) {
   const [outcome, setOutcome] = useState<Outcome>();
   const [isCalling, setCalling] = useState(false);
@@ -19,7 +19,7 @@ export function useOutcome(onFound: (found: FoundKey | undefined) => void) {
     latest.current = request;
     setCalling(true);
     const next = await callKey(request);
-    // Another key may have been chosen meanwhile. What became of a write is told all the same.
+    // Discard a superseded read, but always report the outcome of a write.
     if (latest.current !== request && request.verb === 'read') return;
     setCalling(false);
     setOutcome(next);
@@ -37,7 +37,7 @@ export function useOutcome(onFound: (found: FoundKey | undefined) => void) {
   return { outcome, isCalling, call };
 }
 
-/** What tells one state of a key from another: an expired value keeps its version. */
+/** Identifies a key's state. It includes `found` because an expired value keeps its version. */
 export function stateOf(result: Pick<KeyAnswer, 'version' | 'found'> | KeyError): string {
   return 'message' in result ? '' : `${result.version} ${result.found ?? false}`;
 }

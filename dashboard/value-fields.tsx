@@ -42,7 +42,7 @@ export function ValueFields({ initial, base, level }: ValueFieldsProps): JSX.Ele
       </select>
       <select
         name="ttl"
-        aria-label="Life"
+        aria-label="Time to live"
         value={chosenTtl === keepTtl && !canKeepTtl ? '' : chosenTtl}
         onChange={({ currentTarget }) => setTtl(currentTarget.value)}
       >
