@@ -17,8 +17,7 @@ import {
 import { KeyList } from './key-list.tsx';
 import { KeyValue } from './key-value.tsx';
 import { nodeColour } from './node-colour.ts';
-import type { FoundKey } from './page.tsx';
-import { stateOf, useOutcome } from './use-outcome.ts';
+import { type FoundKey, stateOf, useOutcome } from './use-outcome.ts';
 import { ValueFields } from './value-fields.tsx';
 
 interface KeyPanelProps {

@@ -7,12 +7,7 @@ import { KeyPanel } from './key-panel.tsx';
 import { NodeTable } from './node-table.tsx';
 import { Ring } from './ring.tsx';
 import { type Sight, useCluster } from './use-cluster.ts';
-
-/** A key that was looked up: its mark on the ring. */
-export interface FoundKey {
-  readonly name: string;
-  readonly token: number;
-}
+import type { FoundKey } from './use-outcome.ts';
 
 /** The dashboard's layout: health summary, ring, charts, key browser and node table. */
 export function Page() {

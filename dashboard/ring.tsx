@@ -2,7 +2,7 @@ import { useState } from 'preact/hooks';
 import type { DashboardState } from '../src/server/api/http/routes/dashboard-state.ts';
 import { formatCount } from './format.ts';
 import { nodeColour } from './node-colour.ts';
-import type { FoundKey } from './page.tsx';
+import type { FoundKey } from './use-outcome.ts';
 
 interface RingProps {
   readonly state: DashboardState;

@@ -7,8 +7,13 @@ import {
   type KeyRequest,
   type Outcome,
 } from './key-call.ts';
-import type { FoundKey } from './page.tsx';
 import { useChanges } from './use-keys.ts';
+
+/** The selected key, which the ring marks at its token. */
+export interface FoundKey {
+  readonly name: string;
+  readonly token: number;
+}
 
 /** Holds the outcome of the latest key request. A watch keeps a displayed read up to date. */
 export function useOutcome(onFound: (found: FoundKey | undefined) => void) {

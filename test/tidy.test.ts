@@ -382,7 +382,7 @@ const rules: readonly Rule[] = [
   {
     name: 'imports have no cycles',
     check: cycles,
-    files: [...src, ...bench],
+    files: [...src, ...bench, ...dashboard],
     planted: [{ path: 'model/bad.ts', text: "import { a } from './bad.ts';" }],
   },
   {
