@@ -33,12 +33,16 @@ export function ActivityChart({ title, unit = '', points: seconds, series, forma
     const container = box.current;
     if (container === null) return;
     const chart = new uPlot(
-      optionsOf(container, { series, format }, ({ cursor: { idx } }) => setCursor(idx ?? undefined)),
+      optionsOf(container, { series, format }, ({ cursor: { idx } }) =>
+        setCursor(idx ?? undefined),
+      ),
       [[], ...series.map(() => [])],
       container,
     );
     plot.current = chart;
-    const resized = new ResizeObserver(() => chart.setSize({ width: container.clientWidth, height }));
+    const resized = new ResizeObserver(() =>
+      chart.setSize({ width: container.clientWidth, height }),
+    );
     resized.observe(container);
     // uPlot reads the colours only when it draws.
     const scheme = matchMedia('(prefers-color-scheme: dark)');
@@ -75,7 +79,7 @@ export function ActivityChart({ title, unit = '', points: seconds, series, forma
         })}
       </dl>
       <div ref={box} class="plot">
-{isIdle && <p>No recent requests</p>}
+        {isIdle && <p>No recent requests</p>}
       </div>
     </section>
   );

@@ -206,7 +206,7 @@ export function outcomeSentence(
 ): string {
   const done = verb === 'delete' ? 'deleted' : 'written';
   if (isError(result)) {
-if (verb === 'read') return 'Read failed';
+    if (verb === 'read') return 'Read failed';
     return result.mayHaveApplied ? `It may have been ${done}: read it again` : `Not ${done}`;
   }
   if (result.explanation?.superseded) {
@@ -224,7 +224,7 @@ function describeRead(
   if (expireTime !== undefined) return `Expired ${ago(expireTime)} ago`;
   if (version === '') return 'Never written';
   // After tombstone GC, the version is the token's GC threshold rather than a deletion time.
-if (version.endsWith('!') || writeTime === undefined) return 'Not found';
+  if (version.endsWith('!') || writeTime === undefined) return 'Not found';
   return `Deleted ${ago(writeTime)} ago`;
 }
 
@@ -233,12 +233,12 @@ export function replicaSentence(
   { state, hinted, version = '' }: ReplicaReport,
   { request, result }: Outcome,
 ): string {
-if (hinted) return state === 'STATE_DOWN' ? 'down, hinted' : 'hinted';
+  if (hinted) return state === 'STATE_DOWN' ? 'down, hinted' : 'hinted';
   // The coordinator sends a write to every replica, even if it does not wait for all of them.
-if (state === 'STATE_PENDING' && request.verb !== 'read') return 'in flight';
+  if (state === 'STATE_PENDING' && request.verb !== 'read') return 'in flight';
   if (state !== 'STATE_ANSWERED') return stateLabels[state] ?? 'unknown';
-if (request.verb !== 'read') return 'acknowledged';
-if (version === '') return 'has no record';
+  if (request.verb !== 'read') return 'acknowledged';
+  if (version === '') return 'has no record';
   const newest = isError(result) ? '' : result.version;
   return version === newest ? 'has this version' : 'has an older version';
 }

@@ -24,7 +24,7 @@ export function KeyList({ prefix, level, chosen, written, onChoose }: KeyListPro
   if (problem !== undefined) return <p class="list faint">The keys cannot be listed: {problem}</p>;
   if (keys === undefined) return <ul class="list" />;
   if (keys.length === 0) {
-const none = prefix === '' ? 'There are no keys yet: write one.' : 'No keys have this prefix.';
+    const none = prefix === '' ? 'There are no keys yet: write one.' : 'No keys have this prefix.';
     return <p class="list faint">{none}</p>;
   }
   const entry = chosen !== undefined && keys.includes(chosen) ? chosen : keys[0];

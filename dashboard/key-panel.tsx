@@ -109,7 +109,7 @@ export function KeyPanel({ state, onFound }: KeyPanelProps) {
         />
         <div class="answer" aria-live="polite" aria-relevant="additions">
           {outcome === undefined ? (
-<p class="faint">Choose a key to see its value and each replica's response.</p>
+            <p class="faint">Choose a key to see its value and each replica's response.</p>
           ) : (
             <OutcomeView
               state={state}
@@ -131,7 +131,7 @@ interface VerbChoiceProps {
 function VerbChoice({ verb, setVerb }: VerbChoiceProps): JSX.Element {
   return (
     <fieldset class="verbs">
-<legend>Operation</legend>
+      <legend>Operation</legend>
       {Object.entries(verbs).map(([name, label]) => (
         <label key={name}>
           <input

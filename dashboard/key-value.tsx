@@ -13,21 +13,27 @@ export function KeyValue({ answer }: { readonly answer: KeyAnswer }) {
 }
 
 function Text({ text }: { readonly text: string }) {
-if (text === '') return <p class="faint">empty string</p>;
+  if (text === '') return <p class="faint">empty string</p>;
   const isLong = text.length > shownCharactersMax;
   return (
     <>
       <pre>{text.slice(0, shownCharactersMax)}</pre>
-{isLong && <p class="faint">truncated from {formatBytes(new Blob([text]).size)}</p>}
+      {isLong && <p class="faint">truncated from {formatBytes(new Blob([text]).size)}</p>}
     </>
   );
 }
 
 /** The magic bytes of image formats, in base64. */
-const imageSignatures = { '/9j/': 'jpeg', iVBORw0KGgo: 'png', R0lGOD: 'gif', UklGR: 'webp' } as const;
+const imageSignatures = {
+  '/9j/': 'jpeg',
+  iVBORw0KGgo: 'png',
+  R0lGOD: 'gif',
+  UklGR: 'webp',
+} as const;
 
 function Bytes({ base64 }: { readonly base64: string }) {
-  const [, type] = Object.entries(imageSignatures).find(([start]) => base64.startsWith(start)) ?? [];
+  const [, type] =
+    Object.entries(imageSignatures).find(([start]) => base64.startsWith(start)) ?? [];
   const length = (base64.length * 3) / 4 - (/=*$/.exec(base64)?.[0].length ?? 0);
   const size = formatBytes(length);
   if (type !== undefined) {
@@ -38,7 +44,7 @@ function Bytes({ base64 }: { readonly base64: string }) {
   return (
     <>
       <pre>{hex}</pre>
-<p class="faint">{length > shownBytesMax ? `truncated from ${size}` : size}</p>
+      <p class="faint">{length > shownBytesMax ? `truncated from ${size}` : size}</p>
     </>
   );
 }

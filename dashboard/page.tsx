@@ -16,7 +16,7 @@ export function Page() {
   const { state, activity, silentSinceMs } = cluster;
   if (state === undefined) {
     return (
-<p class="waiting">{silentSinceMs === undefined ? '' : 'Waiting for the node to respond.'}</p>
+      <p class="waiting">{silentSinceMs === undefined ? '' : 'Waiting for the node to respond.'}</p>
     );
   }
   return (
@@ -107,7 +107,7 @@ function Status({ cluster, state }: { readonly cluster: Sight; readonly state: D
       </h1>
       {isUnreachable && (
         <nav>
-Switch to{' '}
+          Switch to{' '}
           {others.map((node) => (
             <a key={node.name} href={`//${formatHostPort(node)}/`}>
               {node.name}

@@ -228,7 +228,7 @@ function Hub({ state, range, found }: RingProps & { readonly range: Range | unde
           );
         })}
       </ol>
-{range.next.length > 0 && <span>moving to {range.next.join(', ')}</span>}
+      {range.next.length > 0 && <span>moving to {range.next.join(', ')}</span>}
     </div>
   );
 }
@@ -253,6 +253,6 @@ function describeRange({ nodes }: DashboardState, range: Range | undefined): str
     const isUp = nodes.find(({ name }) => name === holder)?.liveness === 'up';
     return isUp ? holder : `${holder}, which is down`;
   });
-const next = range.next.length === 0 ? '' : `; moving to ${range.next.join(', ')}`;
+  const next = range.next.length === 0 ? '' : `; moving to ${range.next.join(', ')}`;
   return `Tokens ${formatCount(range.first)} to ${range.last}: ${holders.join('; ')}${next}`;
 }

@@ -98,7 +98,8 @@ export function useChanges(key: string | undefined, onChange: (change: Change) =
       };
       // EventSource does not reconnect after an HTTP error, such as one from a starting node.
       changes.onerror = () => {
-        if (changes?.readyState === EventSource.CLOSED) reconnectTimer = setTimeout(reconnect, reconnectDelayMs);
+        if (changes?.readyState === EventSource.CLOSED)
+          reconnectTimer = setTimeout(reconnect, reconnectDelayMs);
       };
     };
     reconnect();

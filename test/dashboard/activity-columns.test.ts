@@ -5,7 +5,7 @@ import { dotsOf, parted } from '../../dashboard/activity-columns.ts';
 const nothing = (seconds: number) => Array<undefined>(seconds).fill(undefined);
 
 describe('a line in the charts', () => {
-  it('joins calls within a minute, and not those before and after a longer rest', () => {
+  it('bridges idle periods of up to a minute and breaks at longer ones', () => {
     const short = [4, ...nothing(59), 5];
     assert.deepEqual(parted(short), short);
     const long = parted([4, ...nothing(300), 5]);

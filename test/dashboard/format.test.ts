@@ -7,7 +7,7 @@ const minute = 60 * second;
 const hour = 60 * minute;
 
 const cases: readonly (readonly [string, string])[] = [
-  // One failed call in five seconds is not none.
+  // One failure in five seconds must not round to zero.
   [formatCount(0.2), '0.2'],
   [formatCount(2.5), '2.5'],
   [formatCount(5), '5'],
@@ -29,6 +29,6 @@ const cases: readonly (readonly [string, string])[] = [
 
 describe('numbers on the dashboard', () => {
   for (const [text, expected] of cases) {
-    it(`has ${expected}`, () => assert.equal(text, expected));
+    it(`include ${expected}`, () => assert.equal(text, expected));
   }
 });

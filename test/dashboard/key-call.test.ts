@@ -26,28 +26,28 @@ const outcomes: readonly (readonly [Verb, KeyAnswer | KeyError, string])[] = [
   ['read', { found: false, version: '2', writeTime: 'noon' }, 'Deleted [noon] ago'],
   ['read', { version: '2', writeTime: 'noon', expireTime: 'one' }, 'Expired [one] ago'],
   ['read', { version: '' }, 'Never written'],
-  ['read', { version: '2-!', writeTime: 'noon' }, 'Not there'],
-  ['read', { message, mayHaveApplied: false }, 'Not read'],
+  ['read', { version: '2-!', writeTime: 'noon' }, 'Not found'],
+  ['read', { message, mayHaveApplied: false }, 'Read failed'],
   ['write', { version: '2' }, 'Written'],
   ['delete', { version: '2' }, 'Deleted'],
   [
     'write',
     { version: '2', explanation: { superseded: true } },
-    'Something newer was written at the same moment, and stays',
+    'Superseded by a newer concurrent write',
   ],
   ['write', { message, mayHaveApplied: true }, 'It may have been written: read it again'],
   ['delete', { message, mayHaveApplied: true }, 'It may have been deleted: read it again'],
   ['write', { message, mayHaveApplied: false }, 'Not written'],
 ];
 
-describe('what became of a call from the dashboard', () => {
+describe('the outcome of a dashboard request', () => {
   for (const [verb, result, sentence] of outcomes) {
     it(`of a ${verb}: "${sentence}"`, () => {
       assert.equal(outcomeSentence(outcomeOf(verb, result), ago), sentence);
     });
   }
 
-  it('tells apart what the replicas said', () => {
+  it('labels each kind of replica response', () => {
     const read = outcomeOf('read', { found: true, version: '2' });
     const write = outcomeOf('write', { version: '2' });
     const answered = { node: 'replica0', state: 'STATE_ANSWERED' };
@@ -64,16 +64,16 @@ describe('what became of a call from the dashboard', () => {
     assert.deepEqual(said, [
       'has this version',
       'has an older version',
-      'has nothing',
-      'not asked',
-      'has it',
-      'down, gets it later',
-      'about to have it',
+      'has no record',
+      'not contacted',
+      'acknowledged',
+      'down, hinted',
+      'in flight',
       'not needed',
     ]);
   });
 
-  it('is told in words if it failed, not in the spelling of logs', () => {
+  it('presents error details as readable text', () => {
     const error = 'Not enough replicas are reachable';
     const logged = `${error} (required=2, alive=1, replicas=replica0=up replica1=down)`;
     assert.equal(briefly(logged), error);
@@ -81,7 +81,7 @@ describe('what became of a call from the dashboard', () => {
     assert.equal(inFull('ada may not write (yet)'), 'ada may not write (yet)');
   });
 
-  it('gives back what was read for a change, in the kind that it has', () => {
+  it('provides the value and kind of a read to the editor', () => {
     const text = outcomeOf('read', { found: true, value: 'hello', version: '1' });
     assert.deepEqual(draftOf(text, 'k'), { value: 'hello', kind: 'text' });
     const json = outcomeOf('read', { found: true, jsonText: '[\n  1\n]', version: '1' });
@@ -91,7 +91,7 @@ describe('what became of a call from the dashboard', () => {
     }
   });
 
-  it('is known before anything is sent if the text should be JSON and is not', async () => {
+  it('reports invalid JSON before sending a request', async () => {
     const { request } = outcomeOf('write', {});
     const { result } = await callKey({ ...request, kind: 'json', value: '{total: 1}' });
     assert.match((result as KeyError).message, /^This is not JSON: /);
@@ -126,7 +126,7 @@ describe('JSON on the dashboard', () => {
     });
   }
 
-  it('is laid out for people where that changes nothing', async () => {
+  it('is pretty-printed if that is lossless', async () => {
     await call('write', 'cart', '{"customer":"ada \\" lovelace", "total":41.5}');
     const { value } = draftOf(await call('read', 'cart'), 'cart');
     assert.equal(value, '{\n  "customer": "ada \\" lovelace",\n  "total": 41.5\n}');
