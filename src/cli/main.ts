@@ -1,6 +1,6 @@
 /**
- * The `quorate` command: when imported, it reads `process.argv`, runs the command and sets the
- * exit code. If the reader closes the pipe early, as `head` does, it ends quietly.
+ * Entry point of the `quorate` command. Importing it runs `process.argv` and sets the exit code.
+ * The process exits quietly if stdout is closed early, as by `head`.
  */
 
 import { QuorateError } from '../base/quorate-error.ts';
@@ -31,10 +31,10 @@ import { say } from './framework/terminal.ts';
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   if (error.code === 'EPIPE') process.exit();
   say(`quorate: cannot write the output: ${error.message}`);
-  // It may be the answer to a write.
+  // The lost output may have acknowledged a write.
   process.exit(exitCodes.uncertain);
 });
-// Nodes and launchers carry on without their log, for example when its disk is full.
+// Nodes and launchers keep running if logging fails, for example on a full disk.
 process.stderr.on('error', () => undefined);
 
 try {

@@ -27,7 +27,7 @@ describe('the log', () => {
     assert.match(lines[0] ?? '', /\n$/);
   });
 
-  it('leaves out what is below its level', () => {
+  it('omits events below its level', () => {
     const lines: string[] = [];
     const logger = new PinoLogger(logTo(lines, false), { node: 'a', level: 'error' });
     logger.debug('1');
@@ -48,7 +48,7 @@ describe('the log', () => {
     assert.match(plain, /^\d\d:\d\d:\d\d\.\d{3} info {2}ready address=x:1 n=2\n$/);
   });
 
-  it('knows what nobody has to act on', () => {
+  it('identifies routine events', () => {
     const lines: string[] = [];
     const logger = new PinoLogger(logTo(lines, false), { node: 'a', level: 'debug' });
     logger.debug('1');
@@ -59,7 +59,7 @@ describe('the log', () => {
     assert.equal(isRoutine('Segmentation fault'), false);
   });
 
-  it('does not take other lines for its own', () => {
+  it('does not parse other output as log lines', () => {
     for (const line of ['', 'Error: no', '{"a": 1}', '{', '{"time": 1}']) {
       assert.equal(formatLogLine(line, false), undefined);
     }

@@ -9,7 +9,7 @@ import { shorten, visible, visibleLines } from '../../src/cli/framework/terminal
 import { nearest } from '../../src/server/config/suggestion.ts';
 
 describe('exit codes', () => {
-  it('tell what a script does next', () => {
+  it('tell a script whether to retry', () => {
     const codeOf = (...args: ConstructorParameters<typeof QuorateError>) =>
       exitCodeOf(new QuorateError(...args));
     assert.equal(codeOf('CONFIGURATION'), 2);
@@ -30,7 +30,7 @@ describe('dirty tokens', () => {
 });
 
 describe('an error on stderr', () => {
-  it('names the reason, its numbers and the next step', () => {
+  it('includes the code, the details and the next step', () => {
     const error = new QuorateError('WRITE_TIMEOUT', { received: 1, mayHaveApplied: true }, 'late');
     assert.deepEqual(describeError(error), [
       'quorate: WRITE_TIMEOUT: late (received=1)',
@@ -45,7 +45,7 @@ describe('an error on stderr', () => {
 });
 
 describe('a suggestion', () => {
-  it('is the word with the fewest other letters', () => {
+  it('is the word with the smallest edit distance', () => {
     assert.equal(nearest('servr', ['server', 'timeout']), 'server');
     assert.equal(nearest('tiemout', ['server', 'timeout']), 'timeout');
   });
@@ -61,18 +61,18 @@ describe('text on a terminal', () => {
     assert.equal(visible('a\n\t\u001b[31m\u007f\u009bé'), 'a\\n\\t\\x1b[31m\\x7f\\x9bé');
   });
 
-  it('keeps its lines where it stands alone', () => {
+  it('keeps its line breaks outside a table', () => {
     assert.equal(visibleLines('a\n\tb\r\u001bé'), 'a\n\tb\\x0d\\x1bé');
   });
 
-  it('is cut between characters if it is long', () => {
+  it('is truncated at a character boundary', () => {
     assert.equal(shorten('🎉'.repeat(60)), '🎉'.repeat(60));
     assert.equal(shorten('🎉'.repeat(61)), `${'🎉'.repeat(60)}… (61 characters)`);
   });
 });
 
 describe('a table', () => {
-  it('has columns with spaces between them and no lines', () => {
+  it('has aligned columns without borders', () => {
     assert.equal(
       formatTable(
         ['node', 'state'],
@@ -92,7 +92,7 @@ describe('a table', () => {
 });
 
 describe('the banner', () => {
-  it('names every node and says what is not there', () => {
+  it('lists every node and states which features are off', () => {
     const replicas = [
       { name: 'a', host: '127.0.0.1', port: 1 },
       { name: 'b', host: '::1', port: 2 },

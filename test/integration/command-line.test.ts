@@ -284,7 +284,7 @@ describe('the commands of a client', () => {
   it('explain their flags with each default, and without notes on types', async () => {
     const { code, stdout } = await runCli(['help', 'entries']);
     assert.equal(code, 0);
-    assert.match(stdout, /^ +--timeout +how long to wait, 30s at most \[default: 30s\]$/m);
+    assert.match(stdout, /^ +--timeout +request timeout, 30s at most \[default: 30s\]$/m);
     assert.doesNotMatch(stdout, /\[string\]|\[boolean\]/);
   });
 
@@ -415,7 +415,7 @@ describe('the commands of a client', () => {
       const [away = 0] = await freePorts(1);
       const none = await runCli(['put', 'k', 'v', '-s', `127.0.0.1:${away},localhost:${away}`]);
       assert.equal(none.code, 3);
-      assert.match(none.stderr, /no node answers \(127\S+, localhost\S+: .*refused\)/);
+      assert.match(none.stderr, /no node responds \(127\S+, localhost\S+: .*refused\)/);
     } finally {
       await cluster.restart('replica0');
       await cluster.untilMet();

@@ -100,7 +100,7 @@ describe('the console in a pipe', () => {
     await console.until('the put is done', () => console.stdout.includes('stored at'));
     await cluster.kill(name);
     console.type('get 130');
-    await console.until('it says so', () => console.stderr.includes('does not answer'));
+    await console.until('it says so', () => console.stderr.includes('is not responding'));
     await cluster.restart(name);
     await cluster.untilMet();
     const answered = () => console.stdout.includes('\nbefore\n');

@@ -121,7 +121,7 @@ describe('the dashboard', { skip: skipWithoutBrowser }, () => {
       else await route.fulfill({ json: invent({ seconds: 3 }, Date.now()) });
     });
     await page.goto(door.address);
-    await page.getByRole('heading', { name: 'replica0 does not answer' }).waitFor();
+    await page.getByRole('heading', { name: 'replica0 is not responding' }).waitFor();
     const loaded = page.waitForEvent('load');
     await page.route(`${door.address}/`, async (route) => {
       const isPage = route.request().isNavigationRequest();
@@ -201,7 +201,7 @@ describe('the dashboard', { skip: skipWithoutBrowser }, () => {
 
     it('says within 3 s of the death of a node what still works, and what waits for it', async () => {
       launcher.type('kill replica2');
-      await launcher.until('the death', () => launcher.stderr.includes('replica2 has ended'));
+      await launcher.until('the death', () => launcher.stderr.includes('replica2 has exited'));
       await says('replica2 is down · reads and writes at QUORUM go on', 3_000);
       assert.equal(await hollow(), 3);
       for (let key = 0; key < 300; key++) {
@@ -222,7 +222,7 @@ describe('the dashboard', { skip: skipWithoutBrowser }, () => {
 
     it('says so when its own node dies, keeps what it knew, and comes back by itself', async () => {
       launcher.type('kill replica0');
-      await page.getByRole('heading', { name: 'replica0 does not answer' }).waitFor();
+      await page.getByRole('heading', { name: 'replica0 is not responding' }).waitFor();
       assert.equal(await page.getByRole('row').count(), 5);
       const other = await page.getByRole('link', { name: 'replica1' }).first().getAttribute('href');
       assert.match(other ?? '', /^\/\/127\.0\.0\.1:\d+\/$/);

@@ -128,7 +128,7 @@ describe('export and import', () => {
     assert.equal(same.code, 0, same.stderr);
     assert.match(
       same.stderr,
-      /perhaps a deletion, which stays; --as-new brings back deleted values/,
+      /a newer value or tombstone, which was kept; --as-new brings back deleted values/,
     );
     assert.equal((await client.get('zfill2')).value, undefined);
     const anew = async (...flags: readonly string[]) => {

@@ -74,7 +74,7 @@ describe('the local cluster', () => {
     for (const port of ports) assert.match(launcher.stdout, new RegExp(`127\\.0\\.0\\.1:${port}`));
     assert.match(launcher.stdout, /mode READ-REPAIR/);
     assert.match(launcher.stdout, /grpcurl -plaintext/);
-    assert.match(launcher.stdout, /Security: none; whoever reaches/);
+    assert.match(launcher.stdout, /Security: none; anyone who can reach/);
     assert.equal(pidsOf(launcher).size, 4);
     const put = await runCli(['put', '7', 'x', '-c', 'ALL', '-s', `127.0.0.1:${ports[0]}`]);
     assert.equal(put.code, 0, put.stderr);
@@ -150,7 +150,7 @@ describe('the local cluster', () => {
     const first = pidOf(launcher, 'replica2');
     process.kill(first, 'SIGKILL');
     await launcher.until('it says so', () =>
-      /replica2 has ended \(signal SIGKILL\); type "restart replica2"/.test(launcher.stderr),
+      /replica2 has exited \(signal SIGKILL\); type "restart replica2"/.test(launcher.stderr),
     );
     const put = await runCli(['put', '7', 'x', '-s', `127.0.0.1:${ports[0]}`]);
     assert.equal(put.code, 0, put.stderr);
@@ -171,7 +171,7 @@ describe('the local cluster', () => {
       /replica1 {2}\S+ {2}ready {2}pid/.test(launcher.stderr),
     );
     launcher.type('kill replica1');
-    await launcher.until('it ended', () => launcher.stderr.includes('replica1 has ended'));
+    await launcher.until('it ended', () => launcher.stderr.includes('replica1 has exited'));
     launcher.type('restart replica1');
     await launcher.until('it is back', () => launcher.stderr.includes('replica1 is ready again'));
     launcher.type('kill nobody');

@@ -20,47 +20,48 @@ import { fullBenchmarkFlags, runFullBenchmark, selectsFullBenchmark } from './fu
 const inFlightDefault = [1, 32, 512];
 const inFlightMax = 16_384;
 const actions = ['get', 'put'] as const;
-/** The first calls run slow, freshly loaded code, so they are not measured. */
+/** The first requests run before JIT compilation, so they are not measured. */
 const warmUpInFlight = 64;
 const warmUpMs = 1_000;
 
-/** All values are bounded, so that every benchmark ends by itself. */
+/** All values are bounded, so that every benchmark terminates. */
 const benchFlags = {
   ...askFlags,
   // The full benchmark has other defaults for --consistency and --seconds.
   consistency: { ...consistencyFlag, ...optional(consistencyFlag.describe, parseLevel) },
   inFlight: optional(
-    `how many calls are in flight at once, one number or several [default: ${inFlightDefault}]`,
+    `concurrent requests, as number[,number] [default: ${inFlightDefault}]`,
     (given) => given.split(',').map((part) => readWhole(part, '--in-flight', 1, inFlightMax)),
   ),
-  seconds: optional('how long to measure each line of the result [default: 3]', (given) =>
+  seconds: optional('duration of each measurement [default: 3]', (given) =>
     readNumber(given, '--seconds', 0.1, 600),
   ),
-  keys: preset('1000', 'how many keys to use, spread over the ring', (given) =>
+  keys: preset('1000', 'number of keys, spread over the ring', (given) =>
     readWhole(given, '--keys', 1, 10_000_000),
   ),
-  valueBytes: preset('100', 'the length of the values', (given) =>
+  valueBytes: preset('100', 'size of each value', (given) =>
     readWhole(given, '--value-bytes', 0, 1024 * 1024),
   ),
   ...fullBenchmarkFlags,
 };
 
 /**
- * `quorate bench`: how fast a running cluster answers gets and puts, with the client that programs
- * use. `-o json`: `{seconds, consistency, keys, valueBytes, results}`, each result with
- * `operation`, `inFlight`, `answers`, `callsPerSecond`, `p50Ms`, `p99Ms`, `p999Ms`, `errors` by
- * their codes and `wrong`.
+ * `quorate bench`: measures a running cluster through `QuorateClient`.
+ *
+ * `-o json`: `{seconds, consistency, keys, valueBytes, results}`. Each result has `operation`,
+ * `inFlight`, `answers` (correct responses), `wrong`, `callsPerSecond`, `p50Ms`, `p99Ms`, `p999Ms`
+ * and `errors` by code.
  */
 export const benchCommand = defineCommand({
   names: ['bench'],
-  describe: 'Measure how fast a cluster answers gets and puts',
+  describe: 'Measure the throughput and latency of gets and puts',
   flags: benchFlags,
   examples: [
     ['$0 bench -s 127.0.0.1:9090', 'gets and puts at QUORUM'],
     ['$0 bench -c ONE --in-flight 16,64', 'at ONE, with increasing load'],
   ],
   notes:
-    'The keys have ":bench:" after their first byte, and are deleted at the end. A single process makes all the calls, so the cluster may be able to do more than this shows. A flag marked "full benchmark" selects a longer benchmark with its own report, which starts temporary clusters unless --server or --zookeeper is given.',
+    'Benchmark keys have ":bench:" after their first byte and are deleted afterwards. A single process generates the load and may be the bottleneck. A flag marked "full benchmark" selects a longer benchmark with its own report, which starts temporary clusters unless --server or --zookeeper is given.',
   run: runBench,
 });
 
@@ -107,9 +108,7 @@ async function runBench(args: ValuesOf<typeof benchFlags>, session: Session): Pr
   return exitCodes.ok;
 }
 
-/**
- * The first signal ends the measurement and still deletes the keys; a second one ends the process.
- */
+/** The first signal stops the measurement but still deletes the keys. A second signal exits. */
 function listenForSignals() {
   const controller = new AbortController();
   const interruption: { readonly signal: AbortSignal; exitCode: number | undefined } = {

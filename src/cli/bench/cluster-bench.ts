@@ -5,7 +5,7 @@ import { formatCount, ProgressLine, type ProgressStream } from '../framework/pro
 import { LatencyHistogram } from './latency-histogram.ts';
 import { Load, type LoadOutcome } from './load.ts';
 
-/** What a benchmark does with a key; each call resolves to whether the answer was right. */
+/** The benchmarked operations. Each resolves to whether the response was correct. */
 export type KeyCalls = Readonly<
   Record<'get' | 'put' | 'delete', (key: Buffer) => Promise<boolean>>
 >;
@@ -20,7 +20,7 @@ export function keyCallsOf(client: QuorateClient, valueBytes: number): KeyCalls 
   };
 }
 
-/** How many keys are written or deleted at once, and how many bytes of values. */
+/** Limits on concurrent requests and value bytes during setup and cleanup. */
 const setUpInFlightMax = 256;
 const setUpBytesMax = 4 * 1024 * 1024;
 const progressEveryMs = 100;
@@ -49,19 +49,19 @@ export class ClusterBench {
   /** Writes or deletes all keys. @throws QuorateError if one of them keeps failing. */
   eachKey(action: 'put' | 'delete', signal: AbortSignal): Promise<LoadOutcome> {
     const { keys, valueBytes } = this.#scope;
-    const fitting = Math.max(1, Math.floor(setUpBytesMax / Math.max(valueBytes, 1)));
+    const inFlightByBytes = Math.max(1, Math.floor(setUpBytesMax / Math.max(valueBytes, 1)));
     const client = { call: this.#components.calls[action] };
     const load = new Load(this.#components.clock, { signal });
-    return this.#show(
+    return this.#withProgress(
       load,
-      load.callEach([client], Math.min(setUpInFlightMax, fitting), 0, keys),
+      load.callEach([client], Math.min(setUpInFlightMax, inFlightByBytes), 0, keys),
       action === 'put' ? 'writing the keys' : 'deleting the keys',
-      // Failed calls are repeated, so only the answers tell how many keys are done.
+      // Failed requests are retried, so only successes count as progress.
       (line) => line.show(load.latencies.count, 'keys', load.latencies.count / keys),
     );
   }
 
-  /** Makes calls for a certain time. @throws QuorateError the last of too many failures. */
+  /** Runs a closed loop on random keys. @throws QuorateError if too many requests fail. */
   measure(
     action: 'get' | 'put',
     inFlight: number,
@@ -71,7 +71,7 @@ export class ClusterBench {
     const { clock, random, calls } = this.#components;
     const choose = () => Math.floor(random.fraction() * this.#scope.keys);
     const load = new Load(clock, { signal });
-    return this.#show(
+    return this.#withProgress(
       load,
       load.callFor([{ call: calls[action] }], inFlight, durationMs, choose),
       `${action}, ${formatCount(inFlight)} in flight`,
@@ -79,21 +79,21 @@ export class ClusterBench {
     );
   }
 
-  async #show(
+  async #withProgress(
     load: Load,
-    calling: Promise<void>,
-    what: string,
+    running: Promise<void>,
+    label: string,
     show: (line: ProgressLine) => void,
   ): Promise<LoadOutcome> {
     const { clock } = this.#components;
-    const line = new ProgressLine(this.#components, `bench: ${what}`);
-    const again = () => {
+    const line = new ProgressLine(this.#components, `bench: ${label}`);
+    const refresh = () => {
       show(line);
-      timer = clock.schedule(progressEveryMs, again);
+      timer = clock.schedule(progressEveryMs, refresh);
     };
-    let timer = clock.schedule(progressEveryMs, again);
+    let timer = clock.schedule(progressEveryMs, refresh);
     try {
-      await calling;
+      await running;
       return load.outcome();
     } finally {
       timer.cancel();
@@ -102,7 +102,7 @@ export class ClusterBench {
   }
 }
 
-/** The figures of a load. Percentiles of no calls are NaN. */
+/** Computes throughput and latency. Percentiles are NaN if no request succeeded. */
 export function figuresOf({ calls, wrong, errors, elapsedMs, latencies }: LoadOutcome) {
   const failures = Object.values(errors).reduce((sum, count) => sum + count, 0);
   const all = LatencyHistogram.sum([latencies]);

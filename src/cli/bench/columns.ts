@@ -3,9 +3,9 @@ import { formatCount } from '../framework/progress-line.ts';
 /** A column of a benchmark's result. Columns that are empty in every row are left out. */
 export interface Column<Result> {
   readonly head: string;
-  /** NaN, such as a percentile of no calls, is shown as a dash. */
+  /** NaN, such as a percentile without samples, is shown as a dash. */
   readonly cell: (result: Result) => string | number | undefined;
-  /** How many decimals numbers have; none by default. */
+  /** Decimal places; 0 by default. */
   readonly digits?: number;
   /** Aligned to the left. */
   readonly isText?: true;

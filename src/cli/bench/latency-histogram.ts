@@ -3,25 +3,25 @@ import { createHistogram, type RecordableHistogram } from 'node:perf_hooks';
 const highestMicros = 3_600_000_000;
 
 /**
- * How long calls took, in Node's own HdrHistogram of microseconds with three significant digits:
- * any percentile is accurate to a thousandth, and memory does not grow with the number of calls.
+ * Request latencies in Node's HdrHistogram, in microseconds with three significant digits.
+ * Percentiles are accurate to 0.1%, and memory use is constant.
  */
 export class LatencyHistogram {
-  /** The form in which threads send it to each other. */
+  /** The underlying histogram, which can be sent between threads. */
   readonly recorded: RecordableHistogram = createHistogram({
     lowest: 1,
     highest: highestMicros,
     figures: 3,
   });
 
-  /** The sum of several. */
+  /** Merges histograms. */
   static sum(parts: readonly RecordableHistogram[]): LatencyHistogram {
     const sum = new LatencyHistogram();
     for (const part of parts) sum.recorded.add(part);
     return sum;
   }
 
-  /** Adds one call; less than a microsecond counts as one, more than an hour as an hour. */
+  /** Records a latency, clamped to the range from one microsecond to one hour. */
   add(ms: number): void {
     this.recorded.record(Math.min(Math.max(Math.round(ms * 1_000), 1), highestMicros));
   }
@@ -30,11 +30,8 @@ export class LatencyHistogram {
     return this.recorded.count;
   }
 
-  /**
-   * The time within which this share of the calls ended, above 0 and at most 1; NaN if there were
-   * none.
-   */
-  percentileMs(part: number): number {
-    return this.count === 0 ? Number.NaN : this.recorded.percentile(part * 100) / 1_000;
+  /** The latency at a quantile in (0, 1]; NaN without samples. */
+  percentileMs(quantile: number): number {
+    return this.count === 0 ? Number.NaN : this.recorded.percentile(quantile * 100) / 1_000;
   }
 }

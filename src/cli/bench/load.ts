@@ -3,53 +3,52 @@ import { QuorateError } from '../../base/quorate-error.ts';
 import { type Clock, sleep } from '../../runtime/clock.ts';
 import { LatencyHistogram } from './latency-histogram.ts';
 
-/** What a load calls: a cluster, or something that it is compared with. */
+/** A client of the system under test: a cluster or a baseline. */
 export interface LoadClient {
-  /** Makes one call. @returns whether the answer was right. @throws QuorateError */
+  /** Sends one request. @returns whether the response was correct. @throws QuorateError */
   call(key: Buffer): Promise<boolean>;
 }
 
-/** A call that has ended, in monotonic time. */
+/** A completed request. Times are monotonic. */
 export interface EndedCall {
-  /** When it was due, which is never after it was made. */
+  /** The scheduled start, at or before the actual start `madeMs`. */
   readonly dueMs: number;
   readonly madeMs: number;
   readonly endMs: number;
   readonly isRight: boolean;
-  /** Why it failed, if it did. */
   readonly error: QuorateError | undefined;
 }
 
 /** The result of a load; it can be sent between threads. */
 export interface LoadOutcome {
   readonly calls: number;
-  /** How many of them had a wrong answer. */
+  /** The number of incorrect responses. */
   readonly wrong: number;
-  /** How many of them failed, by error code. */
+  /** The number of failures, by error code. */
   readonly errors: Readonly<Record<string, number>>;
   readonly elapsedMs: number;
-  /** Of right answers only. */
+  /** Covers only correct responses. */
   readonly latencies: RecordableHistogram;
 }
 
 interface LoadOptions {
-  /** Ends the load early; calls in flight are still waited for. */
+  /** Stops the load early. In-flight requests are still awaited. */
   readonly signal: AbortSignal;
-  /** Errors caused by too much load: they are results, however many there are. */
+  /** Error codes that are expected under overload. They are counted but never abort the run. */
   readonly codesOfLoad?: readonly string[];
   readonly onCall?: (call: EndedCall) => void;
 }
 
-/**
- * With more failures than this, and more than a tenth of all calls failing, the measurement is
- * void.
- */
+/** The run aborts when failures exceed both this count and 10% of all requests. */
 const errorsMax = 1_000;
-/** How often to try a key that must succeed once, and how long to wait in between. */
-const triesMax = 5;
-const tryAgainAfterMs = 1_000;
+/** Retry policy of `callEach`. */
+const attemptsMax = 5;
+const retryDelayMs = 1_000;
 
-/** Makes calls and measures each from the moment it was due. */
+/**
+ * Generates load. Latency counts from each request's scheduled start, so that open-loop runs avoid
+ * coordinated omission.
+ */
 export class Load {
   readonly latencies = new LatencyHistogram();
   readonly #clock: Clock;
@@ -67,12 +66,12 @@ export class Load {
     this.#startMs = clock.monotonicMs();
   }
 
-  /** Whether to make no more calls. */
+  /** Whether the run was aborted or has failed. */
   get isOver(): boolean {
     return this.#options.signal.aborted || this.#failure !== undefined;
   }
 
-  /** A closed loop: each client has this many callers, and each caller waits for its answer. */
+  /** Runs a closed loop with `inFlight` concurrent requests per client. */
   async callFor(
     clients: readonly LoadClient[],
     inFlight: number,
@@ -89,7 +88,9 @@ export class Load {
     });
   }
 
-  /** Calls each key until it succeeds, since a missing key would distort the measurement. */
+  /**
+   * Sends one request per key, with retries, because a missing key would distort the measurement.
+   */
   async callEach(
     clients: readonly LoadClient[],
     inFlight: number,
@@ -98,11 +99,11 @@ export class Load {
   ): Promise<void> {
     let next = firstKey;
     await eachCaller(clients, inFlight, async (client) => {
-      while (next < firstKey + keys && !this.isOver) await this.#callUntilDone(client, next++);
+      while (next < firstKey + keys && !this.isOver) await this.#callWithRetries(client, next++);
     });
   }
 
-  /** Makes one call. @returns why it failed. */
+  /** Sends and records one request. @returns its error, if any. */
   async call(client: LoadClient, key: number, dueMs: number): Promise<QuorateError | undefined> {
     this.#calls++;
     const madeMs = this.#clock.monotonicMs();
@@ -123,7 +124,7 @@ export class Load {
     return sleep(this.#clock, delayMs);
   }
 
-  /** @throws QuorateError the last of too many failures. */
+  /** @throws QuorateError the error that aborted the run. */
   outcome(): LoadOutcome {
     if (this.#failure !== undefined) throw this.#failure;
     return {
@@ -135,12 +136,12 @@ export class Load {
     };
   }
 
-  async #callUntilDone(client: LoadClient, key: number): Promise<void> {
-    for (let tries = 1; !this.isOver; tries++) {
+  async #callWithRetries(client: LoadClient, key: number): Promise<void> {
+    for (let attempt = 1; !this.isOver; attempt++) {
       const error = await this.call(client, key, this.#clock.monotonicMs());
       if (error === undefined) return;
-      if (tries === triesMax) this.#failure ??= error;
-      else await this.pause(tryAgainAfterMs);
+      if (attempt === attemptsMax) this.#failure ??= error;
+      else await this.pause(retryDelayMs);
     }
   }
 
@@ -162,8 +163,8 @@ async function eachCaller(
 }
 
 /**
- * The key for a number. The first bytes, and with them the tokens, go all around the ring, and
- * neighbouring numbers are far apart on it: 151 and 256 have no common factor.
+ * The key for an index. The first byte cycles through all 256 values, because 151 and 256 are
+ * coprime, so consecutive indexes are far apart even on a byte-ordered ring.
  */
 export function benchKey(index: number): Buffer {
   const key = Buffer.from(`\0:bench:${String(index).padStart(6, '0')}`);

@@ -2,7 +2,7 @@ import { formatHostPort, type NodeAddress } from '../../server/config/replicas-f
 import { countOf } from '../framework/progress-line.ts';
 import { adminName, type LocalSecurity } from './local-security.ts';
 
-/** What people read once a cluster runs: where it is, what to try, and what it is not. */
+/** The startup banner of a local cluster: addresses, sample commands and configuration. */
 export function banner(
   replicas: readonly NodeAddress[],
   mode: string,
@@ -12,11 +12,11 @@ export function banner(
     storage,
     security,
   }: {
-    /** What to type for `quorate` in this folder. */
+    /** How to invoke Quorate from the current directory. */
     readonly command: string;
     readonly membership: string;
     readonly storage: string;
-    /** `undefined` if everybody gets in. */
+    /** `undefined` without `--secure`. */
     readonly security: LocalSecurity | undefined;
   },
 ): readonly string[] {
@@ -45,19 +45,19 @@ export function banner(
     `Storage: ${storage}`,
     `Security: ${describe(security)}`,
     '',
-    'Type help to see what you can do with the nodes. Ctrl-C stops them all.',
+    'Type help for commands that control the nodes. Ctrl-C stops them all.',
     '',
     ...(security === undefined
       ? [`Watch the cluster: http://${at(0)}`]
       : [
           `Watch the cluster: https://${at(0)}, as ${adminName} with the secret in ${security.secretFile}`,
-          `(browsers warn until they know ${security.authority})`,
+          `(browsers warn until they trust ${security.authority})`,
         ]),
   ];
 }
 
 function describe(security: LocalSecurity | undefined): string {
   return security === undefined
-    ? 'none; whoever reaches these ports can read and write. --secure closes them.'
-    : `TLS, and only users get in; ${security.users} says who may do what.`;
+    ? 'none; anyone who can reach these ports can read and write. See --secure.'
+    : `TLS with authentication; permissions are in ${security.users}.`;
 }

@@ -2,30 +2,36 @@ import { QuorateError } from '../../base/quorate-error.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { findZookeeper, LocalZookeeper } from './local-zookeeper.ts';
 
-/** The ZooKeeper of a local cluster: one that was named, its own, or none. */
+/** The ZooKeeper of a local cluster: external, started by the launcher, or none. */
 export interface ClusterZookeeper {
-  /** As `--zookeeper` takes it; `undefined` for static membership. */
+  /** In the syntax of `--zookeeper`; `undefined` for static membership. */
   readonly address: string | undefined;
-  /** Tells people which kind of membership is in use, and why. */
-  readonly sentence: string;
+  /** The banner's description of the membership mode. */
+  readonly description: string;
   stop(): Promise<void>;
 }
 
 /**
- * @param wanted the value of `--zookeeper`; `false` for `--no-zookeeper`, `undefined` to look for
- * one.
+ * Selects a ZooKeeper and starts it if necessary. Falls back to static membership.
+ *
+ * @param requested the value of `--zookeeper`: `false` for `--no-zookeeper`, or `undefined` to look
+ * for a local installation.
  */
 export async function chooseZookeeper(
   clock: Clock,
-  wanted: string | false | undefined,
-  say: (sentence: string) => void,
+  requested: string | false | undefined,
+  say: (message: string) => void,
 ): Promise<ClusterZookeeper> {
-  if (wanted === false) return without('--no-zookeeper turned ZooKeeper off');
-  if (wanted !== undefined) {
-    return { address: wanted, sentence: `ZooKeeper at ${wanted}.`, stop: () => Promise.resolve() };
+  if (requested === false) return staticMembership('--no-zookeeper turned ZooKeeper off');
+  if (requested !== undefined) {
+    return {
+      address: requested,
+      description: `ZooKeeper at ${requested}.`,
+      stop: () => Promise.resolve(),
+    };
   }
   const installation = findZookeeper();
-  if (installation === undefined) return without('no ZooKeeper was found on this machine');
+  if (installation === undefined) return staticMembership('no ZooKeeper was found on this machine');
   const zookeeper = new LocalZookeeper({ clock }, { installation });
   try {
     say(`starting the ZooKeeper found in ${installation.source}`);
@@ -33,16 +39,16 @@ export async function chooseZookeeper(
   } catch (error: unknown) {
     say(QuorateError.from(error).message);
     await zookeeper.stop();
-    return without('the ZooKeeper on this machine did not start');
+    return staticMembership('the ZooKeeper on this machine did not start');
   }
   return {
     address: `${zookeeper.address}/quorate`,
-    sentence: `ZooKeeper at ${zookeeper.address}, started for this cluster and stopped with it.`,
+    description: `ZooKeeper at ${zookeeper.address}, started for this cluster and stopped with it.`,
     stop: () => zookeeper.stop(),
   };
 }
 
-function without(why: string): ClusterZookeeper {
-  const sentence = `static, from the replicas file; ${why}.`;
-  return { address: undefined, sentence, stop: () => Promise.resolve() };
+function staticMembership(reason: string): ClusterZookeeper {
+  const description = `static, from the replicas file; ${reason}.`;
+  return { address: undefined, description, stop: () => Promise.resolve() };
 }

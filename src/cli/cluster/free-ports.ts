@@ -17,12 +17,12 @@ export async function checkPorts(
   for (const replica of replicas) {
     for (const port of [replica.port, peerPortOf(replica)]) {
       const code = await tryListen({ ...replica, port });
-      if (code !== undefined) throw refused({ ...replica, port }, code, layout);
+      if (code !== undefined) throw listenError({ ...replica, port }, code, layout);
     }
   }
 }
 
-/** Listens for a moment. @returns why that failed, or `undefined`. */
+/** Binds and releases a port. @returns the error code if binding fails. */
 function tryListen({ host, port }: NodeAddress): Promise<string | undefined> {
   return new Promise((resolve) => {
     const server = createServer();
@@ -31,7 +31,7 @@ function tryListen({ host, port }: NodeAddress): Promise<string | undefined> {
   });
 }
 
-function refused(
+function listenError(
   replica: NodeAddress,
   code: string,
   { path, isGenerated }: ClusterLayout,

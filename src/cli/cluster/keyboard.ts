@@ -2,39 +2,37 @@ import { createInterface, type Interface } from 'node:readline';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { LocalCluster } from './local-cluster.ts';
 
-/** The commands that people type while a cluster runs. */
-
 const help = [
   'restart <node>  stop the node if it is running, and start it again',
-  'kill <node>     end the node at once, like a crash',
-  'add             start a further node, and give it its part of the keys',
-  'remove <node>   have the node hand its keys over, and stop it',
-  'status          show the nodes and where they listen',
-  'help            show this',
+  'kill <node>     kill the node to simulate a crash',
+  'add             start a new node and join it to the ring',
+  'remove <node>   decommission the node and stop it',
+  'status          show the address and state of each node',
+  'help            show this list',
   'Ctrl-C          stop everything',
 ];
 
-/** Reads commands from standard input and carries them out. */
+/** Runs the interactive commands of `quorate cluster`, read from standard input. */
 export class Keyboard {
   readonly #cluster: LocalCluster;
-  readonly #say: (sentence: string) => void;
+  readonly #say: (message: string) => void;
   readonly #lines: Interface;
 
-  constructor(cluster: LocalCluster, say: (sentence: string) => void) {
+  constructor(cluster: LocalCluster, say: (message: string) => void) {
     this.#cluster = cluster;
     this.#say = say;
     process.stdin.on('error', () => undefined);
     this.#lines = createInterface({ input: process.stdin });
-    this.#lines.on('line', (line) => void this.#obey(line));
+    this.#lines.on('line', (line) => void this.#handleLine(line));
   }
 
-  /** Stops reading, so that the process can end. */
+  /** Releases standard input, so that the process can exit. */
   close(): void {
     this.#lines.close();
     process.stdin.destroy();
   }
 
-  async #obey(line: string): Promise<void> {
+  async #handleLine(line: string): Promise<void> {
     try {
       await this.#run(line.trim().split(/\s+/));
     } catch (error: unknown) {

@@ -5,33 +5,33 @@ import type { QuorateError } from '../../base/quorate-error.ts';
 import { usageError } from '../framework/exit-code.ts';
 import { warningPrefix } from '../framework/session.ts';
 
-/**
- * One node as a child process. The child has its own process group, so that Ctrl-C in a terminal
- * reaches only the launcher, and a channel to the launcher, so that it stops by itself if the
- * launcher is killed.
- */
+/** How to start and observe a node process. */
 export interface LaunchedNodeOptions {
   readonly name: string;
   /** The arguments of the `quorate` command. */
   readonly args: readonly string[];
   /** Receives each line of the node's stderr. */
   readonly onLine: (line: string) => void;
-  /** Called when the node ends after it was ready. */
+  /** Called when the process exits, unless it fails during startup. */
   readonly onExit: (exit: NodeExit) => void;
 }
 
 interface NodeExit {
-  readonly how: string;
-  /** Whether the launcher had asked for it. */
-  readonly wasTold: boolean;
+  readonly reason: string;
+  /** Whether the launcher stopped or killed the node. */
+  readonly wasRequested: boolean;
 }
 
 export type LaunchedNodeState = 'starting' | 'ready' | 'stopping' | 'stopped';
 
 const mainPath = fileURLToPath(new URL('../main.js', import.meta.url));
-/** What the command line puts before the sentence that says what is wrong. */
-const sentencePrefix = 'quorate: ';
+/** Marks the CLI's error messages on stderr. */
+const errorPrefix = 'quorate: ';
 
+/**
+ * A node running as a child process. It has its own process group, so Ctrl-C reaches only the
+ * launcher, and an IPC channel, so it can shut down if the launcher is killed.
+ */
 export class LaunchedNode {
   readonly name: string;
   readonly #options: LaunchedNodeOptions;
@@ -52,7 +52,7 @@ export class LaunchedNode {
     return this.#child?.pid;
   }
 
-  /** Starts the process; settles when the node is ready. @throws QuorateError if it ends before. */
+  /** Starts the process and waits until it is ready. @throws QuorateError if it exits first. */
   start(): Promise<void> {
     const child = spawn(process.execPath, [mainPath, ...this.#options.args], {
       detached: true,
@@ -60,12 +60,12 @@ export class LaunchedNode {
     });
     this.#child = child;
     this.#state = 'starting';
-    let sentence: string | undefined;
+    let errorMessage: string | undefined;
     const lines = child.stderr && createInterface({ input: child.stderr });
     lines?.on('line', (line) => {
       // Nodes inherit the launcher's settings, and the launcher has already warned about those.
       if (line.startsWith(warningPrefix)) return;
-      if (line.startsWith(sentencePrefix)) sentence = line.slice(sentencePrefix.length);
+      if (line.startsWith(errorPrefix)) errorMessage = line.slice(errorPrefix.length);
       else this.#options.onLine(line);
     });
     return new Promise((resolve, reject) => {
@@ -80,25 +80,26 @@ export class LaunchedNode {
           this.#state = 'stopped';
           this.#child = undefined;
           settle();
-          const how = sentence ?? (signal === null ? `exit code ${code}` : `signal ${signal}`);
-          if (last === 'starting') reject(this.#failure(how));
-          else this.#options.onExit({ how, wasTold: last === 'stopping' });
+          const reason =
+            errorMessage ?? (signal === null ? `exit code ${code}` : `signal ${signal}`);
+          if (last === 'starting') reject(this.#failure(reason));
+          else this.#options.onExit({ reason, wasRequested: last === 'stopping' });
         });
       });
     });
   }
 
-  /** Asks it to stop; settles when it has ended. */
+  /** Requests a graceful shutdown and waits for the process to exit. */
   stop(): Promise<void> {
-    return this.#end('SIGTERM');
+    return this.#terminate('SIGTERM');
   }
 
-  /** Ends it at once; settles when it has ended. */
+  /** Kills the process and waits for it to exit. */
   kill(): Promise<void> {
-    return this.#end('SIGKILL');
+    return this.#terminate('SIGKILL');
   }
 
-  #end(signal: NodeJS.Signals): Promise<void> {
+  #terminate(signal: NodeJS.Signals): Promise<void> {
     if (this.#child === undefined) return Promise.resolve();
     // Only one SIGTERM: a second one would make the node stop without draining.
     if (this.#state !== 'stopping' || signal === 'SIGKILL') this.#child.kill(signal);
@@ -106,7 +107,7 @@ export class LaunchedNode {
     return this.#exited;
   }
 
-  #failure(how: string): QuorateError {
-    return usageError(`${this.name} did not start: ${how}`);
+  #failure(reason: string): QuorateError {
+    return usageError(`${this.name} did not start: ${reason}`);
   }
 }

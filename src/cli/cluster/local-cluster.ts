@@ -5,34 +5,34 @@ import { formatHostPort, type NodeAddress } from '../../server/config/replicas-f
 import { usageError } from '../framework/exit-code.ts';
 import { LaunchedNode } from './launched-node.ts';
 
-/**
- * The nodes of a replicas file on this machine, one process each. Starts them, waits until they
- * have met, reports and restarts those that end, and stops them all.
- */
+/** The nodes of a local cluster and how to run them. */
 export interface LocalClusterOptions {
-  /** Those to begin with. */
+  /** The initial nodes. */
   readonly replicas: readonly NodeAddress[];
   /** The command line of a node. */
   readonly argsOf: (replica: NodeAddress) => readonly string[];
-  /** How the launcher gets into nodes that are closed. */
+  /** The launcher's credentials for a secure cluster. */
   readonly credentials?: Credentials | undefined;
-  /** Whether to restart nodes that end by themselves. */
+  /** Whether to restart nodes that exit unexpectedly. */
   readonly restarts: boolean;
   /** Receives each line that a node logs. */
   readonly onLine: (node: string, line: string) => void;
-  /** Receives what people should know, one sentence at a time. */
-  readonly say: (sentence: string) => void;
+  /** Receives status messages for the user. */
+  readonly say: (message: string) => void;
 }
 
-/** The launcher ends within 5 s: nodes that are still draining after this time are killed. */
+/** Nodes still draining after this time are killed, so that the launcher exits within 5 s. */
 const stopMsMax = 4_000;
-const meetMsMax = 10_000;
+const connectMsMax = 10_000;
 const pollMs = 100;
 const restartMsFirst = 500;
 const restartMsMax = 8_000;
-/** After running this long, a node that fails does so for a new reason. */
+/** A node's restart backoff resets after this much uptime. */
 const healthyMs = 30_000;
 
+/**
+ * Supervises one process per node on this machine: starts, restarts, adds, removes and stops them.
+ */
 export class LocalCluster {
   readonly #clock: Clock;
   readonly #options: LocalClusterOptions;
@@ -51,7 +51,7 @@ export class LocalCluster {
     }
   }
 
-  /** Starts all nodes; settles when they are ready and have met. @throws QuorateError */
+  /** Starts all nodes and waits for them to connect to each other. @throws QuorateError */
   async start(): Promise<void> {
     await Promise.all([...this.#nodes.values()].map((node) => this.#startNode(node)));
     if (!(await this.meet()) && !this.#isStopping) {
@@ -80,29 +80,29 @@ export class LocalCluster {
     this.#options.say(`${name} is ready again`);
   }
 
-  /** Kills a node, like a crash. */
+  /** Kills a node to simulate a crash. */
   async kill(name: string): Promise<void> {
     const node = this.#node(name);
     if (node?.state === 'stopped') this.#options.say(`${name} is not running`);
     await node?.kill();
   }
 
-  /** Starts a further node, and gives it as many keys as the others have. @throws QuorateError */
+  /** Starts a new node and joins it to the ring. @throws QuorateError */
   async add(): Promise<void> {
     const { say } = this.#options;
     const replica = nextReplica(this.#replicas);
     const [first] = this.#running();
-    if (first === undefined) return say('no node is running that another could join');
+    if (first === undefined) return say('cannot add a node: no node is running');
     say(`starting ${replica.name} at ${formatHostPort(replica)}`);
     const node = this.#createNode(replica, [`--join=${formatHostPort(first)}`]);
     await this.#startNode(node);
     this.#nodes.set(replica.name, node);
     this.#replicas = [...this.#replicas, replica];
     await this.#changeRing('join', replica.name);
-    say(`${replica.name} has joined, and has its part of the keys`);
+    say(`${replica.name} has joined the ring`);
   }
 
-  /** Has a node hand everything over to the others, and stops it. @throws QuorateError */
+  /** Decommissions a node and stops it. @throws QuorateError */
   async remove(name: string): Promise<void> {
     const node = this.#node(name);
     if (node === undefined) return;
@@ -110,22 +110,22 @@ export class LocalCluster {
     this.#nodes.delete(name);
     await node.stop();
     this.#replicas = this.#replicas.filter((replica) => replica.name !== name);
-    this.#options.say(`${name} has left: the others have all that it had`);
+    this.#options.say(`${name} has left the ring and handed off its data`);
   }
 
   #running(): readonly NodeAddress[] {
     return this.#replicas.filter(({ name }) => this.#nodes.get(name)?.state === 'ready');
   }
 
-  /** Has the nodes carry out a change, and waits for its end. */
+  /** Plans and commits a ring change, then waits for it to complete. */
   async #changeRing(action: 'join' | 'leave', node: string): Promise<void> {
     const other = this.#running().find(({ name }) => name !== node);
-    if (other === undefined) throw usageError(`${node} is the only node that runs`);
+    if (other === undefined) throw usageError(`${node} is the only running node`);
     const client = new NodeClient(formatHostPort(other), this.#options.credentials);
     try {
       const { planId } = await client.changeRing(action, { node });
       await client.changeRing(action, { node, planId });
-      this.#options.say('the nodes copy what changes hands, and serve meanwhile');
+      this.#options.say('streaming data to its new replicas; the cluster keeps serving requests');
       while (!this.#isStopping && (await client.describeCluster()).ringChange !== undefined) {
         await sleep(this.#clock, pollMs);
       }
@@ -139,7 +139,7 @@ export class LocalCluster {
     return [...this.#nodes.values()].flatMap(({ pid }) => (pid === undefined ? [] : [pid]));
   }
 
-  /** A line for each node. */
+  /** One status line per node. */
   describe(): readonly string[] {
     return this.#replicas.map((replica) => {
       const node = this.#nodes.get(replica.name);
@@ -161,7 +161,7 @@ export class LocalCluster {
       name,
       args: [...this.#options.argsOf(replica), ...flags],
       onLine: (line) => this.#options.onLine(name, line),
-      onExit: ({ how, wasTold }) => this.#onExit(name, how, wasTold),
+      onExit: ({ reason, wasRequested }) => this.#onExit(name, reason, wasRequested),
     });
   }
 
@@ -170,23 +170,23 @@ export class LocalCluster {
     await node.start();
   }
 
-  #onExit(name: string, how: string, wasTold: boolean): void {
-    // Nobody waits for a node that has left.
+  #onExit(name: string, reason: string, wasRequested: boolean): void {
+    // A removed node is neither reported nor restarted.
     if (this.#isStopping || !this.#nodes.has(name)) return;
     const { say, restarts } = this.#options;
-    if (wasTold || !restarts) {
-      say(`${name} has ended (${how}); type "restart ${name}" to start it again`);
+    if (wasRequested || !restarts) {
+      say(`${name} has exited (${reason}); type "restart ${name}" to start it again`);
       return;
     }
     const ranMs = this.#clock.monotonicMs() - (this.#startedAtMs.get(name) ?? 0);
     const lastMs = ranMs > healthyMs ? undefined : this.#restartMs.get(name);
     const delayMs = Math.min((lastMs ?? restartMsFirst / 2) * 2, restartMsMax);
     this.#restartMs.set(name, delayMs);
-    say(`${name} has ended (${how}); restarting it in ${delayMs / 1_000} s`);
-    this.#clock.schedule(delayMs, () => void this.#restartBySelf(name));
+    say(`${name} has exited (${reason}); restarting it in ${delayMs / 1_000} s`);
+    this.#clock.schedule(delayMs, () => void this.#autoRestart(name));
   }
 
-  async #restartBySelf(name: string): Promise<void> {
+  async #autoRestart(name: string): Promise<void> {
     if (this.#isStopping || this.#nodes.get(name)?.state !== 'stopped') return;
     try {
       await this.restart(name);
@@ -196,19 +196,20 @@ export class LocalCluster {
   }
 
   /**
-   * Waits until all nodes see each other and have compared their clocks. @returns whether they did
-   * in time.
+   * Waits until all nodes are connected and have measured their clock skew.
+   *
+   * @returns `false` on timeout or shutdown.
    */
   async meet(): Promise<boolean> {
-    const untilMs = this.#clock.monotonicMs() + meetMsMax;
+    const untilMs = this.#clock.monotonicMs() + connectMsMax;
     const clients = this.#replicas.map(
       (replica) =>
         new NodeClient(formatHostPort(replica), { timeoutMs: 1_000, ...this.#options.credentials }),
     );
     try {
       while (!this.#isStopping && this.#clock.monotonicMs() < untilMs) {
-        const met = await Promise.all(clients.map(hasMetAll));
-        if (met.every(Boolean)) return true;
+        const connected = await Promise.all(clients.map(isConnectedToAll));
+        if (connected.every(Boolean)) return true;
         await sleep(this.#clock, pollMs);
       }
       return false;
@@ -218,7 +219,7 @@ export class LocalCluster {
   }
 }
 
-async function hasMetAll(client: NodeClient): Promise<boolean> {
+async function isConnectedToAll(client: NodeClient): Promise<boolean> {
   try {
     const { status, nodes, clock } = await client.describeCluster();
     const areUp = nodes.every(({ liveness }) => liveness === 'up');
@@ -228,7 +229,7 @@ async function hasMetAll(client: NodeClient): Promise<boolean> {
   }
 }
 
-/** A node at the next port, under the first name that is free. */
+/** The address of a new node: the next port and an unused name. */
 function nextReplica(replicas: readonly NodeAddress[]): NodeAddress {
   const port = 1 + Math.max(...replicas.map((replica) => replica.port));
   const isTaken = (name: string) => replicas.some((replica) => replica.name === name);

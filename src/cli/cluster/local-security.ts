@@ -9,23 +9,23 @@ import { withUser } from '../../server/config/users-file.ts';
 import { CertificateFolder } from '../../tls/certificate-folder.ts';
 import { hashOf, makeSecret } from '../../tls/secret.ts';
 
-/** What `quorate cluster --secure` has made, or found from the last time. */
+/** The files that `quorate cluster --secure` creates or reuses. */
 export interface LocalSecurity {
   /** The users file. */
   readonly users: string;
-  /** The file of a node, which is made if it is not there. */
+  /** Returns the path of a node's certificate, issuing it if necessary. */
   readonly certificateOf: (node: NodeAddress) => string;
-  /** The file of the authority, for programs that are not ours. */
+  /** The CA certificate, for third-party clients. */
   readonly authority: string;
-  /** The file with the secret of {@link adminName}. */
+  /** The file with the API token of {@link adminName}. */
   readonly secretFile: string;
-  /** Of the admin. */
+  /** The admin's credentials. */
   readonly credentials: Credentials & { readonly certificate: string };
 }
 
 export const adminName = 'admin';
 
-/** Makes certificates, and a users file with one admin, unless they are there. */
+/** Creates any missing certificates and, if absent, a users file with one admin. */
 export function prepareSecurity(
   path: string,
   replicas: readonly NodeAddress[],

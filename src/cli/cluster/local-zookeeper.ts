@@ -6,14 +6,9 @@ import { delimiter, join } from 'node:path';
 import { type Clock, sleep } from '../../runtime/clock.ts';
 import { usageError } from '../framework/exit-code.ts';
 
-/**
- * A ZooKeeper server on this machine, for tests and local clusters. Finds an installation, starts
- * it on a free loopback port with its data in a folder, waits until it serves, and stops it. It
- * runs the server's class directly, because the scripts in Debian's package need a configuration
- * that a plain installation lacks.
- */
+/** A ZooKeeper distribution and a Java runtime on this machine. */
 export interface ZookeeperInstallation {
-  /** Where it was found, for people. */
+  /** The directory with the server's jar, shown in messages. */
   readonly source: string;
   readonly classPath: string;
   /** The command that runs Java. */
@@ -22,9 +17,9 @@ export interface ZookeeperInstallation {
 
 export interface LocalZookeeperOptions {
   readonly installation: ZookeeperInstallation;
-  /** The folder of the data; by default a temporary one that `stop()` removes. */
+  /** The data directory; by default a temporary one that `stop()` removes. */
   readonly folder?: string;
-  /** The longest session that it grants; 20 ticks by default. */
+  /** The maximum session timeout; 20 ticks by default. */
   readonly sessionMsMax?: number;
 }
 
@@ -82,6 +77,11 @@ function hasServer(folder: string): boolean {
   return readdirSync(folder).some((name) => /^zookeeper(-\d[\d.]*)?\.jar$/.test(name));
 }
 
+/**
+ * Runs a ZooKeeper server on a free loopback port, for tests and local clusters. It starts the main
+ * class directly, because Debian's scripts need configuration that a default installation does not
+ * have.
+ */
 export class LocalZookeeper {
   readonly #clock: Clock;
   readonly #options: LocalZookeeperOptions;
@@ -111,7 +111,7 @@ export class LocalZookeeper {
     return this.#child?.pid;
   }
 
-  /** Starts the server with the data of its folder. @throws QuorateError if it does not serve. */
+  /** Starts the server, reusing existing data. @throws QuorateError if it does not become ready. */
   async start(): Promise<void> {
     if (this.#child !== undefined) return;
     if (this.#port === 0) this.#port = await freePort();
@@ -122,33 +122,33 @@ export class LocalZookeeper {
     const flags = [...javaFlags, '-cp', classPath, mainClass, configuration];
     // In its own process group, since Ctrl-C in a terminal is meant for the launcher.
     const child = spawn(java, flags, { stdio: ['ignore', 'pipe', 'pipe'], detached: true });
-    const guard = guardOf(child.pid);
+    const watchdog = spawnWatchdog(child.pid);
     this.#child = child;
     this.#output = '';
-    const keep = (chunk: Buffer) => {
+    const captureOutput = (chunk: Buffer) => {
       this.#output = (this.#output + chunk.toString()).slice(-outputCharactersMax);
     };
-    child.stdout.on('data', keep);
-    child.stderr.on('data', keep);
+    child.stdout.on('data', captureOutput);
+    child.stderr.on('data', captureOutput);
     this.#exited = new Promise((resolve) => {
-      const ended = () => {
-        guard?.kill('SIGKILL');
+      const onExit = () => {
+        watchdog?.kill('SIGKILL');
         if (this.#child === child) this.#child = undefined;
         resolve();
       };
       child.once('error', (error) => {
-        keep(Buffer.from(`${error.message}\n`));
-        ended();
+        captureOutput(Buffer.from(`${error.message}\n`));
+        onExit();
       });
-      child.once('close', ended);
+      child.once('close', onExit);
     });
-    if (await this.#serves()) return;
+    if (await this.#waitUntilReady()) return;
     const output = this.#output.trim().split('\n').slice(-5).join(' | ');
     await this.kill();
     throw usageError(`the ZooKeeper found in ${source} does not start: ${output}`);
   }
 
-  /** Kills the process, like a crash; the data stays. */
+  /** Kills the process to simulate a crash, keeping its data. */
   async kill(): Promise<void> {
     this.#child?.kill('SIGKILL');
     await this.#exited;
@@ -159,9 +159,9 @@ export class LocalZookeeper {
     rmSync(join(this.#folder, 'data'), { recursive: true, force: true });
   }
 
-  /** Ends the process, and removes the folder if it was a temporary one. */
+  /** Kills the process and removes the directory if it is temporary. */
   async stop(): Promise<void> {
-    // Nothing is gained by asking: the server always keeps its log on disk.
+    // A graceful shutdown is unnecessary: ZooKeeper's transaction log is durable.
     await this.kill();
     if (this.#options.folder === undefined) {
       rmSync(this.#folder, { recursive: true, force: true });
@@ -182,42 +182,42 @@ export class LocalZookeeper {
     ].join('\n');
   }
 
-  /** @returns whether it started to serve within 20 s. */
-  async #serves(): Promise<boolean> {
+  /** @returns whether the server became ready within `startMsMax`. */
+  async #waitUntilReady(): Promise<boolean> {
     const untilMs = this.#clock.monotonicMs() + startMsMax;
     while (this.#child !== undefined && this.#clock.monotonicMs() < untilMs) {
-      if (await answersRuok(this.#port, this.#clock)) return true;
+      if (await probe(this.#port, this.#clock)) return true;
       await sleep(this.#clock, pollMs);
     }
     return false;
   }
 }
 
-/** Ends the server when this process is gone, however it ended, because its pipe then closes. */
-function guardOf(pid: number | undefined): ChildProcess | undefined {
+/** Kills the server when this process exits, even by SIGKILL, which closes the watchdog's pipe. */
+function spawnWatchdog(pid: number | undefined): ChildProcess | undefined {
   if (pid === undefined) return undefined;
-  const guard = spawn('sh', ['-c', 'cat >/dev/null; kill -9 "$0"', String(pid)], {
+  const watchdog = spawn('sh', ['-c', 'cat >/dev/null; kill -9 "$0"', String(pid)], {
     stdio: ['pipe', 'ignore', 'ignore'],
     detached: true,
   });
-  guard.once('error', () => undefined);
-  return guard;
+  watchdog.once('error', () => undefined);
+  return watchdog;
 }
 
-/** The port opens before the server is ready, so this asks the server itself. */
-function answersRuok(port: number, clock: Clock): Promise<boolean> {
+/** Probes with `ruok`, because the port opens before the server is ready. */
+function probe(port: number, clock: Clock): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect({ host, port });
-    let answer = '';
+    let response = '';
     const timer = clock.schedule(1_000, () => socket.destroy());
     socket.on('connect', () => socket.write('ruok'));
     socket.on('data', (chunk) => {
-      answer += chunk.toString();
+      response += chunk.toString();
     });
     socket.on('error', () => undefined);
     socket.on('close', () => {
       timer.cancel();
-      resolve(answer === 'imok');
+      resolve(response === 'imok');
     });
   });
 }

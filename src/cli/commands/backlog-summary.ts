@@ -2,7 +2,10 @@ import type { ClusterAnswer } from '../../client/transport/responses.ts';
 import { formatTime } from '../../runtime/format-time.ts';
 import { countOf } from '../framework/progress-line.ts';
 
-/** How complete the copies of the keys are: how much any of them may lack at most, and since when. */
+/**
+ * The line of `quorate status` that reports the largest repair backlog and the oldest missed write.
+ * `mayLack` is an upper bound on the number of stale keys on a node.
+ */
 export function backlogSummary({
   nodes,
   lastComparisonTimeMs,
@@ -20,7 +23,7 @@ export function backlogSummary({
     `unknown while ${unseen.join(', ')} ${unseen.length === 1 ? 'is' : 'are'} down`;
   if (worst !== undefined && worst.mayLack > 0) {
     const since = Math.min(...nodes.map((node) => node.mayLackSinceMs ?? Number.POSITIVE_INFINITY));
-    const known = `${worst.name} may lack up to ${countOf(worst.mayLack, 'key')}, since ${formatTime(since)}`;
+    const known = `${worst.name} may be missing up to ${countOf(worst.mayLack, 'key')}, since ${formatTime(since)}`;
     return unknown ? `copies: ${unknown}; from reachable nodes: ${known}` : `copies: ${known}`;
   }
   if (unknown) return `copies: ${unknown}`;
@@ -28,5 +31,5 @@ export function backlogSummary({
     lastComparisonTimeMs === undefined
       ? ''
       : `; all keys were last compared at ${formatTime(lastComparisonTimeMs)}`;
-  return `copies: none lacks anything that a node knows of${compared}`;
+  return `copies: no known repair backlog${compared}`;
 }

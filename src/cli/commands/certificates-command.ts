@@ -10,31 +10,31 @@ import { readReplicas } from '../framework/readers.ts';
 import { printRows } from '../framework/table.ts';
 import { replicasPath } from '../framework/target.ts';
 
-/** `quorate certificates`: an authority, and a certificate for each node and user. */
+/** `quorate certificates`: creates a CA and issues node and user certificates. */
 export const certificatesCommand = defineCommand({
   names: ['certificates'],
-  describe: 'Make or renew the certificates of a cluster, and show how long they last',
+  describe: 'Create or renew TLS certificates and show their expiry',
   positionals: {
-    users: optional('users who get a certificate too, as name[,name]', readUsers),
+    users: optional('users to issue client certificates for, as name[,name]', readUsers),
   },
   flags: {
-    replicas: preset('replicas.txt', 'file with the nodes', replicasPath),
-    directory: preset('certificates', 'where they are kept', String),
+    replicas: preset('replicas.txt', 'file that lists the nodes', replicasPath),
+    directory: preset('certificates', 'directory for the CA and certificates', String),
     clusterName: nodeFlags.clusterName,
     output: outputFlag,
   },
-  examples: [['$0 certificates ada,ops', 'for the nodes of replicas.txt, and two people']],
+  examples: [['$0 certificates ada,ops', 'for the nodes of replicas.txt and two users']],
   notes:
-    'Run it again whenever you like, for example once a month: it makes what is missing, and renews what ends within 60 days. Give each node its file in nodes/ and each user theirs in users/; nodes notice a new one by themselves. Keep authority.key to yourself: whoever has it can make any certificate.',
+    'Run this command monthly: it creates missing certificates and renews those that expire within 60 days. Distribute the files in nodes/ and users/; nodes reload a changed certificate automatically. Keep the CA key, authority.key, private: it can issue any certificate.',
   run: ({ replicas, users = [], directory, clusterName, output }, session) => {
     const components = { clock: new SystemClock(), random: new SystemRandom() };
     const folder = new CertificateFolder(components, directory, clusterName);
     folder.requireCluster();
-    const held = folder.complete(readReplicas(replicas), users);
+    const certificates = folder.complete(readReplicas(replicas), users);
     printRows(session, output, {
-      json: held,
+      json: certificates,
       head: ['for', 'name', 'days left', '', 'file'],
-      rows: held.map((each) => {
+      rows: certificates.map((each) => {
         const { kind, name, daysLeft, isNew, path } = each;
         return [kind, name, daysLeft, isNew ? 'new' : '', path];
       }),

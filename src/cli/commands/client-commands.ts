@@ -18,7 +18,7 @@ import { statusCommand } from './status-command.ts';
 import { ttlCommand } from './ttl-command.ts';
 import { watchCommand } from './watch-command.ts';
 
-/** The commands that ask a node, in the order of the help text. The console has them too. */
+/** The client commands that the CLI and the console share, in help order. */
 export const clientCommands: readonly Command[] = [
   getCommand,
   putCommand,

@@ -31,11 +31,11 @@ import { type Colour, paintFor, print, say } from '../framework/terminal.ts';
 const clusterFlags = {
   ...layoutFlags,
   ...nodeFlags,
-  ...dataFlags('where the nodes keep their data, each in a folder of its own name'),
+  ...dataFlags("parent of the nodes' data directories [default: .quorate]"),
   mode: preset('BOTH', modeHelp, parseMode),
-  restart: toggle('restart nodes that end by themselves'),
+  restart: toggle('restart nodes that exit unexpectedly'),
   restore: toggle('start from snapshots, one per node folder in the data directory'),
-  secure: toggle('speak TLS and let in only users; makes the certificates and an admin'),
+  secure: toggle('require TLS and authentication; creates certificates and an admin user'),
   zookeeper: {
     describe: `${zookeeperHelp}; --no-zookeeper uses none [default: the one installed on this machine, if any]`,
     canBeOff: true,
@@ -44,7 +44,7 @@ const clusterFlags = {
   },
 } as const;
 
-/** `quorate cluster`: all nodes of a replicas file on this machine, one process each. */
+/** `quorate cluster`: runs a local cluster with one process per node. */
 export const clusterCommand = defineCommand({
   names: ['cluster'],
   describe: 'Run a cluster on this machine',
@@ -52,11 +52,11 @@ export const clusterCommand = defineCommand({
   examples: [
     ['$0 cluster', 'the four nodes of replicas.txt'],
     ['$0 cluster --nodes 1 --port 7000', 'a single node, without a replicas file'],
-    ['$0 cluster --mode NONE --restart', 'another mode, and nodes that crash come back'],
-    ['$0 cluster --secure', 'nobody gets in without a certificate or a secret'],
+    ['$0 cluster --mode NONE --restart', 'another repair mode; restart crashed nodes'],
+    ['$0 cluster --secure', 'require a client certificate or API token'],
   ],
   notes:
-    'While it runs, type help to see what you can do with the nodes. Ctrl-C stops everything it started.',
+    'While the cluster runs, type help for commands that control the nodes. Ctrl-C stops all of its processes.',
   ignoredSettings: { users: 'use --secure', tls: 'use --secure' },
   run: runCluster,
 });
@@ -70,17 +70,18 @@ async function runCluster(args: ClusterArgs): Promise<ExitCode> {
   const replicas = args.inMemory ? listed : nodesOnDisk(args.dataDir ?? rootDefault, listed);
   const storage = describePlace(args);
   checkNodeFolders(args, layout, replicas);
-  const toldToStop = stopRequest();
+  const stopRequested = stopRequest();
   await checkPorts(replicas, layout);
   const width = Math.max(...replicas.map(({ name }) => name.length));
-  const tell = (sentence: string) => say(paintFor(process.stderr, `cluster: ${sentence}`, 'bold'));
+  const announce = (message: string) =>
+    say(paintFor(process.stderr, `cluster: ${message}`, 'bold'));
   const clock = new SystemClock();
-  const zookeeper = await chooseZookeeper(clock, args.zookeeper, tell);
+  const zookeeper = await chooseZookeeper(clock, args.zookeeper, announce);
   const security = args.secure
     ? prepareSecurity(join(args.dataDir ?? rootDefault, 'security'), replicas, args.clusterName)
     : undefined;
-  // People want to read the banner first.
-  let isTellingAll = args.logLevel === 'debug';
+  // Routine startup logs would bury the banner.
+  let showsAllLogs = args.logLevel === 'debug';
   const cluster = new LocalCluster(
     { clock },
     {
@@ -92,28 +93,28 @@ async function runCluster(args: ClusterArgs): Promise<ExitCode> {
         ...securityArgs(security, replica),
       ],
       onLine: (node, line) => {
-        if (isTellingAll || !isRoutine(line)) sayLine(node.padEnd(width), line, replicas);
+        if (showsAllLogs || !isRoutine(line)) printNodeLog(node.padEnd(width), line, replicas);
       },
-      say: tell,
+      say: announce,
     },
   );
   let keyboard: Keyboard | undefined;
   try {
-    tell(`starting ${countOf(replicas.length, 'node')}`);
-    const outcome = await Promise.race([cluster.start(), toldToStop]);
+    announce(`starting ${countOf(replicas.length, 'node')}`);
+    const outcome = await Promise.race([cluster.start(), stopRequested]);
     if (outcome !== 'stop') {
-      isTellingAll = true;
+      showsAllLogs = true;
       for (const line of banner(replicas, args.mode, {
         command: invocation(),
-        membership: zookeeper.sentence,
+        membership: zookeeper.description,
         storage,
         security,
       }))
         print(line);
-      keyboard = new Keyboard(cluster, tell);
-      await toldToStop;
+      keyboard = new Keyboard(cluster, announce);
+      await stopRequested;
     }
-    tell('stopping all nodes');
+    announce('stopping all nodes');
     return exitCodes.ok;
   } finally {
     keyboard?.close();
@@ -140,7 +141,7 @@ function nodeArgs(
     `--cluster-name=${args.clusterName}`,
     `--log-level=${args.logLevel}`,
     `--startup-window=${args.startupWindow}ms`,
-    // These nodes share the cores already.
+    // Local nodes already compete for the same cores.
     '--workers=0',
     `--tombstone-age=${args.tombstoneAge}ms`,
     ...dataFlagsOf(args, name),
@@ -148,12 +149,12 @@ function nodeArgs(
     ...(partitioner === undefined ? [] : [`--partitioner=${partitioner}`]),
     ...(hintLimit === undefined ? [] : [`--hint-limit=${hintLimit}`]),
     ...(allowedHosts === undefined ? [] : [`--allowed-hosts=${allowedHosts.join()}`]),
-    // Always explicit: otherwise nodes would use what the environment of the launcher names.
+    // Always explicit, or nodes would inherit the launcher's QUORATE_ZOOKEEPER.
     zookeeper === undefined ? '--no-zookeeper' : `--zookeeper=${zookeeper}`,
   ];
 }
 
-/** Always explicit, too: what the environment names is for whoever types commands. */
+/** Always explicit, because TLS settings in the environment are meant for client commands. */
 function securityArgs(security: LocalSecurity | undefined, node: NodeAddress): readonly string[] {
   if (security === undefined) return ['--no-certificate', '--no-users', '--tls=off'];
   const { certificateOf, users } = security;
@@ -167,14 +168,14 @@ function securityArgs(security: LocalSecurity | undefined, node: NodeAddress): r
 }
 
 /** Checks the address before it is passed to any node. */
-function readZookeeper(wanted: Given): Given {
-  if (typeof wanted === 'string') parseZookeeper(wanted);
-  return wanted;
+function readZookeeper(address: Given): Given {
+  if (typeof address === 'string') parseZookeeper(address);
+  return address;
 }
 
 const nodeColours: readonly Colour[] = ['green', 'yellow', 'grey', 'red'];
 
-function sayLine(
+function printNodeLog(
   prefix: string,
   line: string,
   replicas: readonly { readonly name: string }[],
@@ -187,8 +188,8 @@ function sayLine(
 }
 
 /**
- * Settles at the first request to stop. A second one ends this process, and the nodes then stop by
- * themselves.
+ * Resolves on the first stop signal. On a second signal the launcher exits immediately, and the
+ * nodes shut down when their IPC channels close.
  */
 function stopRequest(): Promise<'stop'> {
   return new Promise((resolve) => {

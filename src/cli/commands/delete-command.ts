@@ -15,7 +15,7 @@ const deleteFlags = {
   prefix: { ...toggle('delete every key that starts with the argument'), isCommandLineOnly: true },
   dryRun: toggle('show which keys would be deleted, and delete nothing'),
   ifPresent: toggle('exit code 1 if the key does not exist'),
-  ifVersion: optional('delete it only if it still has this version', String),
+  ifVersion: optional('delete only if the key has this version', String),
 } as const;
 
 type DeleteArgs = ValuesOf<typeof deleteFlags>;

@@ -10,21 +10,21 @@ import { textOf } from '../framework/key-value-output.ts';
 import { shorten, visible } from '../framework/terminal.ts';
 
 /**
- * `quorate entries`: what one node itself holds, printed as it arrives. `-o json` prints one
- * document per line: `{key, token, tombstone, kind, value, version, writeTime, expireTime}`, with
- * kind, value and expireTime as in `get`, even after the value has expired. `-o raw` prints key,
- * version and value, separated by tabs. A table shortens long values.
+ * `quorate entries`: streams one node's local records, including expired values.
+ *
+ * `-o json` prints one `{key, token, tombstone, kind, value, version, writeTime, expireTime}` per
+ * line. `-o raw` prints key, version and value, separated by tabs. The table truncates long values.
  */
 export const entriesCommand = defineCommand({
   names: ['entries'],
-  describe: 'List what a single node holds, including deletions',
+  describe: "List one node's local records, including tombstones",
   flags: {
     ...askFlags,
     timeout: timeoutFlag('30s'),
     limit: limitFlag,
   },
   examples: [
-    ['$0 entries -s 127.0.0.1:9092', 'what this node holds'],
+    ['$0 entries -s 127.0.0.1:9092', 'the records on this node'],
     ['$0 entries -o json --limit 100', 'one JSON document per line'],
   ],
   run: (args, session) =>
@@ -34,22 +34,22 @@ export const entriesCommand = defineCommand({
     }),
 });
 
-/** The entries of a node, in lines. */
+/** Streams a node's records as formatted lines. */
 export async function* entryLines(
   client: NodeClient,
-  form: OutputForm,
+  format: OutputForm,
   limit = 0,
   timeoutMs?: number,
 ): AsyncIterable<string> {
   const options = { limit, ...(timeoutMs !== undefined && { timeoutMs }) };
-  if (form === 'table') yield columns('key', 'token', 'version', 'expires', 'value');
-  for await (const entry of client.listEntries(options)) yield lineOf(entry, form);
+  if (format === 'table') yield columns('key', 'token', 'version', 'expires', 'value');
+  for await (const entry of client.listEntries(options)) yield lineOf(entry, format);
 }
 
-function lineOf(entry: EntryAnswer, form: OutputForm): string {
+function lineOf(entry: EntryAnswer, format: OutputForm): string {
   const { value, version, token, expireTimeMs } = entry;
   const key = formatKey(entry.key);
-  switch (form) {
+  switch (format) {
     case 'json':
       return formatEntryLine(entry);
     case 'raw':
@@ -65,7 +65,7 @@ function lineOf(entry: EntryAnswer, form: OutputForm): string {
   }
 }
 
-/** Entries are printed one by one, so the width of the columns is fixed. */
+/** Columns have fixed widths because rows are streamed. */
 function columns(
   key: string,
   token: string | number,
@@ -73,6 +73,6 @@ function columns(
   expires: string,
   value: string,
 ): string {
-  const place = `${key.padEnd(20)}  ${String(token).padEnd(5)}  ${version.padEnd(28)}`;
-  return `${place}  ${expires.padEnd(24)}  ${value}`;
+  const leading = `${key.padEnd(20)}  ${String(token).padEnd(5)}  ${version.padEnd(28)}`;
+  return `${leading}  ${expires.padEnd(24)}  ${value}`;
 }

@@ -19,7 +19,7 @@ import type { AskArgs, Session } from '../framework/session.ts';
  */
 export const exportCommand = defineCommand({
   names: ['export'],
-  describe: 'Write all keys as lines of JSON, including deletions',
+  describe: 'Export all keys as JSON lines, including tombstones',
   positionals: { file: optional('the file to write, or - for stdout [default: stdout]', String) },
   flags: {
     ...targetFlags,
@@ -30,10 +30,10 @@ export const exportCommand = defineCommand({
   examples: [
     ['$0 export cluster.ndjson', 'the whole cluster, through any node'],
     ['$0 export cluster.ndjson --resume', 'after an interruption'],
-    ['$0 export - | gzip > cluster.ndjson.gz', 'compressed'],
+    ['$0 export - | gzip > all.ndjson.gz', 'compressed'],
   ],
   notes:
-    'The export contains everything that a quorum had acknowledged before it began. Until it is complete, the file is called <file>.partial. If too few replicas of some keys can be reached it fails, and --resume continues it later.',
+    'The export contains every write that a quorum acknowledged before it began. Until it is complete, the file is named <file>.partial. The export fails if any token has too few reachable replicas; continue it later with --resume.',
   run: async (args, session) => {
     const { file = '-', metricsFile, resume } = args;
     if (resume && file !== '-' && (await ExportFile.isComplete(file))) {
@@ -112,7 +112,7 @@ async function countKeys(
   address: string,
   { timeout: timeoutMs, ...options }: AskArgs,
 ): Promise<number> {
-  const ask = async (target: string) => {
+  const describeNode = async (target: string) => {
     const client = new NodeClient(target, { timeoutMs, ...credentialsOf(options) });
     try {
       return await client.describeCluster();
@@ -120,10 +120,12 @@ async function countKeys(
       client.close();
     }
   };
-  const { nodes, replicationFactor } = await ask(address);
-  const answers = await Promise.allSettled(nodes.map((node) => ask(formatHostPort(node))));
-  const counts = answers.flatMap((one) => (one.status === 'fulfilled' ? one.value.entries : []));
-  const held = counts.reduce((sum, entries) => sum + entries, 0);
+  const { nodes, replicationFactor } = await describeNode(address);
+  const responses = await Promise.allSettled(
+    nodes.map((node) => describeNode(formatHostPort(node))),
+  );
+  const counts = responses.flatMap((one) => (one.status === 'fulfilled' ? one.value.entries : []));
+  const records = counts.reduce((sum, entries) => sum + entries, 0);
   const copies = Math.min(replicationFactor, nodes.length);
-  return (held * nodes.length) / Math.max(counts.length, 1) / copies;
+  return (records * nodes.length) / Math.max(counts.length, 1) / copies;
 }

@@ -8,26 +8,26 @@ import { countOf } from '../framework/progress-line.ts';
 import { printRows } from '../framework/table.ts';
 
 /**
- * `quorate hints`: the missed writes that a node keeps for the others. `quorate hints drop` gives
- * up those for one of them. `-o json`: `[{node, count, bytes, oldestAgeMs, dirtyTokens, dropped}]`.
+ * `quorate hints`: lists a node's hints by target, or drops those for one target.
+ *
+ * `-o json`: `[{node, count, bytes, oldestAgeMs, dirtyTokens, dropped}]`.
  */
 export const hintsCommand = defineCommand({
   names: ['hints'],
-  describe: 'Show or drop the missed writes kept for other nodes',
+  describe: 'Show or drop the hints stored for other nodes',
   positionals: {
-    action: optional(
-      '"drop" gives up the hints for a node; without it they are only shown',
-      (text) => parseChoice(text, ['drop'], 'command for hints'),
+    action: optional('"drop" discards the hints for a node; omit it to list hints', (text) =>
+      parseChoice(text, ['drop'], 'command for hints'),
     ),
     node: optional('the node that missed the writes', String),
   },
   flags: askFlags,
   examples: [
-    ['$0 hints -s 127.0.0.1:9090', 'what this node will replay to each of the others'],
-    ['$0 hints drop replica1', 'give up what is kept for replica1; its tokens become dirty'],
+    ['$0 hints -s 127.0.0.1:9090', 'the hints that this node will replay'],
+    ['$0 hints drop replica1', 'discard hints and mark their tokens dirty'],
   ],
   notes:
-    'A token is dirty for a node that may lack a write to it for which there is no hint. The node copies the token from all other replicas as soon as they can be reached.',
+    'A hint is a write stored for a replica that missed it. A token is dirty if the replica may have missed a write for which no hint exists. Dirty tokens are repaired from the other replicas once those are reachable.',
   run: (args, session) => {
     const dropped = args.action === undefined ? undefined : readNode(args.node);
     return session.askOne(args, async (client) => {

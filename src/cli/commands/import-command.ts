@@ -17,7 +17,7 @@ import { printRows, type Rows } from '../framework/table.ts';
  */
 export const importCommand = defineCommand({
   names: ['import'],
-  describe: 'Load an export, CSV, JSON, .env, or an etcd or Consul dump',
+  describe: 'Load an export, CSV, JSON, .env, etcd or Consul data',
   positionals: { file: required('the file, which may be gzipped; - for stdin', String) },
   flags: {
     ...askFlags,
@@ -28,8 +28,8 @@ export const importCommand = defineCommand({
     ...inputFlags,
   },
   examples: [
-    ['$0 import cluster.ndjson', 'only what is newer than in the cluster'],
-    ['$0 import cluster.ndjson --as-new', 'also what was deleted since the export'],
+    ['$0 import cluster.ndjson', 'restore without replacing newer records'],
+    ['$0 import cluster.ndjson --as-new', 'also restore keys deleted since the export'],
     ['$0 import cluster.ndjson --verify', 'check a backup for edits and truncation'],
     ['$0 import settings.csv --overwrite', 'a spreadsheet with key and value columns'],
   ],
@@ -67,7 +67,7 @@ export const importCommand = defineCommand({
 
 const existingKept = 'quorate: some keys already have a value; --overwrite replaces it';
 const newerKept =
-  'quorate: some keys have something newer, perhaps a deletion, which stays; --as-new brings back deleted values';
+  'quorate: some keys have a newer value or tombstone, which was kept; --as-new brings back deleted values';
 
 interface Job {
   readonly clock: Clock;

@@ -5,27 +5,27 @@ import { exitCodes, usageError } from '../framework/exit-code.ts';
 import { keyArgument, keyFlags, optional, preset } from '../framework/flags.ts';
 import { printGet } from '../framework/key-value-output.ts';
 
-/** `quorate increment`: adds to a number. */
+/** `quorate increment`: atomically adds to a counter. */
 export const incrementCommand = defineCommand({
   names: ['increment', 'incr'],
-  describe: 'Add to a number, and print the sum',
+  describe: 'Add to a counter atomically and print the result',
   positionals: {
     key: keyArgument,
     by: {
-      ...preset('1', 'a whole number; below 0 it is taken away', readNumber),
+      ...preset('1', 'integer to add; may be negative', readInteger),
       canBeNegative: true,
     },
   },
   flags: {
     ...keyFlags,
     ttl: optional(
-      'how long the number lives if this creates it, such as 10m [default: for ever]',
+      'time to live if this creates the counter, such as 10m [default: no expiry]',
       parseDuration,
     ),
   },
   examples: [
     ['$0 increment hits', 'adds 1; a key that does not exist counts as 0'],
-    ['$0 increment stock -3', 'takes 3 away'],
+    ['$0 increment stock -3', 'subtracts 3'],
   ],
   run: (args, session) =>
     session.ask(args, async (client) => {
@@ -37,7 +37,7 @@ export const incrementCommand = defineCommand({
     }),
 });
 
-function readNumber(text: string): bigint {
+function readInteger(text: string): bigint {
   if (/^[+-]?\d{1,19}$/.test(text)) return BigInt(text);
-  throw usageError(`"${text}" is no whole number: write one such as 5, or -5 to take away`);
+  throw usageError(`"${text}" is not an integer: use a number such as 5 or -5`);
 }

@@ -18,8 +18,8 @@ import { warnTo } from '../framework/session.ts';
 import { scanKeys } from './key-scan.ts';
 
 /**
- * `quorate list`: the keys of the whole cluster under a prefix, in order, printed as they arrive. `-o json`
- * prints one document per line, as `get` does. If the node fails, another goes on behind the last key.
+ * `quorate list`: streams the cluster's keys under a prefix, in order. `-o json` prints one
+ * document per line, in the format of `get`.
  */
 export const listCommand = defineCommand({
   names: ['list'],
@@ -29,9 +29,9 @@ export const listCommand = defineCommand({
     ...askFlags,
     consistency: consistencyFlag,
     limit: limitFlag,
-    reverse: toggle('from the last key to the first'),
+    reverse: toggle('list in descending key order'),
     count: { ...toggle('print only the number of keys'), isCommandLineOnly: true },
-    keysOnly: toggle('leave out the values'),
+    keysOnly: toggle('omit the values'),
   },
   examples: [
     ['$0 list user:', 'all keys that begin with user:'],
@@ -48,12 +48,12 @@ export const listCommand = defineCommand({
     }
     const request = listRequest('', { prefix, limit, reverse, keysOnly }, consistency);
     const call = new ListCall(request, (entry) => {
-      const answer = listedAnswer(entry);
-      const key = formatKey(answer.key);
-      if (!keysOnly) return entryLineOf(key, answer, output);
-      return output === 'json' ? JSON.stringify({ key, version: answer.version }) : key;
+      const listed = listedAnswer(entry);
+      const key = formatKey(listed.key);
+      if (!keysOnly) return entryLineOf(key, listed, output);
+      return output === 'json' ? JSON.stringify({ key, version: listed.version }) : key;
     });
-    // Another node that takes over goes on behind the last key.
+    // After a failover, the new coordinator resumes after the last key.
     await session.ask(args, (client) => session.list(linesOf(client, call, session.interruption)));
     return exitCodes.ok;
   },

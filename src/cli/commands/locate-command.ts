@@ -4,16 +4,14 @@ import { exitCodes } from '../framework/exit-code.ts';
 import { askFlags, keyArgument } from '../framework/flags.ts';
 import { printRows } from '../framework/table.ts';
 
-/**
- * `quorate locate`: where a key lives. `-o json`: `{key, token, ringEpoch, preferenceList}`.
- */
+/** `quorate locate`. `-o json`: `{key, token, ringEpoch, preferenceList}`. */
 export const locateCommand = defineCommand({
   names: ['locate'],
-  describe: 'Show the token of a key and the nodes that hold it',
+  describe: 'Show the token and replicas of a key',
   positionals: { key: keyArgument },
   flags: askFlags,
   examples: [
-    ['$0 locate 7', 'each of the numbers 0 to 255 has a token of its own'],
+    ['$0 locate 7', 'the token, replicas and ring epoch'],
     ['$0 locate user:42 -o raw', 'only the nodes, one per line, the owner first'],
   ],
   run: (args, session) =>

@@ -4,12 +4,10 @@ import { exitCodes } from '../framework/exit-code.ts';
 import { askFlags } from '../framework/flags.ts';
 import { printRows } from '../framework/table.ts';
 
-/**
- * `quorate ping`: whether a node takes requests. `-o json`: `{node, status, milliseconds}`.
- */
+/** `quorate ping`: checks a node's readiness. `-o json`: `{node, status, milliseconds}`. */
 export const pingCommand = defineCommand({
   names: ['ping'],
-  describe: 'Check whether a node is ready, and how fast it answers',
+  describe: "Check a node's readiness and round-trip time",
   flags: askFlags,
   examples: [
     ['$0 ping -s 127.0.0.1:9090', 'exit code 0 if it is ready, 3 if it is not'],
@@ -18,14 +16,14 @@ export const pingCommand = defineCommand({
   run: (args, session) =>
     session.ask(args, async (client) => {
       const clock = new SystemClock();
-      // The first call also opens the connection; the second shows what a call takes.
+      // Time the second request, because the first includes connection setup.
       await client.describeCluster();
       const startMs = clock.monotonicMs();
       const { node, status } = await client.describeCluster();
       const milliseconds = Number((clock.monotonicMs() - startMs).toFixed(2));
       printRows(session, args.output, {
         json: { node, status, milliseconds },
-        head: ['node', 'status', 'answered in'],
+        head: ['node', 'status', 'round trip'],
         rows: [[node, status, `${milliseconds} ms`]],
       });
       return status === 'ready' ? exitCodes.ok : exitCodes.retryable;

@@ -27,17 +27,17 @@ export const putCommand = defineCommand({
     ...keyFlags,
     json: toggle('the value is JSON'),
     hex: toggle('the value is hexadecimal bytes'),
-    file: optional('the value is the bytes of this file', String),
-    ifAbsent: toggle('store it only if the key does not exist'),
-    ifVersion: optional('store it only if the key still has this version', String),
-    ttl: optional('how long the value lives, such as 10m [default: for ever]', parseDuration),
+    file: optional('read the value from this file, as bytes unless --json or --hex is set', String),
+    ifAbsent: toggle('write only if the key does not exist'),
+    ifVersion: optional('write only if the key has this version (compare-and-set)', String),
+    ttl: optional('time to live, such as 10m [default: no expiry]', parseDuration),
   },
   examples: [
     ['$0 put 7 hello', 'text under the key 7'],
     [`$0 put ada '{"born": 1815}' --json`, 'JSON'],
     ['$0 put photo --file photo.jpg', 'the bytes of a file'],
     ['$0 put session abc --ttl 10m', 'expires after ten minutes'],
-    ['$0 put lock me --if-absent', 'exit code 1 and what is there if somebody was faster'],
+    ['$0 put lock me --if-absent', 'if the key exists, print its value and exit 1'],
     ['date | $0 put now -', 'standard input as text'],
   ],
   notes: 'Put a value that begins with a dash last, after --.',
@@ -55,8 +55,8 @@ export const putCommand = defineCommand({
         const outcome = await client.putIf(key, value, ifVersion, options);
         return printOutcome(session, 'put', args.key, outcome, args.output);
       }
-      const answer = await client.put(key, value, options);
-      printWrite(session, 'put', args.key, answer, args.output);
+      const response = await client.put(key, value, options);
+      printWrite(session, 'put', args.key, response, args.output);
       return exitCodes.ok;
     });
   },
@@ -108,10 +108,10 @@ function parseValue(text: string, isJson: boolean): PlainValue {
   throw usageError(`"${text.slice(0, 40)}" is not hexadecimal: --hex takes pairs of 0-9 a-f`);
 }
 
-/** JSON with white space and hexadecimal digits may be longer than the value that they stand for. */
+/** Formatted JSON and hexadecimal input can be longer than the value that they encode. */
 const inputBytesMax = 16 * valueBytesMax;
 
-/** Reads all of a file or of standard input, which may never end. */
+/** Reads a file or standard input with a size limit, because the input may be endless. */
 function readBytes(file: string | undefined): Buffer {
   const bytes = readFileUpTo(file ?? 0, inputBytesMax);
   if (bytes !== undefined) return bytes;

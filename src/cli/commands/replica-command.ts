@@ -43,14 +43,14 @@ async function runReplica(args: ReplicaArgs): Promise<ExitCode> {
   // Loaded here, like the node below, so that client commands start faster without them.
   const { PinoLogger } = await import('../../runtime/pino-logger.ts');
   const logger = new PinoLogger(process.stderr, { node: name, level: args.logLevel });
-  endOnUncaught(logger);
+  exitOnUncaught(logger);
   const replicasFile = args.replicasFile ?? defaultReplicas(args, directory);
   await serve({ ...args, replicasFile }, directory, logger);
   logger.info('stopped');
   process.exit(exitCodes.ok);
 }
 
-/** A node needs some sixty files and connections for itself; the rest is for clients. */
+/** A node uses about 60 file descriptors itself; the rest are for clients. */
 const openFilesMin = 128;
 
 function requireOpenFiles(): void {
@@ -61,16 +61,16 @@ function requireOpenFiles(): void {
   );
 }
 
-/** Runs the node until it is told to stop. */
+/** Runs the node until shutdown is requested or its data turns out to be outdated. */
 async function serve(
   args: ReplicaArgs,
   directory: string | undefined,
   logger: Logger,
 ): Promise<void> {
   const { name, port, host, join, mode = 'BOTH', replicasFile: replicas = [], hintLimit } = args;
-  let foundOutdated: (sentence: string) => void = () => undefined;
+  let reportOutdated: (message: string) => void = () => undefined;
   const outdated = new Promise<QuorateError>((resolve) => {
-    foundOutdated = (sentence) => resolve(usageError(sentence));
+    reportOutdated = (message) => resolve(usageError(message));
   });
   // PID 1 ignores signals that have no handler, and a join can wait for minutes.
   if (process.pid === 1) process.on('SIGTERM', abortStart).on('SIGINT', abortStart);
@@ -79,8 +79,8 @@ async function serve(
     {
       logger,
       clock: nodeClock(logger),
-      onDiskFailure: (reason) => endOnDiskFailure(logger, reason),
-      onOutdated: (sentence) => foundOutdated(sentence),
+      onDiskFailure: (reason) => exitOnDiskFailure(logger, reason),
+      onOutdated: (message) => reportOutdated(message),
     },
     {
       node: name,
@@ -107,26 +107,26 @@ async function serve(
         acceptsLoss: args.acceptLostRecords,
         restore: args.restore,
       }),
-      ...accessOf(args),
+      ...securityOptions(args),
       doors: args.workers ?? defaultWorkers(),
       tombstoneAgeMs: args.tombstoneAge,
       ...(hintLimit !== undefined && { hintLimits: { hintsPerTargetMax: hintLimit } }),
     },
   );
-  warnOfDifferences(logger, args);
+  warnOfAddressMismatch(logger, args);
   if (directory === undefined) logger.info('storage is in memory: a restart loses this copy');
   else logger.info('storage is durable', { directory });
-  const toldToStop = stopRequest(logger);
+  const stopRequested = stopRequest(logger);
   process.off('SIGTERM', abortStart).off('SIGINT', abortStart);
-  const toldToEnd = Promise.race([toldToStop, outdated]);
+  const shutdown = Promise.race([stopRequested, outdated]);
   const started = node.start().then(() => 'started' as const);
-  let outcome: unknown = await Promise.race([started, toldToEnd]);
+  let outcome: unknown = await Promise.race([started, shutdown]);
   if (outcome === 'started') {
     logger.info('ready', { address: node.address, pid: process.pid });
     process.send?.({ event: 'ready', node: name, address: node.address });
-    outcome = await toldToEnd;
+    outcome = await shutdown;
   }
-  await stopInTime(node);
+  await stopWithDeadline(node);
   if (outcome instanceof QuorateError) throw outcome;
 }
 
@@ -134,18 +134,18 @@ function abortStart(signal: NodeJS.Signals): void {
   process.exit(signal === 'SIGINT' ? 130 : 143);
 }
 
-/** How the node speaks TLS, and who may do what. */
-function accessOf({ certificate, tlsKey, tlsCa, tls, users }: ReplicaArgs) {
+/** Validates the TLS and authorization flags and converts them to node options. */
+function securityOptions({ certificate, tlsKey, tlsCa, tls, users }: ReplicaArgs) {
   if (certificate === undefined && tls !== 'off' && (tlsKey ?? tlsCa) !== undefined) {
     throw usageError('--tls-key and --tls-ca need --certificate');
   }
   if (certificate === undefined && tls !== undefined && tls !== 'off') {
-    throw usageError(`--tls ${tls} needs --certificate: quorate certificates makes the files`);
+    throw usageError(`--tls ${tls} needs --certificate: create one with quorate certificates`);
   }
   const isRequired = certificate !== undefined && (tls ?? 'required') === 'required';
   if (users !== undefined && !isRequired) {
     throw usageError(
-      '--users needs --certificate and no other --tls than required: otherwise whoever reaches the port for nodes can do everything',
+      '--users needs --certificate and --tls required: otherwise anyone who can reach the peer port has full access',
     );
   }
   if (certificate === undefined || tls === 'off') return {};
@@ -155,8 +155,8 @@ function accessOf({ certificate, tlsKey, tlsCa, tls, users }: ReplicaArgs) {
   };
 }
 
-/** Nothing may be acknowledged after the disk has failed, so the process ends at once. */
-function endOnDiskFailure(logger: Logger, reason: unknown): void {
+/** Exits immediately: no write may be acknowledged after a disk failure. */
+function exitOnDiskFailure(logger: Logger, reason: unknown): void {
   logger.error('the disk has failed: check it, then start the node again', {
     reason: String(reason),
     cause: reason instanceof Error ? String(reason.cause) : undefined,
@@ -164,10 +164,10 @@ function endOnDiskFailure(logger: Logger, reason: unknown): void {
   process.exit(exitCodes.diskFailure);
 }
 
-/** If stopping takes longer, the process ends anyway, so that it is gone within 10 s. */
+/** Limits graceful shutdown, so that the process exits within 10 s. */
 const stopMsMax = 9_000;
 
-function stopInTime(node: { stop(): Promise<void> }): Promise<void> {
+function stopWithDeadline(node: { stop(): Promise<void> }): Promise<void> {
   return new Promise((resolve, reject) => {
     const limit = new SystemClock().schedule(stopMsMax, resolve);
     const stopped = node.stop().finally(() => limit.cancel());
@@ -175,7 +175,7 @@ function stopInTime(node: { stop(): Promise<void> }): Promise<void> {
   });
 }
 
-/** Settles at the first request to stop; a second signal ends the process at once. */
+/** Resolves on the first shutdown request. A second request exits immediately. */
 function stopRequest(logger: Logger): Promise<'stop'> {
   return new Promise((resolve) => {
     let isStopping = false;
@@ -189,19 +189,19 @@ function stopRequest(logger: Logger): Promise<'stop'> {
     process.on('SIGINT', () => stop('SIGINT', 130));
     // A killed launcher cannot stop its nodes, so they watch for the channel to close.
     if (process.connected) process.on('disconnect', () => stop('the launcher is gone', 1));
-    // Listening must not keep a node alive that could not start.
+    // The IPC channel must not keep the process alive after a failed start.
     process.channel?.unref();
   });
 }
 
-function endOnUncaught(logger: Logger): void {
+function exitOnUncaught(logger: Logger): void {
   process.on('uncaughtException', (error) => {
     logger.error('uncaught exception', { reason: String(error), stack: error.stack });
     process.exit(1);
   });
 }
 
-function warnOfDifferences(logger: Logger, args: ReplicaArgs) {
+function warnOfAddressMismatch(logger: Logger, args: ReplicaArgs) {
   const own = args.replicasFile?.find(({ name }) => name === args.name);
   if (own === undefined) return;
   const listening = { host: args.host ?? own.host, port: args.port ?? own.port };

@@ -23,27 +23,24 @@ export const replicaArguments = {
 
 export const replicaFlags = {
   ...nodeFlags,
-  ...dataFlags('where it keeps its data'),
+  ...dataFlags('data directory [default: .quorate/<name>]'),
   join: optional(
-    'join the running cluster of this node, host:port; once is enough, and no file is needed',
+    'join a running cluster through this node, as host:port; needed only on the first start, and replaces the replicas file',
     parseHostPort,
   ),
   zone: optional('with --join: the availability zone of the new node', parseZoneName),
-  host: optional('the address to listen on [default: the host in its own line]', String),
+  host: optional("address to listen on [default: the node's host in the replicas file]", String),
   certificate: {
-    ...optional(
-      'speak TLS on both ports, with the file that quorate certificates has made for this node',
-      String,
-    ),
+    ...optional('node certificate file; enables TLS on the client and peer ports', String),
     canBeOff: true,
   },
   ...tlsFileFlags,
   tls: optional(
-    'required, accept (also those who come without it, while a cluster changes over) or off [default: required with a certificate]',
+    'required, accept (also allow plaintext, while migrating to TLS) or off [default: required with a certificate]',
     (text) => parseChoice(text, tlsModes, '--tls'),
   ),
   users: {
-    ...optional('file that says who may do what; quorate user makes it', String),
+    ...optional('file with users and their permissions, managed by quorate user', String),
     canBeOff: true,
   },
   workers: {
@@ -57,10 +54,10 @@ export const replicaFlags = {
     'start empty and copy the data from the other replicas; the old data is set aside',
   ),
   acceptLostRecords: toggle(
-    'where several replicas of a record are damaged, settle for the newest copy left',
+    'accept the newest surviving copy of a record that is corrupt on several replicas; may lose writes',
   ),
-  restore: toggle('start from a snapshot; for every node of a cluster that is restored as a whole'),
-  // A launcher says `--no-zookeeper` to override the environment.
+  restore: toggle('start from a snapshot; use on every node when restoring a whole cluster'),
+  // `quorate cluster` passes `--no-zookeeper` to override the environment.
   zookeeper: { ...optionalList(zookeeperHelp, parseZookeeper), canBeOff: true },
   zookeeperAuth: optional(
     'user:password that protects the data in ZooKeeper; safer in QUORATE_ZOOKEEPER_AUTH',

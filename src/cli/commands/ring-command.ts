@@ -15,7 +15,7 @@ import { printRows } from '../framework/table.ts';
 
 const changes = ['join', 'replace', 'leave', 'move', 'balance', 'zone'] as const;
 const actions = [...changes, 'status', 'pause', 'resume', 'abort'] as const;
-const lookEveryMs = 1_000;
+const pollIntervalMs = 1_000;
 
 const moreLabels: Flag<readonly string[]> = {
   describe: 'with zone, every argument is NODE=ZONE',
@@ -24,42 +24,45 @@ const moreLabels: Flag<readonly string[]> = {
 };
 
 /**
- * `quorate ring`: who owns which tokens, and how that changes. `-o json`: `{ringEpoch, partitioner,
- * replicationFactor, ranges: [{first, last, owner, preferenceList}]}`; of a plan `{ringEpoch, planId,
- * isBegun, shares: [{node, tokensOwned, tokensOwnedAfter, tokensCopied}]}`, with `balance` also `load` and
- * `loadAfter`: {keys, bytes, calls, part}; of `status` the change that is under way, or `null`.
+ * `quorate ring`: shows or changes token ownership. `-o json` prints:
+ *
+ * - without an action, `{ringEpoch, partitioner, replicationFactor, ranges: [{first, last, owner,
+ *   preferenceList}]}`;
+ * - for a plan, `{ringEpoch, planId, isBegun, shares: [{node, tokensOwned, tokensOwnedAfter,
+ *   tokensCopied}]}`, where `balance` adds `load` and `loadAfter` as `{keys, bytes, calls, part}`;
+ * - for `status`, the change in progress or `null`.
  */
 export const ringCommand = defineCommand({
   names: ['ring'],
-  describe: 'Show who holds which tokens, or change that',
+  describe: 'Show or change token ownership',
   positionals: {
     action: optional(
-      'have a node join, replace another or leave, move tokens or balance them, set zones; see the status of that, pause, resume or abort it',
+      'join, replace, leave, move, balance or zone plans a change; status, pause, resume or abort applies to the change in progress',
       (text) => parseChoice(text, actions, 'command for the ring'),
     ),
     what: optional('the node that joins, leaves or is replaced, or tokens such as 40-47', String),
-    node: optional('the node that gets the tokens, with replace and move', String),
+    node: optional('with replace and move: the node that receives the tokens', String),
     labels: moreLabels,
   },
   flags: {
     ...askFlags,
-    commit: optional('carry out the plan with this id', String),
-    without: optionalList('a node that is gone for good; several have commas between them', String),
-    watch: toggle('with status: look again every second until the change is over'),
+    commit: optional('execute the plan with this id', String),
+    without: optionalList('proceed without these permanently lost nodes, as name[,name]', String),
+    watch: toggle('with status: poll every second until the change completes'),
   },
   examples: [
-    ['$0 ring', 'who holds what'],
-    ['$0 ring move 7 replica1', 'what that would change'],
-    ['$0 ring move 7 replica1 --commit ID', 'do it'],
-    ['$0 ring join replica4', 'give it an equal part'],
-    ['$0 ring replace replica2 replica4', 'give it those of a lost node'],
-    ['$0 ring leave replica2', 'give its tokens to the others'],
-    ['$0 ring balance', 'even out what the nodes carry'],
+    ['$0 ring', 'show token ownership'],
+    ['$0 ring move 7 replica1', 'plan to move token 7'],
+    ['$0 ring move 7 replica1 --commit ID', 'execute that plan'],
+    ['$0 ring join replica4', 'bootstrap a new node'],
+    ['$0 ring replace replica2 replica4', 'replace a lost node'],
+    ['$0 ring leave replica2', 'decommission a node'],
+    ['$0 ring balance', 'even out the load'],
     ['$0 ring zone replica0=a replica1=b', 'set zones; NODE= removes one'],
-    ['$0 ring status --watch', 'how far it is'],
+    ['$0 ring status --watch', 'follow the progress'],
   ],
   notes:
-    'The nodes carry a change out by themselves. Requests go on meanwhile, and any one node may fail.',
+    'Without --commit, a change only prints its plan. A committed change runs in the background, while the cluster keeps serving requests and tolerates the failure of any one node.',
   run: (args, session) =>
     session.ask(args, async (client) => {
       const { action, commit: planId = '', output, watch, without = '' } = args;
@@ -70,8 +73,8 @@ export const ringCommand = defineCommand({
       if (action === undefined) return showRing(client, session, output);
       if (action === 'status') return showStatus(client, session, output, watch);
       if (isChange(action)) {
-        const { words, ...wish } = wishes[action](args);
-        const plan = await client.changeRing(action, { ...wish, planId, without });
+        const { words, ...request } = changeParsers[action](args);
+        const plan = await client.changeRing(action, { ...request, planId, without });
         const given = without === '' ? words : `${words} --without ${without}`;
         return showPlan(session, output, `quorate ring ${given}`, plan);
       }
@@ -81,7 +84,7 @@ export const ringCommand = defineCommand({
 });
 
 /** The arguments after the action. */
-interface Wanted {
+interface ChangeArgs {
   readonly what: string | undefined;
   readonly node: string | undefined;
   readonly labels: readonly string[];
@@ -93,23 +96,23 @@ function isChange(action: (typeof actions)[number]): action is ChangeName {
   return changes.some((change) => change === action);
 }
 
-/** What each change needs to know, and how it is typed. */
-const wishes = {
-  join: ({ what }: Wanted) => {
+/** Parses each action's arguments. `words` repeats them for the suggested `--commit` command. */
+const changeParsers = {
+  join: ({ what }: ChangeArgs) => {
     if (what !== undefined) return { node: what, words: `join ${what}` };
-    throw usageError('say which node gets tokens, as in: quorate ring join replica4');
+    throw usageError('name the node that joins, as in: quorate ring join replica4');
   },
-  replace: ({ what, node }: Wanted) => {
+  replace: ({ what, node }: ChangeArgs) => {
     if (what !== undefined && node !== undefined) {
       return { replaced: what, node, words: `replace ${what} ${node}` };
     }
     throw usageError(
-      'say which node takes whose place, as in: quorate ring replace replica2 replica4',
+      'name the old node and its replacement, as in: quorate ring replace replica2 replica4',
     );
   },
-  leave: leaveOf,
-  move: moveOf,
-  zone: ({ what, node, labels }: Wanted) => {
+  leave: parseLeave,
+  move: parseMove,
+  zone: ({ what, node, labels }: ChangeArgs) => {
     const all = [what, node, ...labels].filter((label) => label !== undefined);
     if (all.length > 0) return { zones: all.join(), words: `zone ${all.join(' ')}` };
     throw usageError(
@@ -117,19 +120,21 @@ const wishes = {
     );
   },
   balance: () => ({ words: 'balance' }),
-} satisfies Record<ChangeName, (wanted: Wanted) => { readonly words: string }>;
+} satisfies Record<ChangeName, (args: ChangeArgs) => { readonly words: string }>;
 
-function moveOf({ what, node }: Wanted) {
+function parseMove({ what, node }: ChangeArgs) {
   if (what === undefined || node === undefined) {
-    throw usageError('say which tokens go where, as in: quorate ring move 40-47 replica1');
+    throw usageError(
+      'name the tokens and their new owner, as in: quorate ring move 40-47 replica1',
+    );
   }
   const { first, last } = parseTokens(what);
   return { first, last, node, words: `move ${first}-${last} ${node}` };
 }
 
-function leaveOf({ what }: Wanted) {
+function parseLeave({ what }: ChangeArgs) {
   if (what === undefined) {
-    throw usageError('say which node leaves, as in: quorate ring leave replica2');
+    throw usageError('name the node that leaves, as in: quorate ring leave replica2');
   }
   return { node: what, words: `leave ${what}` };
 }
@@ -138,7 +143,9 @@ function parseTokens(text: string): { readonly first: number; readonly last: num
   const [, first = '', last = first] = /^(\d{1,3})(?:-(\d{1,3}))?$/.exec(text) ?? [];
   const range = { first: Number(first), last: Number(last) };
   if (first !== '' && range.first <= range.last && range.last < tokenCount) return range;
-  throw usageError(`"${text}" are no tokens: say one of 0 to 255, or a range such as 40-47`);
+  throw usageError(
+    `"${text}" is not a token range: use a token from 0 to 255, or a range such as 40-47`,
+  );
 }
 
 async function showRing(
@@ -158,7 +165,7 @@ async function showRing(
       preferenceList.join(', '),
     ]),
   });
-  if (cluster.ringChange !== undefined) session.say(sentenceOf(cluster.ringChange));
+  if (cluster.ringChange !== undefined) session.say(describeChange(cluster.ringChange));
   return exitCodes.ok;
 }
 
@@ -183,7 +190,7 @@ function showPlan(
   if (plan.warning !== undefined) session.say(`warning: ${plan.warning}`);
   session.say(
     plan.isBegun
-      ? `the change has begun (${plan.planId}); see how far it is: quorate ring status --watch`
+      ? `the change has begun (${plan.planId}); follow it with: quorate ring status --watch`
       : `nothing was changed; to do it: ${command} --commit ${plan.planId}`,
   );
   return exitCodes.ok;
@@ -193,10 +200,10 @@ type Share = RingPlanAnswer['shares'][number];
 
 const loadHead = ['keys', 'MB', 'calls', 'load'];
 
-/** What a node carries now and after the change. */
+/** A node's load before and after the change. */
 function loadCells({ load, loadAfter }: Pick<Share, 'load' | 'loadAfter'>): readonly string[] {
-  const cell = (figureOf: (load: NonNullable<Share['load']>) => number) => {
-    const [now, after] = [load, loadAfter].map((each) => short.format(each ? figureOf(each) : 0));
+  const cell = (metricOf: (load: NonNullable<Share['load']>) => number) => {
+    const [now, after] = [load, loadAfter].map((each) => short.format(each ? metricOf(each) : 0));
     return now === after ? `${now}` : `${now} → ${after}`;
   };
   return [
@@ -219,20 +226,20 @@ async function showStatus(
     session.print(JSON.stringify((await client.describeCluster()).ringChange ?? null));
     return exitCodes.ok;
   }
-  for (let told = '', leaver = ''; ; ) {
+  for (let lastSummary = '', leaver = ''; ; ) {
     const { ringChange: change, ringEpoch } = await client.describeCluster();
-    const sentence = change ? sentenceOf(change) : `epoch ${ringEpoch}: no change is under way`;
-    if (sentence !== told) session.print(sentence);
-    told = sentence;
+    const summary = change ? describeChange(change) : `epoch ${ringEpoch}: no change is under way`;
+    if (summary !== lastSummary) session.print(summary);
+    lastSummary = summary;
     if (change === undefined && leaver !== '') {
       session.print(`${leaver} holds nothing and owes nothing: stop it`);
     }
     if (!isWatching || change === undefined || session.interruption.aborted) return exitCodes.ok;
     ({ leaver } = change);
-    await sleep(new SystemClock(), lookEveryMs);
+    await sleep(new SystemClock(), pollIntervalMs);
   }
 }
 
-function sentenceOf(change: NonNullable<ClusterAnswer['ringChange']>): string {
+function describeChange(change: NonNullable<ClusterAnswer['ringChange']>): string {
   return [changeSummary(change), changeObstacle(change)].filter(Boolean).join('; ');
 }

@@ -4,10 +4,7 @@ import { exitCodes } from '../framework/exit-code.ts';
 import { preset, required, targetFlags } from '../framework/flags.ts';
 import { readJson } from '../framework/readers.ts';
 
-/**
- * `quorate rpc`: any call, with the request in JSON. Prints each answer as one line of JSON, in
- * protobuf's JSON mapping.
- */
+/** `quorate rpc`: calls any gRPC method and prints each response as a line of protobuf JSON. */
 export const rpcCommand = defineCommand({
   names: ['rpc'],
   describe: 'Make any gRPC call, with the request in JSON',
@@ -27,11 +24,11 @@ export const rpcCommand = defineCommand({
   run: ({ method, request, ...args }, session) =>
     session.askOne(args, async ({ target, credentials }) => {
       const call = { ...credentials, target, timeoutMs: args.timeout };
-      await session.list(answersTo(method, request, call));
+      await session.list(responseLines(method, request, call));
       return exitCodes.ok;
     }),
 });
 
-async function* answersTo(...call: Parameters<typeof callDynamically>): AsyncIterable<string> {
-  for await (const answer of callDynamically(...call)) yield JSON.stringify(answer);
+async function* responseLines(...call: Parameters<typeof callDynamically>): AsyncIterable<string> {
+  for await (const response of callDynamically(...call)) yield JSON.stringify(response);
 }

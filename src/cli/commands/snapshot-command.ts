@@ -9,7 +9,7 @@ import { printRows } from '../framework/table.ts';
 /** `quorate snapshot`: a copy of the data of one node. `-o json`: `{directory, bytes}`. */
 export const snapshotCommand = defineCommand({
   names: ['snapshot'],
-  describe: 'Have a node write a copy of its data while it serves',
+  describe: 'Take a snapshot of a running node',
   positionals: {
     directory: required('a new or empty directory on the machine where the node runs', (path) =>
       resolve(path),
@@ -18,7 +18,7 @@ export const snapshotCommand = defineCommand({
   flags: askFlags,
   examples: [['$0 snapshot /backup/replica0 -s 127.0.0.1:9090', '']],
   notes:
-    'With snapshots of all nodes you can restore a whole cluster: start every node once on its own snapshot with --restore. A single node must never go back to an old copy: use --rebuild instead.',
+    'To restore a whole cluster, start every node once on its own snapshot with --restore. Never roll a single node back to a snapshot: use --rebuild instead.',
   run: (args, session) =>
     session.askOne(args, async (client) => {
       const { directory } = args;

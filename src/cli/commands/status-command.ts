@@ -27,7 +27,7 @@ import { versionsSummary } from './versions-summary.ts';
  */
 export const statusCommand = defineCommand({
   names: ['status'],
-  describe: 'Show the cluster as one node sees it',
+  describe: 'Show cluster health as seen by one node',
   positionals: { duration: optional('how long --wait waits [default: 60s]', parseDuration) },
   flags: {
     ...askFlags,
@@ -116,17 +116,17 @@ function summaryOf(cluster: ClusterAnswer): readonly string[] {
     ...(headline.advice === undefined ? [] : [headline.advice]),
     ...failureLines(cluster).map((line) => `failing: ${line}`),
     ...(zones && zones.message !== headline.effect ? [`zones: ${zones.message}`] : []),
-    `seen by node ${serverId} of ${nodeCount} (${node}) of ${clusterName}, which is ${status}; its clock ${clockSentences[cluster.clock]}`,
+    `seen by node ${serverId} of ${nodeCount} (${node}) of ${clusterName}, which is ${status}; its clock ${clockDescriptions[cluster.clock]}`,
     `ring epoch ${ringEpoch}, ${partitioner}, replication factor ${replicationFactor}, mode ${cluster.mode}`,
     `membership ${membershipOf(cluster)}, storage ${cluster.storage}, ${countOf(cluster.entries, 'entry', 'entries')} on this node`,
     versionsSummary(cluster.nodes),
     backlogSummary(cluster),
-    ...troubleOf(cluster),
-    ...cluster.warnings.map((sentence) => `warning: ${sentence}`),
+    ...problemLines(cluster),
+    ...cluster.warnings.map((message) => `warning: ${message}`),
   ];
 }
 
-function troubleOf({ rebuild, damagedKeys, nodes }: ClusterAnswer): readonly string[] {
+function problemLines({ rebuild, damagedKeys, nodes }: ClusterAnswer): readonly string[] {
   const lines: string[] = [];
   const unreported = nodes.filter(({ liveness, health }) => liveness === 'up' && !health);
   if (unreported.length > 0) {
@@ -136,10 +136,10 @@ function troubleOf({ rebuild, damagedKeys, nodes }: ClusterAnswer): readonly str
   if (rebuild !== undefined) {
     const { sourcesDone, sources, keysCopied } = rebuild;
     lines.push(
-      `rebuilding, so it answers no reads yet: copied from ${sourcesDone} of ${sources} other nodes, ${countOf(keysCopied, 'key')} so far`,
+      `rebuilding, not serving reads yet: copied from ${sourcesDone} of ${sources} other nodes, ${countOf(keysCopied, 'key')} so far`,
     );
   }
-  if (damagedKeys > 0) lines.push(`${countOf(damagedKeys, 'damaged key')} waiting to be healed`);
+  if (damagedKeys > 0) lines.push(`${countOf(damagedKeys, 'corrupt key')} awaiting repair`);
   return lines;
 }
 
@@ -147,12 +147,12 @@ function membershipOf(cluster: ClusterAnswer): string {
   const { membership, membershipState, leader, standby, nodes } = cluster;
   if (membership === 'static') return 'static';
   const registered = nodes.filter((node) => node.registered).length;
-  const who = leader === '' ? '' : `; ${leader} leads, ${standby || 'nobody'} follows`;
-  return `by ${membership} (${membershipState}, ${registered} of ${nodes.length} registered${who})`;
+  const leadership = leader === '' ? '' : `; ${leader} leads, ${standby || 'nobody'} follows`;
+  return `by ${membership} (${membershipState}, ${registered} of ${nodes.length} registered${leadership})`;
 }
 
-const clockSentences = {
+const clockDescriptions = {
   agrees: 'agrees with the others',
-  uncompared: 'is not confirmed by a majority, so it takes no writes at ONE, TWO or THREE',
-  apart: 'differs from the others, so it takes no writes',
+  uncompared: 'is not confirmed by a majority, so it rejects writes at ONE, TWO or THREE',
+  apart: 'differs from the others, so it rejects writes',
 } as const;

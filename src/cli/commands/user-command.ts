@@ -18,23 +18,28 @@ const actions = ['add', 'remove', 'list'] as const;
 /** `quorate user`: changes a users file. `list -o json`: `[{name, roles, hasSecret, read, write}]`. */
 export const userCommand = defineCommand({
   names: ['user'],
-  describe: 'Add, remove or list those who may use a cluster',
+  describe: 'Add, remove or list users',
   positionals: {
     action: required('add, remove or list', (text) => parseChoice(text, actions, 'action')),
     name: optional('the name of the user', String),
-    roles: optional('status, admin, or roles of the file, as role[,role]', String),
+    roles: optional(
+      'status, admin or roles defined in the users file, as role[,role] [default: status]',
+      String,
+    ),
   },
   flags: {
     users: preset('users.txt', 'the file with the users and roles', String),
-    certificateOnly: toggle('let them in only with a certificate of this name'),
+    certificateOnly: toggle(
+      'create no API token; the user authenticates with a client certificate',
+    ),
     output: outputFlag,
   },
   examples: [
-    ['$0 user add ops admin', 'prints a secret that is kept nowhere else'],
-    ['$0 user add ada status --certificate-only', 'who comes with a certificate'],
+    ['$0 user add ops admin', 'prints the API token once'],
+    ['$0 user add ada status --certificate-only', 'without an API token'],
   ],
   notes:
-    'Nodes that run with --users take a changed file within a second; give the same file to all of them. The role status allows to look at the state of the cluster, admin allows everything. Other roles have lines of their own in the file, such as "role shop read,write cart:". Put a prefix in double quotes if it contains spaces or starts with #.',
+    'Nodes started with --users reload the file within a second; deploy the same file to all of them. The status role can view cluster state, and admin has full access. Define other roles in the file, with lines such as "role shop read,write cart:". Put a prefix in double quotes if it contains spaces or starts with #.',
   run: ({ action, name, roles = 'status', users: path, certificateOnly, output }, session) => {
     const text = action === 'add' && !existsSync(path) ? '' : readTextFile(path);
     const users = parseUsers(text, path, warnTo(session));
@@ -60,7 +65,7 @@ export const userCommand = defineCommand({
   },
 });
 
-/** Hashes of such secrets tell nothing. */
+/** The file may be world-readable: it stores only hashes of random API tokens. */
 const fileMode = 0o644;
 
 function rowsOf(users: readonly User[]): Rows {

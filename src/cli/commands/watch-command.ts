@@ -22,12 +22,12 @@ import { type Session, warnTo } from '../framework/session.ts';
 const retryMs = 1_000;
 
 /**
- * `quorate watch`: prints changes as they happen, until Ctrl-C, a line each as `quorate list` does. `-o json`
- * prints what a get would, and `{"watch":"restart"}` where changes were missed: then all that is there follows
- * until `{"watch":"current"}`. If the node fails, another goes on where it was.
+ * `quorate watch`: prints one line per change, in the format of `quorate list`, and resumes on
+ * another node after a failure. If events were missed, `-o json` prints `{"watch":"restart"}`, all
+ * current values, then `{"watch":"current"}`.
  *
- * With `| head -1` it would end only at the second change: a program learns from writing alone that nobody reads
- * its pipe any more. So there is `--limit`.
+ * `--limit` exists because `| head -1` would wait for a second change: a process detects a closed
+ * pipe only when it writes.
  */
 export const watchCommand = defineCommand({
   names: ['watch'],
@@ -35,12 +35,12 @@ export const watchCommand = defineCommand({
   positionals: { prefix: prefixArgument },
   flags: {
     ...askFlags,
-    current: toggle('print what is there first'),
-    limit: { ...limitFlag, describe: 'end after this many changes [default: never]' },
+    current: toggle('print the current values first'),
+    limit: { ...limitFlag, describe: 'exit after this many changes [default: no limit]' },
   },
   examples: [
     ['$0 watch config:', 'changes of all keys that begin with config:'],
-    ['$0 watch config: --current -o json', 'what is there, then each change'],
+    ['$0 watch config: --current -o json', 'current values, then each change'],
     ['$0 watch job:7 --limit 1', 'waits for the next change'],
   ],
   run: async (args, session) => {
@@ -50,16 +50,16 @@ export const watchCommand = defineCommand({
     let printed = 0;
     const request = watchRequest('', { prefix, includeCurrent: current });
     const call = new WatchCall<string>(request, (change) => {
-      const answer = listedAnswer(change);
-      return entryLineOf(formatKey(answer.key), answer, output);
+      const response = listedAnswer(change);
+      return entryLineOf(formatKey(response.key), response, output);
     });
-    /** Prints what one node tells, until it ends. */
-    const printNews = async (client: NodeClient) => {
-      for await (const answer of call.ask(client, signal)) {
-        for (const news of call.take(answer)) {
-          if (typeof news !== 'string') tell(session, output, news);
+    /** Prints one node's events until its stream closes or the limit is reached. */
+    const printEvents = async (client: NodeClient) => {
+      for await (const response of call.ask(client, signal)) {
+        for (const event of call.take(response)) {
+          if (typeof event !== 'string') printMarker(session, output, event);
           else {
-            session.print(news);
+            session.print(event);
             if (++printed === limit) return;
           }
         }
@@ -67,7 +67,7 @@ export const watchCommand = defineCommand({
     };
     while (!signal.aborted) {
       try {
-        await session.ask(args, printNews);
+        await session.ask(args, printEvents);
         if (printed === limit) break;
       } catch (thrown: unknown) {
         const error = QuorateError.from(thrown);
@@ -81,17 +81,17 @@ export const watchCommand = defineCommand({
   },
 });
 
-function tell(session: Session, output: OutputForm, { type }: Turning): void {
+function printMarker(session: Session, output: OutputForm, { type }: Turning): void {
   if (output === 'json') session.print(JSON.stringify({ watch: type }));
-  else session.say(`quorate: ${sentences[type]}`);
+  else session.say(`quorate: ${markerMessages[type]}`);
 }
 
-const sentences: Readonly<Record<Turning['type'], string>> = {
+const markerMessages: Readonly<Record<Turning['type'], string>> = {
   current: 'watching; Ctrl-C ends it',
-  restart: 'changes were missed: all that is there follows, and what is not among it is gone',
+  restart: 'changes were missed: all current values follow, and keys not listed no longer exist',
 };
 
-/** Aborted by Ctrl-C, which would otherwise end the process with an error for whoever called it. */
+/** Turns Ctrl-C into an abort signal, so that the command exits with code 0. */
 function interrupted(): AbortSignal {
   const interruption = new AbortController();
   process.once('SIGINT', () => interruption.abort());

@@ -23,10 +23,10 @@ import { ConsoleSession } from './console-session.ts';
 /** `quorate console`: commands for one coordinator, typed at a prompt or read from a pipe. */
 export const consoleCommand = defineCommand({
   names: ['console'],
-  describe: 'Type commands at a prompt, through one coordinator',
+  describe: 'Open an interactive console',
   positionals: {
     target: optional('the coordinator, as host:port or only its host', String),
-    port: optional('its port, if the first argument is only a host', String),
+    port: optional("the coordinator's port, if the first argument is only a host", String),
   },
   flags: {
     server: serverFlag,
@@ -41,7 +41,7 @@ export const consoleCommand = defineCommand({
     ["echo 'get 7' | $0 console", 'commands from a pipe'],
   ],
   notes:
-    'The console stays with its coordinator. If you name several nodes, or a ZooKeeper, another node takes over when the coordinator fails. When reading from a pipe, it stops at the first error and returns that exit code. An absent key is not an error; the exit code is 1 if the last command was a get of one.',
+    'The console sends all commands through one coordinator. Given several nodes or a ZooKeeper, it fails over to another node. When reading from a pipe, it stops at the first error and returns that exit code. An absent key does not stop it, but the exit code is 1 if the last command read one.',
   run: ({ target, port, ...flags }, session) => {
     const named = target === undefined ? targetOf(flags) : readCoordinator(target, port);
     return runConsole(named, flags, session);

@@ -7,12 +7,12 @@ import { optional, required } from '../framework/flags.ts';
 import { readTarget } from '../framework/target.ts';
 import type { ConsoleSession } from './console-session.ts';
 
-/** The commands that only a console has, because they are about the console itself. */
+/** The commands that exist only in the console. */
 export function consoleCommands(console: ConsoleSession): readonly Command[] {
   return [
     defineCommand({
       names: ['level'],
-      describe: 'Show the consistency level, or set it from now on',
+      describe: 'Show or set the consistency level',
       positionals: { level: optional(consistencyLevels.join(', '), parseLevel) },
       run: ({ level }, session) => {
         if (level === undefined) session.print(console.level);
@@ -22,9 +22,9 @@ export function consoleCommands(console: ConsoleSession): readonly Command[] {
     }),
     defineCommand({
       names: ['explain'],
-      describe: 'Show which replicas said what, always or only once',
+      describe: "Show each replica's response to requests",
       positionals: {
-        onOrOff: required('on, or off', (text) => parseChoice(text, ['on', 'off'], 'setting')),
+        onOrOff: required('on or off', (text) => parseChoice(text, ['on', 'off'], 'setting')),
       },
       examples: [['$0 explain get 7', 'only for this command']],
       run: ({ onOrOff }) => {
@@ -34,7 +34,7 @@ export function consoleCommands(console: ConsoleSession): readonly Command[] {
     }),
     defineCommand({
       names: ['display'],
-      describe: 'List what each node holds, or only one node',
+      describe: 'List the local records of every node, or of one',
       positionals: { node: optional('the name of a node', String) },
       run: ({ node }) => display(console, node),
     }),
@@ -42,21 +42,18 @@ export function consoleCommands(console: ConsoleSession): readonly Command[] {
       names: ['use'],
       describe: 'Switch to another coordinator',
       positionals: {
-        node: required(
-          'its name or host:port; if you name several, another takes over when one fails',
-          String,
-        ),
+        node: required('node name or host:port; several addresses enable failover', String),
       },
       run: async ({ node }) => {
         const address = console.nodes.get(node);
-        if (address === undefined && !node.includes(':')) throw noNode(console, node);
+        if (address === undefined && !node.includes(':')) throw unknownNode(console, node);
         await console.use(address ?? readTarget(node));
         return exitCodes.ok;
       },
     }),
     defineCommand({
       names: ['exit', 'quit'],
-      describe: 'Leave; so does Ctrl-D',
+      describe: 'Exit the console (or press Ctrl-D)',
       run: () => {
         console.isOver = true;
         return exitCodes.ok;
@@ -67,22 +64,22 @@ export function consoleCommands(console: ConsoleSession): readonly Command[] {
 
 const displayTimeoutMs = 5_000;
 
-/** Asks each node for its own data, in the order of the ring. */
+/** Prints each node's local records. */
 async function display(console: ConsoleSession, only: string | undefined) {
-  // Without its coordinator, the console asks the nodes that it learned about before.
+  // If the coordinator is unreachable, use the last known node list.
   const problem = await console.meet();
   if (problem !== undefined && console.nodes.size === 0) throw problem;
   const shown = [...console.nodes].filter(([name]) => only === undefined || name === only);
-  if (shown.length === 0) throw noNode(console, only ?? '');
+  if (shown.length === 0) throw unknownNode(console, only ?? '');
   for (const [name, address] of shown) {
     const node = `${name} at ${address}`;
     const args = { server: address, zookeeper: undefined, timeout: displayTimeoutMs };
     try {
-      const isWanted = await console.askOne(args, (client) => {
+      const isComplete = await console.askOne(args, (client) => {
         console.print(`${node} holds`);
         return console.list(entryLines(client, 'table'));
       });
-      if (!isWanted) break;
+      if (!isComplete) break;
     } catch (error: unknown) {
       const { details, message } = QuorateError.from(error);
       console.say(`${node} cannot be reached (${details['reason'] ?? message})`);
@@ -91,7 +88,7 @@ async function display(console: ConsoleSession, only: string | undefined) {
   return exitCodes.ok;
 }
 
-function noNode(console: ConsoleSession, name: string): QuorateError {
+function unknownNode(console: ConsoleSession, name: string): QuorateError {
   const known = [...console.nodes.keys()].join(', ') || 'not known yet';
   return usageError(`there is no node "${name}": the nodes are ${known}`);
 }

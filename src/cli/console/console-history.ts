@@ -1,13 +1,14 @@
+/**
+ * The history that all consoles share, newest first, in a file that only its owner can read. The
+ * console still works if the file is inaccessible.
+ */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 
-/**
- * The lines typed in all consoles, newest first, in one file that only its owner can read. If it
- * cannot be read or written, the console works without it.
- */
+/** The maximum number of lines in the history. */
 export const historyLengthMax = 1_000;
-/** Lines with long values are not worth keeping. */
+/** Longer lines are not recorded. */
 const lineLengthMax = 1_000;
 
 /** Where the history is: in XDG_STATE_HOME if that is set, otherwise in the home folder. */
@@ -26,7 +27,7 @@ export function readHistory(path: string): string[] {
   }
 }
 
-/** Adds a line to whatever other consoles have written in the meantime. */
+/** Prepends a line, rereading the file to keep the entries of other consoles. */
 export function addToHistory(path: string, line: string): void {
   if (line.trim() === '' || line.length > lineLengthMax) return;
   const others = readHistory(path).filter((other) => other !== line);

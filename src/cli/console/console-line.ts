@@ -1,3 +1,7 @@
+/**
+ * Runs console lines. The syntax is the CLI's, with three shortcuts: a trailing consistency level,
+ * a leading `explain`, and a leading `help`.
+ */
 import { QuorateError } from '../../base/quorate-error.ts';
 import { consistencyLevels } from '../../model/choices.ts';
 import { clientCommands } from '../commands/client-commands.ts';
@@ -15,12 +19,7 @@ import { consoleCommands } from './console-commands.ts';
 import type { ConsoleSession } from './console-session.ts';
 import { splitWords } from './console-words.ts';
 
-/**
- * Runs the lines of a console: the commands of the command line and of the console itself, with
- * three shortcuts. A level may come last, `explain` first, and `help` before a command.
- */
-
-/** A value of 1 MiB fits, quoted. */
+/** Enough for a quoted 1 MiB value. */
 const lineLengthMax = 2 * 1024 * 1024;
 
 /** Runs a line. Never throws. @returns the exit code of its command. */
@@ -78,14 +77,15 @@ export function completeLine(
     use: [...session.nodes.keys()],
     display: [...session.nodes.keys()],
   };
-  const begun = rest.at(-1) ?? verb;
+  const partial = rest.at(-1) ?? verb;
   const words = rest.length === 0 ? names : rest.length === 1 ? (wordsAfter[verb] ?? []) : [];
-  const found = words.filter((word) => word.toLowerCase().startsWith(begun.toLowerCase()));
-  return [found.map((word) => `${word} `), begun];
+  const found = words.filter((word) => word.toLowerCase().startsWith(partial.toLowerCase()));
+  return [found.map((word) => `${word} `), partial];
 }
 
 /**
- * What happened and what to do next. The opening words are those of the system's original console.
+ * Describes an error and the next step. "Not enough replicas available" deliberately matches the
+ * original system's console.
  */
 function describeConsoleError(error: QuorateError, session: ConsoleSession): readonly string[] {
   const { code, details } = error;
@@ -101,16 +101,16 @@ function describeConsoleError(error: QuorateError, session: ConsoleSession): rea
   if (code === 'CONNECTION_FAILED') {
     const reason = visible(String(details['reason'] ?? error.message));
     return [
-      `${session.coordinator} does not answer (${reason})`,
+      `${session.coordinator} is not responding (${reason})`,
       error.mayHaveApplied
         ? 'the write may have been applied; read the key before you write it again.'
         : 'nothing was changed.',
       session.isMoving
         ? 'the next command will go through another node.'
-        : 'the console reconnects by itself; "use" switches to another coordinator.',
+        : 'the console reconnects automatically; "use" switches to another coordinator.',
     ];
   }
-  // At a prompt there is no word "quorate", and `use` takes the place of -s.
+  // Adapt CLI messages: drop the program name, and suggest `use` instead of -s.
   return describeError(error).map((line) =>
     visible(line.replace(/^quorate: /, '').replace('-s names', '"use" names')),
   );

@@ -6,8 +6,8 @@ import type { ConsoleSession } from './console-session.ts';
 import { HistorySearch } from './history-search.ts';
 import { TypedKeys } from './typed-keys.ts';
 
-/** How often a console at a terminal checks on its coordinator. */
-const watchEveryMs = 1_000;
+/** Interval between connection checks of the coordinator. */
+const probeIntervalMs = 1_000;
 const searchKey = '\u0012';
 const escapeKey = '\u001b';
 const eraseLine = '\r\u001b[J';
@@ -21,7 +21,7 @@ export class ConsolePrompt {
   readonly #keys = new TypedKeys(process.stdin);
   readonly #lines: Interface;
   #history = readHistory(this.#historyPath);
-  #watch: Timer | undefined;
+  #probeTimer: Timer | undefined;
   #isBusy = false;
   /** How many rows of the screen the current listing has filled. */
   #rows = 0;
@@ -30,8 +30,8 @@ export class ConsolePrompt {
     this.#clock = clock;
     this.#session = session;
     this.#output = output;
-    session.notify = (sentence) => this.#notice(sentence);
-    if (process.stdout.isTTY) session.makeRoom = (line) => this.#makeRoom(line);
+    session.notify = (message) => this.#notice(message);
+    if (process.stdout.isTTY) session.makeRoom = (line) => this.#paginate(line);
     this.#lines = createInterface({
       input: this.#keys,
       output,
@@ -51,7 +51,7 @@ export class ConsolePrompt {
       this.#history = [...history];
       addToHistory(this.#historyPath, history[0] ?? '');
     });
-    this.#armWatch();
+    this.#scheduleProbe();
     this.#showPrompt();
     for await (const line of this.#lines) {
       this.#isBusy = true;
@@ -61,7 +61,7 @@ export class ConsolePrompt {
       if (this.#session.isOver) break;
       this.#showPrompt();
     }
-    this.#watch?.cancel();
+    this.#probeTimer?.cancel();
     this.#lines.close();
   }
 
@@ -104,7 +104,7 @@ export class ConsolePrompt {
   };
 
   /** Pauses a listing after each screenful. */
-  async #makeRoom(line: string): Promise<boolean> {
+  async #paginate(line: string): Promise<boolean> {
     const rows = Math.max(1, Math.ceil(line.length / (process.stdout.columns || 80)));
     const isFull = this.#rows > 0 && this.#rows + rows >= (process.stdout.rows || 24);
     if (isFull) {
@@ -124,23 +124,23 @@ export class ConsolePrompt {
     return true;
   }
 
-  #armWatch(): void {
-    this.#watch = this.#clock.schedule(watchEveryMs, () => void this.#lookForCoordinator());
+  #scheduleProbe(): void {
+    this.#probeTimer = this.#clock.schedule(probeIntervalMs, () => void this.#probeCoordinator());
   }
 
-  async #lookForCoordinator(): Promise<void> {
+  async #probeCoordinator(): Promise<void> {
     const wasConnected = this.#session.isConnected;
     if (!this.#isBusy) await this.#session.meet();
     if (this.#session.isConnected !== wasConnected) this.#noticeConnection();
-    this.#armWatch();
+    this.#scheduleProbe();
   }
 
   #noticeConnection(): void {
     const { coordinator } = this.#session;
     this.#notice(
       this.#session.isConnected
-        ? `${coordinator} answers again`
-        : `${coordinator} does not answer; the console reconnects by itself`,
+        ? `${coordinator} is responding again`
+        : `${coordinator} is not responding; the console reconnects automatically`,
     );
   }
 

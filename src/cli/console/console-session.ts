@@ -13,57 +13,56 @@ import {
 import type { AskArgs, NodeAction, Session } from '../framework/session.ts';
 import { describeMove, givenTarget } from '../framework/target.ts';
 
-/**
- * What a console gives its commands: a level, and one coordinator to which it stays connected.
- * The coordinator changes only by `use`, or when it fails and other nodes were named too.
- */
+/** The dependencies of a console session. */
 export interface ConsoleSessionComponents {
   readonly open: (target: string, onMoved: OnMoved) => CoordinatorSelector;
-  /** Who types, to other nodes as well. */
+  /** Also used by commands that target other nodes. */
   readonly credentials: Credentials;
-  /** Receives all output, and the calls of lines that name another target. */
+  /** Handles all output, and requests from lines that name their own target. */
   readonly commandLine: Session;
   /** Flag values that apply to every line. */
   readonly settings?: Settings;
 }
 
 const connectMsMax = 2_000;
-/** How long an interrupted command may take to end, as a watch does. */
-const endMsMax = 50;
+/** Grace period for an interrupted command, such as a watch, to finish cleanly. */
+const interruptGraceMs = 50;
 
-/** What the prompt shows until it is clear which node of the target is the coordinator. */
-function placeOf(target: string): string {
+/** The address in the prompt until a coordinator has been selected. */
+function initialAddress(target: string): string {
   return target.includes(',') ? 'no node yet' : target;
 }
 
+/**
+ * The state of a console: its consistency level and a persistent connection to one coordinator. The
+ * coordinator changes only through `use`, or by failover if the target has several nodes.
+ */
 export class ConsoleSession implements Session {
   readonly isConsole = true;
   level: ConsistencyLevel = 'QUORUM';
   isExplaining = false;
-  /** Whether the coordinator answered the last time it was asked. */
+  /** Whether the last connection check succeeded. */
   isConnected = false;
   /** Set by `exit`. */
   isOver = false;
   /** Announces that the coordinator has changed. */
-  notify: (sentence: string) => void;
-  /**
-   * Waits until there is room for a line of a listing; settles with whether the reader wants it.
-   */
+  notify: (message: string) => void;
+  /** Called before each line of a listing to paginate it. Resolves to `false` if the user quits. */
   makeRoom: (line: string) => Promise<boolean> = async () => true;
   readonly #components: ConsoleSessionComponents;
   #coordinator: CoordinatorSelector;
   #interruption = new AbortController();
   #address: string;
   #node: string | undefined;
-  /** Whether the coordinator has said who it is. */
-  #isMet = false;
+  /** Whether the current coordinator has reported its name and the node list. */
+  #isIdentified = false;
   #addresses: ReadonlyMap<string, string> = new Map();
 
-  /** @param target as `--server` takes it. */
+  /** @param target in the syntax of `--server`. */
   constructor(components: ConsoleSessionComponents, target: string) {
     this.#components = components;
-    this.notify = (sentence) => this.say(sentence);
-    this.#address = placeOf(target);
+    this.notify = (message) => this.say(message);
+    this.#address = initialAddress(target);
     this.#coordinator = components.open(target, this.#onMoved);
   }
 
@@ -86,12 +85,12 @@ export class ConsoleSession implements Session {
     return this.#coordinator.isOneOfMany;
   }
 
-  /** The addresses, by name, of the nodes that the coordinator has named. */
+  /** Node addresses by name, as reported by the coordinator. */
   get nodes(): ReadonlyMap<string, string> {
     return this.#addresses;
   }
 
-  /** The settings for lines that do not say otherwise. */
+  /** Default flag values for every line. */
   get settings(): Settings {
     const credentials = credentialsOf(this.#components.credentials);
     return {
@@ -102,14 +101,14 @@ export class ConsoleSession implements Session {
     };
   }
 
-  /** Connects to the coordinator and asks who it is. @returns the problem if it does not answer. */
+  /** Connects to the coordinator and identifies it. @returns the error if it is unreachable. */
   async meet(): Promise<QuorateError | undefined> {
     try {
       const client = await this.#coordinator.connect(connectMsMax);
-      if (!this.#isMet) {
+      if (!this.#isIdentified) {
         const { node, nodes } = await client.describeCluster();
         this.#node = node;
-        this.#isMet = true;
+        this.#isIdentified = true;
         this.#addresses = new Map(nodes.map((each) => [each.name, formatHostPort(each)]));
       }
       this.isConnected = true;
@@ -120,9 +119,9 @@ export class ConsoleSession implements Session {
     }
   }
 
-  /** Switches to another coordinator, and stays with it if only one node is named. */
+  /** Switches to another target. The switch holds even if connecting fails. */
   async use(target: string): Promise<void> {
-    this.#address = placeOf(target);
+    this.#address = initialAddress(target);
     this.#node = undefined;
     this.#coordinator.close();
     this.#coordinator = this.#components.open(target, this.#onMoved);
@@ -136,17 +135,17 @@ export class ConsoleSession implements Session {
 
   /** Interrupts the running command. */
   interrupt(): void {
-    const message = 'interrupted; a write that was already on its way may have been applied.';
+    const message = 'interrupted; an in-flight write may have been applied.';
     this.#interruption.abort(new QuorateError('CANCELLED', {}, message));
   }
 
-  /** Settles when a command does, or with an error if it is interrupted and does not end by itself. */
+  /** Runs a command. Rejects if it is interrupted and does not finish within the grace period. */
   run<Result>(command: () => Promise<Result>): Promise<Result> {
     const interruption = new AbortController();
     this.#interruption = interruption;
     return new Promise((resolve, reject) => {
       interruption.signal.addEventListener('abort', () => {
-        new SystemClock().schedule(endMsMax, () => reject(interruption.signal.reason));
+        new SystemClock().schedule(interruptGraceMs, () => reject(interruption.signal.reason));
       });
       command().then(resolve, reject);
     });
@@ -188,7 +187,7 @@ export class ConsoleSession implements Session {
     this.#components.commandLine.say(line);
   }
 
-  readonly #onMoved: OnMoved = (left, to) => {
+  readonly #onMoved: OnMoved = (failed, to) => {
     const nodes = [...this.#addresses];
     const named = (node: Seed): Seed => {
       const name = node.name ?? nodes.find(([, address]) => address === node.address)?.[0];
@@ -196,11 +195,11 @@ export class ConsoleSession implements Session {
     };
     this.#address = to.address;
     this.#node = named(to).name;
-    this.#isMet = false;
-    if (left.length === 0) return;
+    this.#isIdentified = false;
+    if (failed.length === 0) return;
     this.notify(
       describeMove(
-        left.map(({ node, error }) => ({ node: named(node), error })),
+        failed.map(({ node, error }) => ({ node: named(node), error })),
         named(to),
       ),
     );

@@ -42,7 +42,7 @@ function readQuoted(line: string, start: number): { readonly text: string; reado
   throw usageError(`a quote is not closed: add ${quote} at the end`);
 }
 
-/** What decides where JSON ends: complete strings, and brackets outside of them. */
+/** Matches brackets and whole strings, so that brackets inside strings are skipped. */
 const jsonParts = /"(?:[^"\\]|\\.)*"|[{}[\]]/gs;
 
 /** The end of the JSON object or array that begins here, if there is one. */

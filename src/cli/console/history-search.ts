@@ -1,11 +1,8 @@
-/**
- * Ctrl-R: finds the most recent line that contains a text, as in a shell. It takes keys, and
- * gives the text to show and the line that was found.
- */
+/** The state of a reverse incremental history search (Ctrl-R), as in a shell. */
 export class HistorySearch {
   readonly #lines: readonly string[];
   #text = '';
-  #at = 0;
+  #matchIndex = 0;
 
   /** @param lines the history, newest first. */
   constructor(lines: readonly string[]) {
@@ -19,17 +16,17 @@ export class HistorySearch {
 
   /** The line that was found, if there is one. */
   get found(): string | undefined {
-    return this.#text === '' ? '' : this.#lines[this.#at];
+    return this.#text === '' ? '' : this.#lines[this.#matchIndex];
   }
 
   /**
-   * Takes a key.
+   * Handles a key press.
    *
-   * @returns whether the search continues. Any key that is not text ends it and accepts the line
-   *   that was found.
+   * @returns whether the search continues. Control keys other than Ctrl-R and Backspace accept the
+   * match.
    */
   press(key: string): boolean {
-    if (key === again) this.#find(this.#at + 1);
+    if (key === ctrlR) this.#find(this.#matchIndex + 1);
     else if (key === '\b' || key === '\u007f') this.#search([...this.#text].slice(0, -1).join(''));
     else if (/\p{Cc}/u.test(key)) return false;
     else this.#search(this.#text + key);
@@ -44,8 +41,8 @@ export class HistorySearch {
   #find(from: number): void {
     const at = this.#lines.findIndex((line, index) => index >= from && line.includes(this.#text));
     // If there is no older match, the current one stays.
-    if (at !== -1 || from === 0) this.#at = at;
+    if (at !== -1 || from === 0) this.#matchIndex = at;
   }
 }
 
-const again = '\u0012';
+const ctrlR = '\u0012';

@@ -1,11 +1,8 @@
 import { Readable } from 'node:stream';
 
-/**
- * Passes what is typed at a terminal to readline, key by key. Others may take keys first, for a
- * search or to turn a page.
- */
+/** Forwards key presses to readline, unless history search or the pager intercepts them. */
 export class TypedKeys extends Readable {
-  /** Returns whether it takes a key; readline gets the others. */
+  /** Returns `true` to consume a key before readline sees it. */
   intercept: (key: string) => boolean = () => false;
   readonly #source: NodeJS.ReadStream;
 

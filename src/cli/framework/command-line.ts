@@ -10,7 +10,7 @@ import { commandHeading } from './help-groups.ts';
 import { type Session, warnTo } from './session.ts';
 import { unknownCommand } from './unknown-words.ts';
 
-/** What it takes to run a line. */
+/** The context in which a command line runs. */
 export interface LineInit {
   readonly commands: readonly Command[];
   /** Lines below the list of commands in the help. */
@@ -25,10 +25,10 @@ export interface LineInit {
 }
 
 /**
- * Runs the words of one line.
+ * Parses a line and runs its command.
  *
- * @returns the exit code of its command.
- * @throws QuorateError from the command, or CONFIGURATION if the line makes no sense.
+ * @returns the command's exit code.
+ * @throws QuorateError from the command, or CONFIGURATION if the line is invalid.
  */
 export async function runWords(words: readonly Word[], init: LineInit): Promise<ExitCode> {
   const { hints, session, settings, isConsole } = init;

@@ -1,3 +1,4 @@
+/** Wraps yargs for flag parsing, help layout and shell completion. */
 import yargs from 'yargs';
 import { parseBoolean } from '../../model/choices.ts';
 import type { Command, Flags, Given, Word } from './command.ts';
@@ -5,26 +6,24 @@ import { usageError } from './exit-code.ts';
 import { findFlag, kebab } from './flags.ts';
 import { flagHeading, flagHeadings } from './help-groups.ts';
 
-/** Wraps yargs, which parses flags, lays out the help of a command and completes words in a shell. */
-
 export interface ParsedWords {
-  /** What was given, by the names of the flags. */
+  /** Raw values by flag name. */
   readonly flags: ReadonlyMap<string, Given>;
-  /** The other words, among them flags that the command does not have. */
+  /** Positional arguments and unknown flags. */
   readonly others: readonly Word[];
 }
 
-/** Before a word, keeps yargs from taking it for a flag or for the value of a switch. */
+/** A prefix that stops yargs from parsing a word as a flag or as a switch's value. */
 const guard = '\0';
 
-/** Words that mean something to yargs, and nothing here. */
+/** Ordinary arguments that yargs would treat specially. */
 const plainPattern = /^(-?|true|false)$/;
 
-/** Tells the flags of a command from its other words. @throws QuorateError CONFIGURATION */
+/** Separates a command's flags from its other words. @throws QuorateError CONFIGURATION */
 export function parseWords(words: readonly Word[], { flags }: Command): ParsedWords {
   const guarded = words.map(({ text, isQuoted }) => {
     const isPlain = isQuoted || plainPattern.test(text) || text.startsWith(guard);
-    return isPlain ? guard + text : spellOut(text, flags);
+    return isPlain ? guard + text : toLongForm(text, flags);
   });
   const parser = yargs()
     .locale('en')
@@ -66,7 +65,7 @@ export function parseWords(words: readonly Word[], { flags }: Command): ParsedWo
  * Rewrites a flag in its long form. Yargs would split `-sHOST` into letters, and would read every value
  * of a switch other than `true` as false.
  */
-function spellOut(word: string, flags: Flags): string {
+function toLongForm(word: string, flags: Flags): string {
   const [, typed = '', value] =
     /^(--[^=]+)(?:=(.*))?$/s.exec(word) ?? /^(-[^-])=?(.+)?$/s.exec(word) ?? [];
   const found = findFlag(typed, flags);
@@ -91,7 +90,7 @@ function unguarded(text: string): string {
   return text.startsWith(guard) ? text.slice(guard.length) : text;
 }
 
-/** `put <key> [value]`. */
+/** A command's synopsis, such as `put <key> [value]`. */
 export function usageOf({ names, positionals }: Command): string {
   const shown = Object.entries(positionals).map(([name, { isRequired, isMany, followsDashes }]) => {
     const word = `${kebab(name)}${isMany ? '..' : ''}`;
@@ -101,7 +100,7 @@ export function usageOf({ names, positionals }: Command): string {
   return [names[0], ...shown].join(' ');
 }
 
-/** The help of one command. @param program what comes before it, such as `quorate `. */
+/** The help text of a command. @param program the usage prefix, such as `quorate `. */
 export function describeCommand(command: Command, program: string): Promise<string> {
   const { names, describe, positionals, flags, examples, notes } = command;
   const usage = usageOf(command);
@@ -109,7 +108,7 @@ export function describeCommand(command: Command, program: string): Promise<stri
     .locale('en')
     .updateStrings({ 'Positionals:': 'Arguments:', 'Options:': 'Flags:' })
     .usage(`${program}${usage}\n\n${describe}`)
-    // Yargs explains arguments only of a command, and `$0` is the one without a name.
+    // Yargs documents positionals only within a command; `$0` is its default command.
     .command(usage.replace(names[0], '$0').replace(' -- ', ' '), false, (own) => {
       for (const [name, argument] of Object.entries(positionals)) {
         own.positional(kebab(name), { describe: argument.describe });
@@ -125,7 +124,7 @@ export function describeCommand(command: Command, program: string): Promise<stri
     const members = Object.keys(flags).filter((name) => flagHeading(name) === heading);
     help.group(members.map(kebab), heading);
   }
-  // Without types, which would fill the lines with notes on them.
+  // Types are omitted so that yargs does not append [string] or [boolean] to each line.
   for (const [name, { letter, describe: meaning }] of Object.entries(flags)) {
     help.option(kebab(name), { describe: meaning, ...(letter && { alias: letter }) });
   }

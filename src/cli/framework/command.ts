@@ -1,16 +1,16 @@
 import type { ExitCode } from './exit-code.ts';
 import type { Session } from './session.ts';
 
-/** What was given for a flag or an argument: `undefined` if nothing was, `false` after `--no-`. */
+/** The raw value of a flag or argument: `undefined` if absent, `false` after `--no-`. */
 export type Given = string | false | undefined;
 
-/** All words that were given for an argument that takes many. */
+/** The raw values of a variadic argument. */
 export type GivenMany = readonly string[];
 
-/** What was typed, by the names of flags and arguments. */
+/** Raw command-line values by flag or argument name. */
 export type GivenValues = Map<string, Given | GivenMany>;
 
-/** A word that was typed. */
+/** One word of a command line. */
 export interface Word {
   readonly text: string;
   /** A quoted word is never a flag or a level. */
@@ -20,7 +20,7 @@ export interface Word {
 /** A flag, or a positional argument. */
 export interface Flag<Value = unknown> {
   readonly describe: string;
-  /** A letter that stands for the name of a flag. */
+  /** The short form, such as `s` for `-s`. */
   readonly letter?: string;
   /** Other names of a flag, accepted from every source but not shown in help. */
   readonly aliases?: readonly string[];
@@ -42,23 +42,23 @@ export interface Flag<Value = unknown> {
   readonly canBeOff?: true;
   /** Whether an argument must be given. */
   readonly isRequired?: true;
-  /** Whether the last argument takes all words that are left. */
+  /** Whether the last argument is variadic. */
   readonly isMany?: true;
-  /** Turns what was given into what the command wants. @throws QuorateError CONFIGURATION */
+  /** Parses the raw value. @throws QuorateError CONFIGURATION */
   read(given: Given | GivenMany): Value;
 }
 
 /** Flags or arguments by name; the name `dataDir` is typed as `--data-dir`. */
 export type Flags = Readonly<Record<string, Flag>>;
 
-/** What a command receives for its flags and arguments. */
+/** The parsed values of a set of flags or arguments. */
 export type ValuesOf<Of extends Flags> = {
   readonly [Name in keyof Of]: ReturnType<Of[Name]['read']>;
 };
 
 /**
- * A command of the command line, and of the console if it asks a node. Flags, but not arguments,
- * may also come from `QUORATE_*` and from the file named by `--config`.
+ * A CLI or console command. Flags, but not arguments, may also come from `QUORATE_*` and from the
+ * `--config` file.
  */
 export interface Command {
   /** Its name, then its aliases. */
@@ -67,13 +67,13 @@ export interface Command {
   /** The positional arguments, in their order. */
   readonly positionals: Flags;
   readonly flags: Flags;
-  /** Lines with what they do; `$0` stands for the program. */
+  /** Sample command lines with descriptions; `$0` stands for the program. */
   readonly examples: readonly (readonly [line: string, meaning: string])[];
-  /** What else there is to know. */
+  /** The closing paragraph of the help text. */
   readonly notes: string | (() => string);
   /** Settings of other commands that users may expect to apply here, with the advice to print. */
   readonly ignoredSettings?: Readonly<Record<string, string>>;
-  /** Settles with the exit code; whatever it throws is reported in one sentence. */
+  /** Returns the exit code. The caller reports thrown errors to the user. */
   run(values: Readonly<Record<string, unknown>>, session: Session): Promise<ExitCode> | ExitCode;
 }
 
@@ -90,7 +90,7 @@ interface CommandDefinition<Positionals extends Flags, Options extends Flags>
   ) => Promise<ExitCode> | ExitCode;
 }
 
-/** Makes a command, whose flags and arguments decide the type of what it receives. */
+/** Defines a command, inferring the parameter type of `run` from its flags and arguments. */
 export function defineCommand<Positionals extends Flags = NoFlags, Options extends Flags = NoFlags>(
   definition: CommandDefinition<Positionals, Options>,
 ): Command {

@@ -8,11 +8,7 @@ import type { Clock } from '../../runtime/clock.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { SystemRandom } from '../../runtime/system-random.ts';
 
-/**
- * Talks to one node of a cluster at a time, for people, who want to know which one it is: the first
- * that answers, and the next one when it fails. Programs use `client/typed`, which talks to all nodes at
- * once and hides their failures. Both find nodes in the same way and share the rules for retries.
- */
+/** The dependencies of a coordinator selector. */
 export interface CoordinatorComponents<Client> {
   readonly clock: Clock;
   readonly seeds: Seeds;
@@ -20,22 +16,28 @@ export interface CoordinatorComponents<Client> {
   readonly open: (address: string) => Client;
 }
 
-/** A node that was given up, and why. */
+/** A node that failed as coordinator, with its error. */
 export interface LeftNode {
   readonly node: Seed;
   readonly error: QuorateError;
 }
 
-/** Told of each new coordinator, and of the nodes that have failed since the last one. */
-export type OnMoved = (left: readonly LeftNode[], to: Seed, isOneOfMany: boolean) => void;
+/** Receives each new coordinator and the nodes that failed since the previous one. */
+export type OnMoved = (failures: readonly LeftNode[], to: Seed, isOneOfMany: boolean) => void;
 
 type Connectable = Pick<NodeClient, 'connect' | 'close'>;
 
-/** How long a connection that worked before may take to reconnect. */
+/** Timeout for reconnecting to the current coordinator. */
 const reconnectMsMax = 500;
-/** The least time for each connection, however long the others took. */
+/** Minimum timeout per node, even if earlier attempts used up the deadline. */
 const connectMsMin = 100;
 
+/**
+ * Sends requests through one coordinator at a time: the first reachable node, then the next if it
+ * fails. Operators need to know which node they are using, so the CLI does not use `QuorateClient`,
+ * which spreads requests over all nodes and hides failovers. The two share discovery and retry
+ * rules.
+ */
 export class CoordinatorSelector<Client extends Connectable = NodeClient> {
   readonly #components: CoordinatorComponents<Client>;
   readonly #onMoved: OnMoved;
@@ -44,49 +46,50 @@ export class CoordinatorSelector<Client extends Connectable = NodeClient> {
   #current: { readonly node: Seed; readonly client: Client } | undefined;
   #connecting: Promise<Client> | undefined;
   #isClosed = false;
-  /** The nodes that failed since the last one answered. */
-  #left: LeftNode[] = [];
+  /** The nodes that failed since a coordinator was last selected. */
+  #failures: LeftNode[] = [];
 
   constructor(components: CoordinatorComponents<Client>, onMoved: OnMoved = () => undefined) {
     this.#components = components;
     this.#onMoved = onMoved;
   }
 
-  /** Whether there are other nodes to move on to. */
+  /** Whether failover is possible. */
   get isOneOfMany(): boolean {
     return this.#nodes.length > 1;
   }
 
   /**
-   * Makes a call through the current node, and through another one if this one certainly did nothing.
+   * Runs a request on the coordinator. Retries on another node only if the error is specific to the
+   * coordinator and the request was definitely not applied.
    *
-   * @throws QuorateError NO_COORDINATOR, or CONNECTION_FAILED if there is only one node; nothing was
-   *   sent then.
+   * @throws QuorateError the request's error. If no node is reachable, nothing is sent and the code
+   * is NO_COORDINATOR, or CONNECTION_FAILED for a single node.
    */
   async use<Result>(timeoutMs: number, call: (client: Client) => Promise<Result>): Promise<Result> {
-    for (let tries = 1; ; tries++) {
+    for (let attempt = 1; ; attempt++) {
       const client = await this.connect(timeoutMs);
       try {
         return await call(client);
       } catch (thrown: unknown) {
         const error = QuorateError.from(thrown);
-        const isItsOwn = isOfOneNode(error);
-        if (isItsOwn || isSilence(error)) this.#leave(client, error);
-        if (!isItsOwn || error.mayHaveApplied || tries >= this.#nodes.length) throw error;
+        const canFailOver = isNodeSpecific(error);
+        if (canFailOver || isClientTimeout(error)) this.#markFailed(client, error);
+        if (!canFailOver || error.mayHaveApplied || attempt >= this.#nodes.length) throw error;
       }
     }
   }
 
-  /** A client of the node, connected. @throws QuorateError as {@link use} */
+  /** Returns a client connected to the coordinator. @throws QuorateError as {@link use} */
   connect(timeoutMs: number): Promise<Client> {
-    // Calls made at the same time share the search for a node.
+    // Concurrent callers share one connection attempt.
     this.#connecting ??= this.#connect(timeoutMs).finally(() => {
       this.#connecting = undefined;
     });
     return this.#connecting;
   }
 
-  /** Ends the connection for good. */
+  /** Closes the connection and prevents new ones. */
   close(): void {
     this.#isClosed = true;
     this.#current?.client.close();
@@ -99,26 +102,25 @@ export class CoordinatorSelector<Client extends Connectable = NodeClient> {
         await current.client.connect(Math.min(timeoutMs, reconnectMsMax));
         return current.client;
       } catch (error: unknown) {
-        this.#leave(current.client, QuorateError.from(error));
+        this.#markFailed(current.client, QuorateError.from(error));
       }
     }
     const tried = this.#nodes;
-    const known = await this.#firstOf(tried, timeoutMs);
+    const known = await this.#connectToFirst(tried, timeoutMs);
     if (known !== undefined) return known;
     try {
       this.#nodes = await this.#components.seeds.list(timeoutMs);
     } catch (error: unknown) {
-      // The nodes serve without ZooKeeper, so the last list is still good.
+      // Nodes keep serving during a ZooKeeper outage, so keep the previous list.
       if (tried.length === 0) throw error;
     }
     const isNew = (node: Seed) => !tried.some(({ address }) => address === node.address);
-    const found = await this.#firstOf(this.#nodes.filter(isNew), timeoutMs);
+    const found = await this.#connectToFirst(this.#nodes.filter(isNew), timeoutMs);
     if (found !== undefined) return found;
-    throw unreachable(this.#left.splice(0), this.#nodes);
+    throw unreachable(this.#failures.splice(0), this.#nodes);
   }
 
-  /** Connects to the first node that answers. */
-  async #firstOf(nodes: readonly Seed[], timeoutMs: number): Promise<Client | undefined> {
+  async #connectToFirst(nodes: readonly Seed[], timeoutMs: number): Promise<Client | undefined> {
     const { clock, open } = this.#components;
     const endMs = clock.monotonicMs() + timeoutMs;
     for (const [index, node] of nodes.entries()) {
@@ -132,30 +134,30 @@ export class CoordinatorSelector<Client extends Connectable = NodeClient> {
         const shareMs = (endMs - clock.monotonicMs()) / (nodes.length - index);
         await client.connect(Math.max(shareMs, connectMsMin));
       } catch (error: unknown) {
-        this.#leave(client, QuorateError.from(error));
+        this.#markFailed(client, QuorateError.from(error));
         continue;
       }
-      const left = this.#left.splice(0);
-      this.#onMoved(this.isOneOfMany ? left : [], node, this.isOneOfMany);
+      const failures = this.#failures.splice(0);
+      this.#onMoved(this.isOneOfMany ? failures : [], node, this.isOneOfMany);
       return client;
     }
     return undefined;
   }
 
-  #leave(client: Client, error: QuorateError): void {
+  #markFailed(client: Client, error: QuorateError): void {
     const current = this.#current;
-    // Another call may have given it up already.
+    // A concurrent request may have already failed over.
     if (current?.client !== client) return;
     client.close();
     this.#current = undefined;
     const { node } = current;
     const isOther = ({ address }: Seed) => address !== node.address;
     this.#nodes = [...this.#nodes.filter(isOther), node];
-    this.#left = [...this.#left.filter((one) => isOther(one.node)), { node, error }];
+    this.#failures = [...this.#failures.filter((one) => isOther(one.node)), { node, error }];
   }
 }
 
-/** A coordinator of a target; it connects at its first use. */
+/** Creates a selector for a target. It connects on first use. */
 export function openCoordinator(
   target: Target,
   credentials: Credentials,
@@ -171,28 +173,28 @@ export function openCoordinator(
 }
 
 /** Whether another node may succeed where this one failed. */
-function isOfOneNode(error: QuorateError): boolean {
+function isNodeSpecific(error: QuorateError): boolean {
   return verdictOf({ fate: 'refused', error }, false) === 'elsewhere';
 }
 
-/** Whether the node did not answer at all: the timeouts that it reports itself count its replicas. */
-function isSilence({ code, details }: QuorateError): boolean {
+/** Whether the node never responded. Timeouts that a coordinator reports include `required`. */
+function isClientTimeout({ code, details }: QuorateError): boolean {
   return (code === 'READ_TIMEOUT' || code === 'WRITE_TIMEOUT') && !('required' in details);
 }
 
-function unreachable(left: readonly LeftNode[], nodes: readonly Seed[]): QuorateError {
-  const [only] = left;
+function unreachable(failures: readonly LeftNode[], nodes: readonly Seed[]): QuorateError {
+  const [only] = failures;
   if (only !== undefined && nodes.length === 1) return only.error;
-  const reasons = [...new Set(left.map(({ error }) => String(error.details['reason'])))];
+  const reasons = [...new Set(failures.map(({ error }) => String(error.details['reason'])))];
   const each = reasons.map((reason) => {
-    const silent = left.filter(({ error }) => error.details['reason'] === reason);
-    return `${silent.map(({ node }) => nameOf(node)).join(', ')}: ${reason}`;
+    const affected = failures.filter(({ error }) => error.details['reason'] === reason);
+    return `${affected.map(({ node }) => nameOf(node)).join(', ')}: ${reason}`;
   });
   const details = { mayHaveApplied: false, missing: 'connection' };
-  return new QuorateError('NO_COORDINATOR', details, `no node answers (${each.join('; ')})`);
+  return new QuorateError('NO_COORDINATOR', details, `no node responds (${each.join('; ')})`);
 }
 
-/** How a node is shown to people. */
+/** A node's display name. */
 export function nameOf({ name, address }: Seed): string {
   return name === undefined ? address : `${name} at ${address}`;
 }

@@ -1,8 +1,7 @@
+/** The storage flags of `quorate replica` and `quorate cluster`. */
 import { join } from 'node:path';
 import { usageError } from './exit-code.ts';
 import { optional, toggle } from './flags.ts';
-
-/** Where nodes keep their data: the flags of `replica` and `cluster`, and what they mean. */
 
 /** Adds `--data-dir` and `--in-memory`. */
 export function dataFlags(dataDirHelp: string) {
@@ -12,29 +11,28 @@ export function dataFlags(dataDirHelp: string) {
   };
 }
 
-/** Where nodes keep their data, as {@link dataFlags} reads it. */
+/** The parsed values of {@link dataFlags}. */
 export interface DataPlace {
   readonly dataDir: string | undefined;
   readonly inMemory: boolean;
 }
 
-/** The default for all nodes; each has a folder of its own name there. */
+/** The default parent directory, with one subdirectory per node. */
 export const rootDefault = '.quorate';
 
 /**
- * The directory of one node, or `undefined` if it keeps its data in memory.
+ * A node's data directory, or `undefined` for in-memory storage.
  *
- * @param begin how the node is to begin: with `--rebuild` or `--restore`.
- * @throws QuorateError CONFIGURATION if the flags contradict each other.
+ * @throws QuorateError CONFIGURATION if the flags conflict.
  */
 export function directoryOf(
-  place: DataPlace,
+  storage: DataPlace,
   node: string,
-  begin: { readonly rebuild?: boolean; readonly restore?: boolean } = {},
+  recovery: { readonly rebuild?: boolean; readonly restore?: boolean } = {},
 ): string | undefined {
-  const { rebuild = false, restore = false } = begin;
-  const { dataDir = join(rootDefault, node), inMemory } = place;
-  checkPlace(place);
+  const { rebuild = false, restore = false } = recovery;
+  const { dataDir = join(rootDefault, node), inMemory } = storage;
+  checkStorage(storage);
   if (rebuild && restore) {
     throw usageError('--rebuild and --restore contradict each other: give one of them');
   }
@@ -51,22 +49,22 @@ export function directoryOf(
   return inMemory ? undefined : dataDir;
 }
 
-/** The flags that give one node of a cluster its place, a folder of its own name. */
-export function dataFlagsOf(place: DataPlace, node: string): readonly string[] {
-  const { dataDir = rootDefault, inMemory } = place;
+/** The storage flags that a local cluster passes to one of its nodes. */
+export function dataFlagsOf(storage: DataPlace, node: string): readonly string[] {
+  const { dataDir = rootDefault, inMemory } = storage;
   return [inMemory ? '--in-memory' : `--data-dir=${join(dataDir, node)}`];
 }
 
-/** What people can expect of the data, for a banner. */
-export function describePlace(place: DataPlace): string {
-  checkPlace(place);
-  const { dataDir = rootDefault, inMemory } = place;
+/** Describes the storage location and its durability, for the startup banner. */
+export function describePlace(storage: DataPlace): string {
+  checkStorage(storage);
+  const { dataDir = rootDefault, inMemory } = storage;
   return inMemory
     ? 'in memory; a restarted node has lost its copy, and if all nodes stop, everything is lost.'
     : `durable, in ${dataDir}; acknowledged writes survive restarts and power cuts.`;
 }
 
-function checkPlace({ dataDir, inMemory }: DataPlace): void {
+function checkStorage({ dataDir, inMemory }: DataPlace): void {
   if (dataDir === undefined || !inMemory) return;
   throw usageError('--data-dir and --in-memory contradict each other: give one of them');
 }

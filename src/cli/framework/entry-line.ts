@@ -1,3 +1,8 @@
+/**
+ * The JSON line format of `entries`, `export` and `import`: `{key, token, tombstone, kind, value,
+ * version, writeTime, expireTime}`. Keys use command-line syntax, and values match `get -o json`.
+ * JSON that parsing would alter is also included verbatim as `text`. The parser ignores `token`.
+ */
 import { valueBytesMax } from '../../base/limits.ts';
 import type { EntryAnswer, ImportedEntry, PlainValue } from '../../client/transport/responses.ts';
 import { parseVersion } from '../../model/version.ts';
@@ -6,19 +11,12 @@ import { formatHexKey, formatKey, parseKey } from '../../server/config/key-spell
 import { jsonOf } from './key-value-output.ts';
 
 /**
- * One key as a line of JSON, for `entries`, `export` and `import`:
- * `{key, token, tombstone, kind, value, version, writeTime, expireTime}`. The key is spelled as on
- * the command line, the value as `get -o json` shows it, and JSON that this would change as `text`
- * too. All but the token is read back.
- */
-
-/**
- * The prefix of some text keys in exports from the time when the number 7 and the text `7` were
- * different keys. It is still understood, so no key may be written in a way that looks like it.
+ * Marks ambiguous text keys in exports of the first release, where the number 7 and the text `7`
+ * were different keys. Import still strips this prefix, so keys that match it are exported as hex.
  */
 export const formerTextPrefix = /^text:(?=text:|hex:|\d{1,3}$)/;
 
-/** Writes an entry. */
+/** Serializes an entry as one line. */
 export function formatEntryLine(entry: EntryAnswer): string {
   return JSON.stringify(entryFields(entry));
 }
@@ -38,7 +36,7 @@ export function entryFields(entry: EntryAnswer): Fields {
   };
 }
 
-/** Reads an entry, or returns a few words that say why the line is not a complete entry. */
+/** Parses an entry, or returns the reason why it is invalid. */
 export function entryFromFields(fields: Fields): ImportedEntry | string {
   const key = readKey(fields['key']);
   if (key === undefined) return 'it names no key';
@@ -67,7 +65,10 @@ function readKey(spelling: unknown) {
   }
 }
 
-/** The value, or `undefined` for a tombstone; damage must never turn one into the other. */
+/**
+ * The value, `undefined` for a tombstone, or an error message. Corruption must never turn a value
+ * into a tombstone or the reverse.
+ */
 function readValue(fields: Fields): PlainValue | undefined | string {
   const { tombstone, kind, value, text } = fields;
   if (tombstone === true) {

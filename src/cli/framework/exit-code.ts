@@ -1,27 +1,27 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 
-/** How a command ended, for scripts. */
+/** The process exit codes that scripts rely on. */
 export const exitCodes = {
   ok: 0,
   /** The key is absent. */
   absent: 1,
   /** The condition of a write does not hold. */
   unmet: 1,
-  /** The command line, a file it names, or a port is wrong; the server was not asked. */
+  /** An invalid command line, file or port; no request was sent. */
   usage: 2,
-  /** Certainly not done; the same command may succeed later. */
+  /** Definitely not applied; a retry may succeed. */
   retryable: 3,
   /** The server refused; the same command will fail again. */
   refused: 4,
   /** A write that may or may not have been applied. */
   uncertain: 5,
-  /** A node ended because its disk failed. */
+  /** A node exited because its disk failed. */
   diskFailure: 6,
 } as const;
 
 export type ExitCode = (typeof exitCodes)[keyof typeof exitCodes];
 
-/** An error of whoever typed the command; the message says what to type instead. */
+/** An error in the user's input. The message says how to correct it. */
 export function usageError(message: string): QuorateError {
   return new QuorateError('CONFIGURATION', {}, message);
 }
@@ -35,12 +35,12 @@ export function exitCodeOf(error: QuorateError): ExitCode {
 
 /** The meaning of the exit codes, for the help text. */
 export const exitCodesHelp = [
-  'Exit codes: 0 done, 1 key is absent or condition not met, 2 wrong usage,',
-  '3 not done, try again later, 4 refused by the server, 5 a write may have been',
-  'applied, 6 the disk failed.',
+  'Exit codes: 0 success, 1 key is absent or condition not met, 2 usage error,',
+  '3 not applied (safe to retry), 4 rejected by the server, 5 a write may have',
+  'been applied, 6 disk failure.',
 ];
 
-/** An error for people: what happened and what to do next, a line each. */
+/** Formats an error for stderr: the cause, then the next step. */
 export function describeError(error: QuorateError): readonly string[] {
   if (error.code === 'CONFIGURATION') return [`quorate: ${error.message}`];
   const facts = Object.entries(error.details)
@@ -51,7 +51,7 @@ export function describeError(error: QuorateError): readonly string[] {
   return [`quorate: ${error.code}: ${error.message}${suffix}`, `quorate: ${nextStep(error)}`];
 }
 
-/** What is said in other words, or only of use to programs. */
+/** Details that the next-step line already conveys, or that only programs use. */
 const hiddenDetails = ['mayHaveApplied', 'missing', 'attempt'];
 
 function nextStep(error: QuorateError): string {

@@ -1,3 +1,4 @@
+/** Flag constructors, and the flags that several commands share. */
 import { timeoutMsMax } from '../../base/limits.ts';
 import { quote } from '../../base/quote.ts';
 import { consistencyLevels, parseBoolean, parseChoice, parseLevel } from '../../model/choices.ts';
@@ -9,9 +10,7 @@ import { usageError } from './exit-code.ts';
 import { readWhole } from './readers.ts';
 import { readServers, readZookeeperTarget } from './target.ts';
 
-/** The building blocks of flags, and the flags that several commands share. */
-
-/** How a name is typed: `dataDir` as `data-dir`. */
+/** Converts `dataDir` to `data-dir`. */
 export function kebab(name: string): string {
   return name.replace(/[A-Z]/g, (capital) => `-${capital.toLowerCase()}`);
 }
@@ -58,13 +57,13 @@ export function optional<Value>(
 
 /** A flag with a value and a default. */
 export function preset<Value>(
-  byDefault: string,
+  defaultValue: string,
   describe: string,
   parse: (text: string) => Value,
 ): Flag<Value> {
   return {
-    describe: `${describe} [default: ${byDefault}]`,
-    read: (given) => parse(typeof given === 'string' ? given : byDefault),
+    describe: `${describe} [default: ${defaultValue}]`,
+    read: (given) => parse(typeof given === 'string' ? given : defaultValue),
   };
 }
 
@@ -83,12 +82,12 @@ export function required<Value>(describe: string, parse: (text: string) => Value
 }
 
 const serversHelp =
-  'the nodes to ask, as host:port[,host:port] [default: those of replicas.txt here]';
+  'nodes to connect to, as host:port[,host:port] [default: the nodes in replicas.txt]';
 export const serverFlag = { letter: 's', ...optionalList(serversHelp, readServers) };
 
-/** For commands that ask a node: ZooKeeper says which nodes there are. */
+/** The `--zookeeper` flag of client commands, which use it for node discovery. */
 export const nodesOfZookeeperFlag = {
-  describe: 'ask a node that is registered in ZooKeeper, at host:port[,host:port][/root]',
+  describe: 'discover nodes through ZooKeeper, at host:port[,host:port][/root]',
   canBeOff: true,
   isList: true,
   read: readZookeeperTarget,
@@ -106,10 +105,10 @@ export const tlsFileFlags = {
   },
 } as const;
 
-/** Who somebody is, for nodes that want to know. */
+/** The TLS and authentication flags of client commands. */
 export const credentialFlags = {
   certificate: optional(
-    'speak TLS, with this file of quorate certificates: your own, or authority.crt',
+    "connect over TLS with this file: your client certificate, or the CA's authority.crt",
     String,
   ),
   ...tlsFileFlags,
@@ -118,14 +117,13 @@ export const credentialFlags = {
     String,
   ),
   tlsServerName: optional('host name in the certificate of a proxy that terminates TLS', String),
-  secret: optional('what quorate user add printed; safer in QUORATE_SECRET', String),
+  secret: optional('API token from quorate user add; safer in QUORATE_SECRET', String),
 };
 
-export function timeoutFlag(byDefault: string) {
-  return preset(byDefault, 'how long to wait, 30s at most', readTimeout);
+export function timeoutFlag(defaultValue: string) {
+  return preset(defaultValue, 'request timeout, 30s at most', readTimeout);
 }
 
-/** The forms of an answer. */
 const outputForms = ['table', 'json', 'raw'] as const;
 
 export type OutputForm = (typeof outputForms)[number];
@@ -133,18 +131,18 @@ export type OutputForm = (typeof outputForms)[number];
 export const outputFlag = {
   letter: 'o',
   choices: outputForms,
-  ...preset('table', 'form of the answer on stdout: table, json or raw', (text) =>
-    parseChoice(text, outputForms, 'form of output'),
+  ...preset('table', 'output format: table, json or raw', (text) =>
+    parseChoice(text, outputForms, 'supported output format'),
   ),
 } as const;
 
 export const consistencyFlag = {
   letter: 'c',
   choices: consistencyLevels,
-  ...preset('QUORUM', 'ONE, TWO, THREE, QUORUM or ALL', parseLevel),
+  ...preset('QUORUM', 'consistency level: ONE, TWO, THREE, QUORUM or ALL', parseLevel),
 } as const;
 
-/** Flags that say which nodes to ask, and how long to wait. */
+/** Connection flags: target, credentials and timeout. */
 export const targetFlags = {
   server: serverFlag,
   zookeeper: nodesOfZookeeperFlag,
@@ -152,17 +150,17 @@ export const targetFlags = {
   timeout: timeoutFlag('2s'),
 };
 
-/** Flags of the commands that ask a node. */
+/** The common flags of client commands. */
 export const askFlags = { ...targetFlags, output: outputFlag };
 
 /** Flags of the commands that read or write a key. */
 export const keyFlags = {
   ...askFlags,
   consistency: consistencyFlag,
-  explain: toggle('show which replicas said what'),
+  explain: toggle("show each replica's response"),
 };
 
-/** A key as it was typed; an invalid one is refused before any node is asked. */
+/** A key in command-line syntax, validated before any request is sent. */
 export const keyArgument = required('text or a number; hex:00ff for bytes', (text) => {
   parseKey(text);
   return text;
@@ -176,8 +174,8 @@ export const keysArgument = {
   read: (given: GivenMany) => given.map((text) => keyArgument.read(text)),
 } as const;
 
-/** What keys begin with, as bytes; nothing for all keys. */
-export const prefixArgument = optional('what the keys begin with [default: all keys]', (text) =>
+/** A key prefix; empty or absent for all keys. */
+export const prefixArgument = optional('key prefix [default: all keys]', (text) =>
   text === '' ? '' : parseKey(text),
 );
 
@@ -189,7 +187,7 @@ export function warnOfWildcard(prefix: KeySpelling | undefined, warn: Warn): voi
 
 const limitMax = 999_999_999;
 
-export const limitFlag = optional('how many at most [default: all]', (text) =>
+export const limitFlag = optional('maximum number of results [default: all]', (text) =>
   readWhole(text, '--limit', 1, limitMax),
 );
 

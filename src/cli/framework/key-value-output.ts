@@ -1,3 +1,11 @@
+/**
+ * The output of `get`, `put` and `delete`.
+ *
+ * With `-o json`, `get` prints `{key, found}` and, where they exist, `kind`, `value`, `version`,
+ * `writeTime` and `expireTime`. The kind is text, json or bytes (base64). Writes print `{key,
+ * version, writeTime}`, or the fields of `get` with `applied: false` if their condition failed.
+ * `--explain` adds `explanation`.
+ */
 import { asBuffer, formatHex } from '../../base/bytes.ts';
 import type {
   Explanation,
@@ -13,107 +21,106 @@ import type { Session } from './session.ts';
 import { formatTable } from './table.ts';
 import { shorten, visible, visibleLines } from './terminal.ts';
 
-/**
- * What get, put and delete print.
- *
- * `-o json` of get: `{key, found, kind, value, version, writeTime, expireTime}` with kind text,
- * json or bytes (then the value is base64), the last five only if they exist. Of put and delete:
- * `{key, version, writeTime}`, or if a condition did not hold that of get with `applied: false`. With `--explain` both also have `explanation`, as the client gives
- * it.
- */
-
-/** Prints the answer to a get. If the key is absent there is no data, and stderr says so. */
-export function printGet(session: Session, key: string, answer: GetAnswer, form: OutputForm): void {
-  const { value, version, explanation } = answer;
-  if (form === 'json') return session.print(JSON.stringify({ key, ...entryJson(answer) }));
-  if (value === undefined) session.say(`Key does not exist${whyAbsent(answer)}`);
-  else printValue(session, value, form);
+/** Prints the response to a get. An absent key is reported on stderr, except with `-o json`. */
+export function printGet(
+  session: Session,
+  key: string,
+  response: GetAnswer,
+  format: OutputForm,
+): void {
+  const { value, version, explanation } = response;
+  if (format === 'json') return session.print(JSON.stringify({ key, ...entryJson(response) }));
+  if (value === undefined) session.say(`Key does not exist${absenceSuffix(response)}`);
+  else printValue(session, value, format);
   if (explanation) sayExplanation(session, explanation, version);
 }
 
-/** An entry among others, on one line: `-o raw` has a tab behind the key. */
+/** Formats one line of a listing. `-o raw` separates key and value with a tab. */
 export function entryLineOf(
   key: string,
-  answer: Omit<GetAnswer, 'explanation'>,
-  form: OutputForm,
+  response: Omit<GetAnswer, 'explanation'>,
+  format: OutputForm,
 ): string {
-  if (form === 'json') return JSON.stringify({ key, ...entryJson(answer) });
-  const shown = answer.value && visible(textOf(answer.value));
-  if (form === 'raw') return `${key}\t${shown ?? ''}`;
+  if (format === 'json') return JSON.stringify({ key, ...entryJson(response) });
+  const shown = response.value && visible(textOf(response.value));
+  if (format === 'raw') return `${key}\t${shown ?? ''}`;
   return `${key.padEnd(keyWidth)}  ${shown === undefined ? '(absent)' : shorten(shown)}`;
 }
 
 /** Entries are printed as they arrive, so the width of the column is fixed. */
 const keyWidth = 24;
 
-function entryJson(answer: Omit<GetAnswer, 'explanation'> & Partial<GetAnswer>) {
-  const { value, version, expireTimeMs, explanation } = answer;
+function entryJson(response: Omit<GetAnswer, 'explanation'> & Partial<GetAnswer>) {
+  const { value, version, expireTimeMs, explanation } = response;
   return {
     found: value !== undefined,
     ...(value && jsonOf(value)),
     ...(version !== '' && { version }),
-    ...writeTime(answer),
+    ...writeTime(response),
     ...(expireTimeMs !== undefined && { expireTime: formatTime(expireTimeMs) }),
     ...(explanation && { explanation }),
   };
 }
 
-function printValue(session: Session, value: PlainValue, form: OutputForm): void {
-  if (form === 'raw') session.printBytes(rawOf(value));
+function printValue(session: Session, value: PlainValue, format: OutputForm): void {
+  if (format === 'raw') session.printBytes(rawOf(value));
   else session.print(process.stdout.isTTY ? visibleLines(textOf(value)) : textOf(value));
 }
 
-/** Why a key has no value, as an addition to a sentence; empty if it never had one. */
-function whyAbsent({ version, expireTimeMs }: Pick<GetAnswer, 'version' | 'expireTimeMs'>): string {
+/** A message suffix that says when the key expired or was deleted; empty if it never existed. */
+function absenceSuffix({
+  version,
+  expireTimeMs,
+}: Pick<GetAnswer, 'version' | 'expireTimeMs'>): string {
   if (expireTimeMs !== undefined) return ` (expired at ${formatTime(expireTimeMs)})`;
   return version === '' ? '' : ` (deleted at ${version})`;
 }
 
-/** Prints the answer to a put or a delete. */
+/** Prints the response to a put or delete. */
 export function printWrite(
   session: Session,
-  what: 'put' | 'delete',
+  operation: 'put' | 'delete',
   key: string,
-  answer: Written,
-  form: OutputForm,
+  response: Written,
+  format: OutputForm,
 ): void {
-  const { version, explanation } = answer;
-  if (form === 'json') {
+  const { version, explanation } = response;
+  if (format === 'json') {
     session.print(
-      JSON.stringify({ key, version, ...writeTime(answer), ...(explanation && { explanation }) }),
+      JSON.stringify({ key, version, ...writeTime(response), ...(explanation && { explanation }) }),
     );
     return;
   }
   session.print(
-    form === 'raw' ? version : `${what === 'put' ? 'stored' : 'deleted'} at ${version}`,
+    format === 'raw' ? version : `${operation === 'put' ? 'stored' : 'deleted'} at ${version}`,
   );
   if (explanation) sayExplanation(session, explanation, version);
 }
 
 /**
- * Prints the answer to a put or a delete with a condition. If it was not applied, stderr says so, and the
- * data is what is there instead.
+ * Prints the outcome of a conditional write. If the condition failed, the reason goes to stderr and
+ * the current value to stdout.
  */
 export function printOutcome(
   session: Session,
-  what: 'put' | 'delete',
+  operation: 'put' | 'delete',
   key: string,
   outcome: WriteOutcome<PlainValue>,
-  form: OutputForm,
+  format: OutputForm,
 ): ExitCode {
   if (outcome.applied) {
-    printWrite(session, what, key, outcome, form);
+    printWrite(session, operation, key, outcome, format);
     return exitCodes.ok;
   }
   const { current } = outcome;
-  if (form === 'json') {
+  if (format === 'json') {
     session.print(JSON.stringify({ key, applied: false, ...entryJson(current) }));
     return exitCodes.unmet;
   }
   const { value, version } = current;
-  const now = value === undefined ? `does not exist${whyAbsent(current)}` : `is at ${version}`;
-  session.say(`Not ${what === 'put' ? 'stored' : 'deleted'}: the key ${now}`);
-  if (value !== undefined) printValue(session, value, form);
+  const now = value === undefined ? `does not exist${absenceSuffix(current)}` : `is at ${version}`;
+  session.say(`Not ${operation === 'put' ? 'stored' : 'deleted'}: the key ${now}`);
+  if (value !== undefined) printValue(session, value, format);
   return exitCodes.unmet;
 }
 
@@ -153,7 +160,7 @@ function sayExplanation(session: Session, explanation: Explanation, version: str
   for (const text of formatExplanation(explanation, version)) session.say(text);
 }
 
-/** Which replicas said what, in lines. `version` is the version of the answer. */
+/** Formats the `--explain` report, marking replicas whose version differs from `version`. */
 function formatExplanation(explanation: Explanation, version: string): readonly string[] {
   const { coordinator, ringEpoch, token, consistency, required, received } = explanation;
   const { writeBacks, repairsStarted, hintsStarted, isSuperseded } = explanation;

@@ -9,28 +9,28 @@ import { usageError } from './exit-code.ts';
 import { optional, optionalList, preset } from './flags.ts';
 import { readWhole } from './readers.ts';
 
-export const modeHelp = 'what heals stale copies: READ-REPAIR, HINTED-HANDOFF, BOTH or NONE';
+export const modeHelp = 'repair mode: READ-REPAIR, HINTED-HANDOFF, BOTH or NONE';
 
 export const zookeeperHelp =
-  'the ZooKeeper that tracks the members, at host:port[,host:port][/root]';
+  'ZooKeeper ensemble for cluster membership, as host:port[,host:port][/root]';
 
 /** Flags of a node, which `cluster` passes on. */
 export const nodeFlags = {
   partitioner: optional(
-    'hash spreads keys over all nodes, byte-ordered keeps neighbours together [default: hash for a new cluster, otherwise unchanged]',
+    'hash spreads keys over all nodes, byte-ordered keeps adjacent keys together [default: hash for a new cluster, otherwise unchanged]',
     parsePartitioner,
   ),
-  replicationFactor: preset('3', 'how many nodes hold each key', (text) =>
+  replicationFactor: preset('3', 'number of replicas of each key', (text) =>
     readWhole(text, '--replication-factor', 1, 256),
   ),
-  clusterName: preset('quorate', 'nodes of another cluster name are refused', readClusterName),
+  clusterName: preset('quorate', 'cluster name; must match on all nodes', readClusterName),
   hintLimit: optional(
-    'how many missed writes to keep for each other node [default: 100000]',
+    'maximum number of hints stored for each other node [default: 100000]',
     (text) => readWhole(text, '--hint-limit', 1, 100_000_000),
   ),
   tombstoneAge: preset(
     '10d',
-    'how long deletes are remembered before they may be forgotten',
+    'minimum age of a tombstone before it can be garbage-collected',
     parseDuration,
   ),
   startupWindow: preset(
@@ -39,10 +39,10 @@ export const nodeFlags = {
     readStartupWindow,
   ),
   allowedHosts: optionalList(
-    'names, apart from those in the replicas file, that browsers may reach a node by, as name[,name]',
+    'host names to accept in HTTP requests besides those in the replicas file, as name[,name]',
     readHosts,
   ),
-  logLevel: preset('info', `the least severe events to log: ${logLevels.join(', ')}`, (text) =>
+  logLevel: preset('info', `minimum log level: ${logLevels.join(', ')}`, (text) =>
     parseChoice(text, logLevels, 'log level'),
   ),
 };
@@ -56,7 +56,7 @@ function readStartupWindow(text: string): number {
   throw usageError(`--startup-window ${text} is too long: 1d is the maximum`);
 }
 
-/** Names as browsers send them, without ports. */
+/** Parses the names allowed in the Host header, without ports. */
 function readHosts(text: string): readonly string[] {
   if (text === '') return [];
   return text.split(',').map((name) => {

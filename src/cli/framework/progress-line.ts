@@ -1,9 +1,6 @@
 import type { Clock } from '../../runtime/clock.ts';
 
-/**
- * Shows the progress of a long command on stderr: on a terminal as a single changing line with a
- * bar, otherwise as a new line every five seconds.
- */
+/** The destination of progress output, normally stderr. */
 export interface ProgressStream {
   readonly isTTY?: boolean;
   write(text: string): unknown;
@@ -14,6 +11,7 @@ const lineEveryMs = 5_000;
 const barWidth = 24;
 const clearLine = '\r\u001b[2K';
 
+/** Shows a command's progress: a bar on a terminal, otherwise a new line every five seconds. */
 export class ProgressLine {
   readonly #clock: Clock;
   readonly #stream: ProgressStream;
@@ -37,15 +35,15 @@ export class ProgressLine {
    * Shows how much is done, if an update is due.
    *
    * @param unit such as `keys`.
-   * @param part the part that is done, from 0 to 1, if it is known.
+   * @param fraction completion from 0 to 1, if known.
    */
-  show(done: number, unit: string, part?: number): void {
+  show(done: number, unit: string, fraction?: number): void {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs < this.#nextMs) return;
     this.#nextMs = nowMs + (this.#stream.isTTY ? terminalEveryMs : lineEveryMs);
     const seconds = Math.max(nowMs - this.#startMs, 1) / 1_000;
     const rate = `${formatCount(done / seconds)} a second`;
-    const text = `${this.#name}: ${this.#bar(part)}${formatCount(done)} ${unit}, ${rate}`;
+    const text = `${this.#name}: ${this.#bar(fraction)}${formatCount(done)} ${unit}, ${rate}`;
     this.#stream.write(this.#stream.isTTY ? `${clearLine}${text}` : `${text}\n`);
   }
 
@@ -54,16 +52,16 @@ export class ProgressLine {
     if (this.#stream.isTTY) this.#stream.write(clearLine);
   }
 
-  #bar(part: number | undefined): string {
-    if (part === undefined) return '';
-    const percent = `${Math.floor(part * 100)}%`.padStart(4);
+  #bar(fraction: number | undefined): string {
+    if (fraction === undefined) return '';
+    const percent = `${Math.floor(fraction * 100)}%`.padStart(4);
     if (!this.#stream.isTTY) return `${percent.trim()}, `;
-    const filled = Math.round(part * barWidth);
+    const filled = Math.round(fraction * barWidth);
     return `[${'#'.repeat(filled)}${'-'.repeat(barWidth - filled)}]${percent}  `;
   }
 }
 
-/** A number for people. */
+/** Rounds a number and adds thousands separators. */
 export function formatCount(count: number): string {
   return Math.round(count).toLocaleString('en-US');
 }

@@ -1,11 +1,10 @@
+/** Parsers for flag and argument values. All throw QuorateError CONFIGURATION. */
 import { existsSync } from 'node:fs';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { parsePort } from '../../model/node-address.ts';
 import { readTextFile } from '../../runtime/text-file.ts';
 import { type NodeAddress, parseReplicas } from '../../server/config/replicas-file.ts';
 import { usageError } from './exit-code.ts';
-
-/** Readers of what people type. All throw QuorateError CONFIGURATION. */
 
 /** A number, possibly with decimals. `what` names the flag or argument in the error. */
 export function readNumber(given: string, what: string, min: number, max: number): number {
@@ -40,7 +39,7 @@ export function readJson(text: string, what: string, example: string): unknown {
   return json;
 }
 
-/** Numbers travel as doubles: a longer one, such as many an id, would arrive as another. */
+/** Rejects integers, such as 64-bit ids, that protobuf's `Value` would round to a double. */
 function requireExact(json: string): void {
   const words = json.replace(/"(?:[^"\\]+|\\.)*"/g, '').split(/[\s,:[\]{}]+/);
   const long = words.filter((word) => /^-?\d{16,300}$/.test(word));

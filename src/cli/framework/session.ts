@@ -10,28 +10,29 @@ import {
 import { describeMove, type TargetArgs, targetOf } from './target.ts';
 import { print, printBytes, say } from './terminal.ts';
 
-/** What a command line or a console gives its commands: nodes to ask, and a place to write to. */
+/** A command's access to the cluster and to output, provided by the CLI or a console. */
 export interface Session {
-  /** Whether standard input holds lines with commands. */
+  /** Whether the command runs in a console, which owns standard input. */
   readonly isConsole: boolean;
-  /** Aborted when someone interrupts the current command of a console: a long one must then end. */
+  /** Aborted when the user interrupts a console command. Long-running commands must then stop. */
   readonly interruption: AbortSignal;
-  /** Writes data, a line. */
+  /** Writes a line to stdout. */
   print(line: string): void;
-  /** Writes data unchanged. */
+  /** Writes bytes to stdout unchanged. */
   printBytes(bytes: Uint8Array): void;
-  /** Writes a line that is not data, such as a hint or a warning. */
+  /** Writes a diagnostic line to stderr. */
   say(line: string): void;
   /**
-   * Writes data as it arrives. A console shows it one screenful at a time.
+   * Streams lines to stdout. A console paginates them.
    *
-   * @returns whether the reader wanted all of it.
+   * @returns `false` if the user stopped the listing.
    */
   list(lines: AsyncIterable<string>): Promise<boolean>;
-  /** Calls a node, and moves on to another one if the first certainly did nothing. */
+  /** Runs a request, failing over to another node only if it was definitely not applied. */
   ask<Result>(args: AskArgs, call: NodeAction<Result>): Promise<Result>;
   /**
-   * Calls a single node, for its own data or for a stream, and says which one if it had a choice.
+   * Runs a request on one node without retrying, for node-local data or a stream. The CLI names the
+   * node if the target has several.
    */
   askOne<Result>(args: AskArgs, call: NodeAction<Result>): Promise<Result>;
 }
@@ -45,16 +46,16 @@ export function warnTo(session: Session): Warn {
 }
 
 export interface AskArgs extends TargetArgs {
-  /** How long to wait, in milliseconds. */
+  /** The request timeout, in milliseconds. */
   readonly timeout: number;
 }
 
 export type NodeAction<Result> = (client: NodeClient) => Promise<Result>;
 
-/** The command line, on which each command makes its own connection. */
+/** The CLI's session, in which each command opens its own connection. */
 export const commandLineSession: Session = {
   isConsole: false,
-  // Here Ctrl-C ends the process.
+  // Never aborted: outside a console, Ctrl-C terminates the process.
   interruption: new AbortController().signal,
   print,
   printBytes,
@@ -64,22 +65,22 @@ export const commandLineSession: Session = {
     return true;
   },
   ask: (args, call) =>
-    withCoordinator(args, sayMove, (coordinator) =>
+    withCoordinator(args, reportFailover, (coordinator) =>
       coordinator.use(args.timeout, (client) => call(client.within(args.timeout))),
     ),
   askOne: (args, call) => {
-    const sayNode: OnMoved = (left, to, isOneOfMany) => {
-      if (isOneOfMany && left.length === 0) say(`quorate: asking ${nameOf(to)}`);
-      else sayMove(left, to, isOneOfMany);
+    const reportNode: OnMoved = (failed, to, isOneOfMany) => {
+      if (isOneOfMany && failed.length === 0) say(`quorate: asking ${nameOf(to)}`);
+      else reportFailover(failed, to, isOneOfMany);
     };
-    return withCoordinator(args, sayNode, async (coordinator) =>
+    return withCoordinator(args, reportNode, async (coordinator) =>
       call((await coordinator.connect(args.timeout)).within(args.timeout)),
     );
   },
 };
 
-const sayMove: OnMoved = (left, to) => {
-  if (left.length > 0) say(`quorate: ${describeMove(left, to)}`);
+const reportFailover: OnMoved = (failed, to) => {
+  if (failed.length > 0) say(`quorate: ${describeMove(failed, to)}`);
 };
 
 async function withCoordinator<Result>(

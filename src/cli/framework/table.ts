@@ -2,7 +2,7 @@ import Table from 'cli-table3';
 import type { OutputForm } from './flags.ts';
 import type { Session } from './session.ts';
 
-/** Lays out rows in columns without borders, for people as well as for cut and grep. */
+/** Aligns rows in columns without borders, so that the output also suits cut and grep. */
 export function formatTable(
   head: readonly string[],
   rows: readonly (readonly (string | number)[])[],
@@ -34,7 +34,7 @@ const borders = [
   'middle',
 ] as const;
 
-/** An answer in its three output forms. */
+/** A result in all three output formats. */
 export interface Rows {
   /** One JSON document, on one line. */
   readonly json: unknown;
@@ -44,13 +44,13 @@ export interface Rows {
   readonly rows: readonly (readonly (string | number)[])[];
 }
 
-/** Prints an answer in the form chosen with `--output`. */
+/** Prints a result in the format chosen with `--output`. */
 export function printRows(
   session: Pick<Session, 'print'>,
-  form: OutputForm,
+  format: OutputForm,
   { json, raw, head, rows }: Rows,
 ): void {
-  switch (form) {
+  switch (format) {
     case 'json':
       return session.print(JSON.stringify(json));
     case 'raw':

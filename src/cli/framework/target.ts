@@ -47,7 +47,7 @@ export const portDefault = 9090;
 export const replicasFile = 'replicas.txt';
 const shippedFile = fileURLToPath(new URL('../../../../replicas.txt', import.meta.url));
 
-/** A replicas file to start; in a folder without any, the one that comes with Quorate. */
+/** Falls back to the bundled replicas file if the default one does not exist. */
 export function replicasPath(path: string): string {
   return path === replicasFile && !existsSync(path) ? shippedFile : path;
 }
@@ -56,12 +56,12 @@ function localNodes(): string {
   return readReplicas(replicasPath(replicasFile)).map(formatHostPort).join(',');
 }
 
-/** Checks a target and puts it into its normal form. @throws QuorateError CONFIGURATION */
+/** Validates and normalizes a target. @throws QuorateError CONFIGURATION */
 export function readTarget(text: string): string {
-  const question = text.indexOf('?');
-  if (question !== -1) {
+  const queryStart = text.indexOf('?');
+  if (queryStart !== -1) {
     throw usageError(
-      `leave out "${text.slice(question)}": commands have flags for that, such as --timeout`,
+      `leave out "${text.slice(queryStart)}": commands have flags for that, such as --timeout`,
     );
   }
   const target = parseTarget(
@@ -89,14 +89,14 @@ export function readZookeeperTarget(given: string | false | undefined): string |
   return `${zookeeperScheme}${given}`;
 }
 
-/** Why the command left other nodes, and which one it asks now. */
+/** Describes a failover: why each node failed, and the new coordinator. */
 export function describeMove(left: readonly LeftNode[], to: Seed): string {
-  const whys = left.map(({ node, error }) => `${nameOf(node)} ${why(error)}`);
+  const reasons = left.map(({ node, error }) => `${nameOf(node)} ${describeFailure(error)}`);
   const isSame = left.at(-1)?.node.address === to.address;
-  return `${whys.join(', ')}; going through ${nameOf(to)} ${isSame ? 'again' : 'now'}`;
+  return `${reasons.join(', ')}; going through ${nameOf(to)} ${isSame ? 'again' : 'now'}`;
 }
 
-function why(error: QuorateError): string {
+function describeFailure(error: QuorateError): string {
   switch (error.code) {
     case 'CONNECTION_FAILED':
       return error.mayHaveApplied
@@ -107,7 +107,7 @@ function why(error: QuorateError): string {
     case 'CLOCK_SKEW':
       return 'has a clock that differs from the others';
     case 'READ_TIMEOUT':
-      return 'did not answer in time';
+      return 'timed out';
     default:
       return error.mayHaveApplied ? 'left a write uncertain' : `failed (${error.code})`;
   }

@@ -10,7 +10,8 @@ export function print(line: string): void {
 export function printBytes(bytes: Uint8Array): void {
   const { stdout } = process;
   if (!isFile) return void stdout.write(bytes);
-  // Node writes to a file only once, and says nothing if the disk had room for a part.
+  // Node's stdout ignores short writes to a file, so a full disk would silently truncate the
+  // output.
   try {
     for (let offset = 0; offset < bytes.length; ) offset += writeSync(stdout.fd, bytes, offset);
   } catch (error: unknown) {
@@ -20,12 +21,12 @@ export function printBytes(bytes: Uint8Array): void {
 
 const isFile = fstatSync(process.stdout.fd).isFile();
 
-/** Writes a line that is not data. */
+/** Writes a diagnostic line to stderr. */
 export function say(line: string): void {
   process.stderr.write(`${line}\n`);
 }
 
-/** The colours that are used. */
+/** ANSI SGR codes. */
 const colours = { red: 31, green: 32, yellow: 33, grey: 90, bold: 1 } as const;
 
 export type Colour = keyof typeof colours;
@@ -41,17 +42,17 @@ const shownLengthMax = 60;
 
 const shortForms: Readonly<Record<string, string>> = { '\n': '\\n', '\t': '\\t', '\r': '\\r' };
 
-/** Makes control characters visible, so that a value cannot steer the terminal; all on one line. */
+/** Escapes all control characters, so that a value cannot inject terminal escape sequences. */
 export function visible(text: string): string {
   return text.replace(/\p{Cc}/gu, (control) => shortForms[control] ?? codeOf(control));
 }
 
-/** Makes control characters visible, except for line feeds and tabs. */
+/** Escapes control characters other than line feeds and tabs. */
 export function visibleLines(text: string): string {
   return text.replace(/[^\P{Cc}\n\t]/gu, codeOf);
 }
 
-/** Cuts a long text and adds its length. */
+/** Truncates long text and appends its length. */
 export function shorten(text: string): string {
   const characters = [...text];
   if (characters.length <= shownLengthMax) return text;

@@ -1,13 +1,13 @@
+/**
+ * Injects clock skew into a running node, for tests only, so there is no flag for it.
+ *
+ * The file named by `QUORATE_TEST_CLOCK_OFFSET_FILE` holds milliseconds to add to the wall clock.
+ * While the file is missing or invalid, the previous offset applies.
+ */
 import { readFileSync } from 'node:fs';
 import type { Logger } from '../../runtime/logger.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 
-/**
- * For tests only: makes the clock of a running node wrong. If the environment names a file in
- * `QUORATE_TEST_CLOCK_OFFSET_FILE`, the milliseconds in it are added to the node's time of day. The
- * file is read again at most every 20 ms; while it is missing or not a number, the last offset
- * stays. It is not a flag and not in any help text, because no real node needs it.
- */
 const rereadMs = 20;
 
 /** The clock of this process, with an offset if a test asks for one. */

@@ -42,8 +42,8 @@ async function write(keys: readonly string[], isResumed = false): Promise<Export
   return file;
 }
 
-describe('the file of an export', () => {
-  it('has its name only when it is complete, and is not written over', async () => {
+describe('an export file', () => {
+  it('gets its final name only when complete, and is never overwritten', async () => {
     const file = await write(['a', 'b']);
     file.close();
     assert.equal(existsSync(path), false);
@@ -55,7 +55,7 @@ describe('the file of an export', () => {
     await assert.rejects(ExportFile.open(path, false), /exists: name another file/);
   });
 
-  it('goes on after its last whole line', async () => {
+  it('resumes after its last complete line', async () => {
     (await write(['a', 'b'])).close();
     const whole = readFileSync(partialOf(path)).length;
     const torn = await ExportFile.open(path, true);
@@ -104,7 +104,7 @@ describe('the file of an export', () => {
     );
   });
 
-  it('says which file has no room', { skip: !existsSync('/dev/full') }, async () => {
+  it('names the file when the disk is full', { skip: !existsSync('/dev/full') }, async () => {
     symlinkSync('/dev/full', partialOf(path));
     await assert.rejects(write(['a']), {
       code: 'CONFIGURATION',
@@ -112,7 +112,7 @@ describe('the file of an export', () => {
     });
   });
 
-  it('goes on with a file that was cut short elsewhere, not with nothing or with damage', async () => {
+  it('resumes a truncated file, but not a missing or corrupt one', async () => {
     await assert.rejects(ExportFile.open(path, true), /has nothing to resume/);
     writeFileSync(path, '{"key":"a"}\n');
     await assert.rejects(ExportFile.open(path, true), /line 1 is damaged: it has no version/);
@@ -173,7 +173,7 @@ describe('an import', () => {
     return keys;
   }
 
-  it('sends every line once, in messages of some hundred', async () => {
+  it('sends every line once, in batches', async () => {
     const keys = await exported(3_000);
     const { counts, damaged, problem } = await run();
     assert.deepEqual([counts.stored, damaged, problem], [3_000, 0, undefined]);
@@ -183,7 +183,7 @@ describe('an import', () => {
     );
   });
 
-  it('names damaged lines by their number, and stores the others', async () => {
+  it('reports invalid lines by number and stores the others', async () => {
     await exported(2);
     appendFileSync(path, 'no JSON\n');
     appendFileSync(path, Buffer.from([0x22, 0xff, 0x22, 0x0a]));
@@ -197,7 +197,7 @@ describe('an import', () => {
     ]);
   });
 
-  it('counts and names records ahead of the clock and those below a floor', async () => {
+  it('reports records that are ahead of the clock or below the GC threshold', async () => {
     await exported(3);
     answer = async (entries) =>
       entries.map(({ key }) =>
@@ -210,7 +210,7 @@ describe('an import', () => {
     assert.match(said.join(), /line 2 is ahead of the clock: version 0000019b00000000-replica0/);
   });
 
-  it('sends again what failed for a while, also if it may have been stored', async () => {
+  it('retries temporary failures, even if the batch may have been applied', async () => {
     await exported(5);
     let failures = 3;
     answer = async (entries) => {
@@ -221,7 +221,7 @@ describe('an import', () => {
     assert.deepEqual([counts.stored, problem], [5, undefined]);
   });
 
-  it('writes anew only what is wanted, and nothing twice that may have been written', async () => {
+  it('writes only selected records as new, and never retries an uncertain new write', async () => {
     await exported(3_000);
     const prefix = Buffer.from('key29');
     const { counts } = await run(1, { asNew: true, prefix });
@@ -243,7 +243,7 @@ describe('an import', () => {
     assert.match(said.join(), /lines up to 29 are done: .* --from-line 30/);
   });
 
-  it('names a line that nodes refuse, and stores all others', async () => {
+  it('reports a line that the node rejects and stores the others', async () => {
     await exported(1_000);
     answer = async (entries) => {
       if (entries.some(({ key }) => key === 'key700')) {
@@ -259,7 +259,7 @@ describe('an import', () => {
     );
   });
 
-  it('gives up in the end, and says from which line on to go on', async () => {
+  it('stops retrying eventually and reports the line to resume from', async () => {
     await exported(3_000);
     answer = async (entries) => {
       if (entries.some(({ key }) => key === 'key1500')) {

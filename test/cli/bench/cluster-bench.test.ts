@@ -1,4 +1,4 @@
-/** How `quorate bench` makes load: in virtual time, against calls that take as long as told. */
+/** Load generation of `quorate bench`, in simulated time with fixed request latencies. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
@@ -10,7 +10,7 @@ import { SeededRandom, SimulatedHost, SimulatedTime } from '../../support/simula
 
 const signal = new AbortController().signal;
 
-/** A cluster that answers each call after 10 ms and fails the first ones. */
+/** A fake cluster that responds after 10 ms and fails the first requests. */
 function benchOn({ keys, failures = 0 }: { readonly keys: number; readonly failures?: number }) {
   const time = new SimulatedTime();
   const clock = new SimulatedHost(time);
@@ -41,7 +41,7 @@ describe('the keys of a benchmark', () => {
     assert.equal(new Set(called).size, 1_000);
   });
 
-  it('count once when they are written, however often they were tried', async () => {
+  it('count once toward progress despite retries', async () => {
     const { time, bench, called, shown } = benchOn({ keys: 1_000, failures: 370 });
     const { errors } = await time.settle(bench.eachKey('put', signal));
     assert.deepEqual([called.length, errors], [1_370, { READ_TIMEOUT: 370 }]);
@@ -54,7 +54,7 @@ describe('the keys of a benchmark', () => {
     await assert.rejects(time.settle(bench.eachKey('put', signal)), { code: 'READ_TIMEOUT' });
   });
 
-  it('are different, and their first bytes go round the ring', () => {
+  it('are distinct, and their first bytes cover the ring', () => {
     const keys = Array.from({ length: 512 }, (_none, index) => benchKey(index));
     assert.equal(new Set(keys.map((key) => key.toString('hex'))).size, 512);
     assert.equal(new Set(keys.slice(0, 256).map((key) => key[0])).size, 256);
@@ -62,7 +62,7 @@ describe('the keys of a benchmark', () => {
 });
 
 describe('a measurement', () => {
-  it('has as many calls in flight as told, and measures each', async () => {
+  it('keeps the configured concurrency and measures every request', async () => {
     const { time, bench } = benchOn({ keys: 100 });
     const { calls, latencies, elapsedMs } = await time.settle(
       bench.measure('get', 4, 1_000, signal),
@@ -73,7 +73,7 @@ describe('a measurement', () => {
 });
 
 describe('the latencies of a load', () => {
-  it('are right to a thousandth, also in the sum of several threads', () => {
+  it('are accurate to 0.1%, also when merged across threads', () => {
     const [one, other] = [new LatencyHistogram(), new LatencyHistogram()];
     for (let ms = 1; ms <= 1_000; ms++) (ms % 2 === 0 ? one : other).add(ms);
     const sum = LatencyHistogram.sum([one.recorded, other.recorded]);
@@ -83,7 +83,7 @@ describe('the latencies of a load', () => {
     }
   });
 
-  it('are none where there were no calls, and clipped where nobody can count so far', () => {
+  it('are NaN without samples, and clamped to the histogram range', () => {
     const latencies = new LatencyHistogram();
     assert.ok(Number.isNaN(latencies.percentileMs(0.5)));
     latencies.add(0);
@@ -93,7 +93,7 @@ describe('the latencies of a load', () => {
 });
 
 describe('the columns of a result', () => {
-  it('end numbers at the right, and are left out where there is nothing in them', () => {
+  it('right-align numbers and are omitted when empty', () => {
     const columns: readonly Column<{ readonly rate: number; readonly wrong?: number }>[] = [
       { head: 'operation', cell: () => 'get', isText: true },
       { head: 'calls/s', cell: ({ rate }) => rate },

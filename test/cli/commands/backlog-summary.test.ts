@@ -6,8 +6,8 @@ import { nodeAnswer } from '../../support/cluster-answer.ts';
 const atMs = Date.UTC(2026, 0, 2, 3, 4, 5);
 const whole = nodeAnswer({ name: 'replica0' });
 
-describe('the sentence about copies', () => {
-  it('names the replica that may lack most, and since when any does', () => {
+describe('the repair backlog summary', () => {
+  it('reports the largest backlog and the oldest missed write', () => {
     const nodes = [
       whole,
       nodeAnswer({ name: 'replica1', mayLack: 3, mayLackSinceMs: atMs }),
@@ -15,18 +15,18 @@ describe('the sentence about copies', () => {
     ];
     assert.equal(
       backlogSummary({ nodes, lastComparisonTimeMs: atMs }),
-      'copies: replica2 may lack up to 1,250,000 keys, since 2026-01-02T03:04:05.000Z',
+      'copies: replica2 may be missing up to 1,250,000 keys, since 2026-01-02T03:04:05.000Z',
     );
   });
 
-  it('says when all was compared, if nobody lacks anything', () => {
+  it('reports the last anti-entropy pass if there is no backlog', () => {
     assert.equal(
       backlogSummary({ nodes: [whole], lastComparisonTimeMs: atMs }),
-      'copies: none lacks anything that a node knows of; all keys were last compared at 2026-01-02T03:04:05.000Z',
+      'copies: no known repair backlog; all keys were last compared at 2026-01-02T03:04:05.000Z',
     );
     assert.equal(
       backlogSummary({ nodes: [whole], lastComparisonTimeMs: undefined }),
-      'copies: none lacks anything that a node knows of',
+      'copies: no known repair backlog',
     );
   });
 });

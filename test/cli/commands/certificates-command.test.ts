@@ -29,7 +29,7 @@ describe('quorate certificates', () => {
     );
   };
 
-  it('makes no certificates for another cluster when its name is forgotten', async () => {
+  it('issues no certificates for the wrong cluster when --cluster-name is omitted', async () => {
     await run('ada', '--cluster-name', 'shop');
     const files = ['nodes/replica0.pem', 'users/ada.pem'].map((file) => join(folder.path, file));
     const read = () => files.map((file) => readFileSync(file, 'utf8'));

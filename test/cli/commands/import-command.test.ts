@@ -9,7 +9,7 @@ import type { NodeClient } from '../../../src/client/transport/node-client.ts';
 import type { ImportedEntry } from '../../../src/client/transport/responses.ts';
 import { temporaryFolder } from '../../support/processes.ts';
 
-it('quorate import says where to go on when somebody interrupts it in a console', async () => {
+it('quorate import reports where to resume when interrupted in a console', async () => {
   const folder = temporaryFolder();
   const path = join(folder.path, 'all.ndjson');
   const version = '01a2833b13fe0000-replica0';

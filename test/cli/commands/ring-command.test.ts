@@ -6,7 +6,7 @@ import { commandLineSession, type Session } from '../../../src/cli/framework/ses
 import type { NodeClient } from '../../../src/client/transport/node-client.ts';
 
 describe('quorate ring', () => {
-  it('shows the whole command that carries out a plan', async () => {
+  it('prints the full command that commits a plan', async () => {
     const changeRing = async () => ({
       planId: '5d1c8a3e',
       isBegun: false,

@@ -43,7 +43,7 @@ describe('quorate user', () => {
     assert.equal(text, `user ops admin sha256:${hashOf(secret)}\n`);
   });
 
-  it('leaves everything else in the file as it is', async () => {
+  it('preserves the rest of the file', async () => {
     const before = '# who may what\nrole shop read cart:\n\nuser ada shop # certificate\n';
     writeFileSync(path, before);
     await run('add eve shop --certificate-only');
@@ -56,7 +56,7 @@ describe('quorate user', () => {
     assert.equal(readFileSync(path, 'utf8'), before);
   });
 
-  it('writes nothing that nodes would refuse', async () => {
+  it('never writes a file that nodes would reject', async () => {
     await run('add ada status');
     const before = readFileSync(path, 'utf8');
     for (const [line, reason] of [

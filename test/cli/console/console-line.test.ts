@@ -1,4 +1,4 @@
-/** The console without a terminal and without a cluster: lines in, lines out. */
+/** Console input and output, without a terminal or a cluster. */
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -22,7 +22,7 @@ const stored: Written = { ...answers, version: 'v1' };
 const node = (name: string, port: number) => nodeAnswer({ name, host: '127.0.0.1', port });
 const nodes = [node('replica0', 9090), node('replica1', 9091)];
 
-/** A session whose nodes answer as told; what it wrote, what it called, and where it connected. */
+/** A session with scripted responses that records its output, requests and connections. */
 function startSession(told: Partial<NodeClient> = {}, target = '127.0.0.1:9090') {
   const printed: string[] = [];
   const said: string[] = [];
@@ -134,7 +134,7 @@ describe('a console line', () => {
     });
   }
 
-  it('never ends the console, whatever it is', async () => {
+  it('never crashes the console on arbitrary input', async () => {
     const { session } = startSession();
     const anything = fc.oneof(fc.string({ unit: 'binary' }), fc.string());
     const verb = fc.constantFrom(
@@ -164,7 +164,7 @@ describe('a console', () => {
     assert.equal(session.prompt, 'replica0@127.0.0.1:9090 [ONE]> ');
   });
 
-  it('asks at its own level and with its own explanations, unless the line says otherwise', async () => {
+  it('applies its level and explain setting unless the line overrides them', async () => {
     const { session, calls } = startSession();
     for (const line of ['level ALL', 'get k', 'get k ONE', 'explain on', 'get k']) {
       await runLine(session, line);
@@ -179,13 +179,13 @@ describe('a console', () => {
     );
   });
 
-  it('says that a key does not exist, apart from the data', async () => {
+  it('reports an absent key on stderr', async () => {
     const { session, printed, said } = startSession();
     assert.equal(await runLine(session, 'get 7'), 1);
     assert.deepEqual([printed, said], [[], ['Key does not exist']]);
   });
 
-  it('says how many replicas are missing in the words of the original', async () => {
+  it('reports missing replicas in the wording of the original console', async () => {
     const details = { required: 2, alive: 1, mayHaveApplied: false };
     const fail = () => Promise.reject(new QuorateError('NOT_ENOUGH_REPLICAS', details));
     const { session, said } = startSession({ put: fail });
@@ -201,12 +201,12 @@ describe('a console', () => {
     assert.equal(await runLine(session, 'put 7 a'), 3);
     assert.deepEqual(calls, []);
     assert.deepEqual(said.slice(0, 2), [
-      `127.0.0.1:9090 does not answer (${reason})`,
+      `127.0.0.1:9090 is not responding (${reason})`,
       'nothing was changed.',
     ]);
   });
 
-  it('changes its coordinator by name or address, and never by itself', async () => {
+  it('switches coordinator by name or address, and only on request', async () => {
     const { session, targets } = startSession();
     await session.meet();
     for (const line of ['use replica1', 'use localhost:9090', 'use nobody', 'get 7']) {
@@ -215,7 +215,7 @@ describe('a console', () => {
     assert.deepEqual(targets, ['127.0.0.1:9090', '127.0.0.1:9091', 'localhost:9090']);
   });
 
-  it('says why it is another coordinator now, if several were named', async () => {
+  it('reports the cause of a failover if the target has several nodes', async () => {
     const lost = new QuorateError('CONNECTION_FAILED', { mayHaveApplied: true, reason: 'reset' });
     const { session, said } = startSession(
       { put: () => Promise.reject(lost) },
@@ -232,16 +232,19 @@ describe('a console', () => {
     assert.ok(said[0]?.startsWith(moved), said[0]);
   });
 
-  it('waits no longer when it is interrupted, and goes on with the next line', async () => {
+  it('abandons an interrupted command and runs the next line', async () => {
     const { session, said } = startSession({ put: () => new Promise(() => undefined) });
     const waiting = runLine(session, 'put k v');
     session.interrupt();
     assert.equal(await waiting, 4);
-    assert.match(said.splice(0).join(), /^interrupted; a write .* may have been applied\.$/);
+    assert.match(
+      said.splice(0).join(),
+      /^interrupted; an in-flight write may have been applied\.$/,
+    );
     assert.equal(await runLine(session, 'get k'), 1);
   });
 
-  it('hands the same value to the next node, though its source may be gone', async () => {
+  it('resends the same value after a failover without rereading its source', async () => {
     const folder = temporaryFolder();
     const path = join(folder.path, 'value');
     writeFileSync(path, 'whole');
@@ -260,7 +263,7 @@ describe('a console', () => {
     ]);
   });
 
-  it('lists a screenful at a time, and no more than is wanted', async () => {
+  it('paginates a listing and stops when the user quits', async () => {
     const { session, printed } = startSession();
     session.makeRoom = async (line) => line !== 'c';
     const lines = async function* () {

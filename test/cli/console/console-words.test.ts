@@ -24,11 +24,11 @@ describe('the words of a console line', () => {
     it(`are read: ${line}`, () => assert.deepEqual(textsOf(line), words));
   }
 
-  it('need the second quote', () => {
+  it('need a closing quote', () => {
     assert.throws(() => splitWords('put 7 "open'), /a quote is not closed: add " at the end/);
   });
 
-  it('give back any text that is quoted, and any JSON', () => {
+  it('round-trip any quoted text and any JSON', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'binary' }), fc.jsonValue(), (value, json) => {
         const quoted = `"${value.replace(/[\\"]/g, '\\$&')}"`;
@@ -38,7 +38,7 @@ describe('the words of a console line', () => {
     );
   });
 
-  it('are read or refused, whatever they are, also in a line of 2 MiB', () => {
+  it('are parsed or rejected for arbitrary input, including a 2 MiB line', () => {
     const line = fc.oneof(
       fc.string({ unit: 'binary' }),
       fc.string({ unit: fc.constantFrom(...'{["\\ ]}a') }),

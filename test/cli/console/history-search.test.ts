@@ -4,7 +4,7 @@ import { HistorySearch } from '../../../src/cli/console/history-search.ts';
 
 const lines = ['get 9', 'put user:42 Ada', 'ring', 'put user:7 Bob'];
 
-/** What is found after each key, and whether the search goes on. */
+/** The match after each key press, and whether the search continues. */
 function pressAll(keys: readonly string[]) {
   const search = new HistorySearch(lines);
   return keys.map((key) => [search.press(key), search.found]);
@@ -20,7 +20,7 @@ describe('Ctrl-R', () => {
     ]);
   });
 
-  it('says when nothing is found, and takes letters back', () => {
+  it('reports a failed search and handles Backspace', () => {
     assert.deepEqual(pressAll(['9', 'x', '\u007f', '\r']), [
       [true, 'get 9'],
       [true, undefined],

@@ -52,7 +52,7 @@ const plain = {
 };
 
 describe('a command line', () => {
-  it('takes flags in each spelling, before and after the command', async () => {
+  it('accepts every flag spelling, before and after the command', async () => {
     assert.deepEqual(await received('take it'), plain);
     for (const flag of ['--in-flight 5', '--in-flight=5', '--inFlight 5']) {
       assert.deepEqual(await received(`have it ${flag}`), { ...plain, inFlight: 5 }, flag);
@@ -65,11 +65,11 @@ describe('a command line', () => {
     assert.deepEqual(await received('take --loud true'), { ...plain, loud: true, what: 'true' });
   });
 
-  it('takes everything after -- as it is', async () => {
+  it('treats everything after -- literally', async () => {
     assert.deepEqual(await received('take -- --loud -h'), { ...plain, what: '--loud', more: '-h' });
   });
 
-  it('takes what was typed before the environment, and that before a file', async () => {
+  it('takes precedence over the environment, which takes precedence over the config file', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'quorate-settings-'));
     const config = join(folder, 'settings.json');
     writeFileSync(config, JSON.stringify({ 'in-flight': 7, loud: true, zookeeper: 'file:1' }));
@@ -79,7 +79,7 @@ describe('a command line', () => {
         ...found,
         zookeeper: 'file:1',
       });
-      // Who names a node does not want the ZooKeeper of a weaker source.
+      // An explicit node overrides a ZooKeeper from a lower-priority source.
       const settings = { config, server: 'env:1', loud: 'false' };
       const mixed = { ...plain, inFlight: 7, server: 'env:1' };
       assert.deepEqual(await received('take it', settings), mixed);
@@ -94,7 +94,7 @@ describe('a command line', () => {
     }
   });
 
-  it('takes words as they are: with quotes, numbers, dots and nothing at all', async () => {
+  it('preserves quotes, numbers, dots and empty arguments', async () => {
     assert.deepEqual(await received(`take "it" 007 -s "a"`), {
       ...plain,
       what: '"it"',
@@ -116,7 +116,7 @@ describe('a command line', () => {
     });
   });
 
-  it('takes no flag of yargs, nor a name that yargs uses itself', async () => {
+  it('rejects the built-in flags and reserved names of yargs', async () => {
     for (const word of ['--version', '--_', '--$0', '--__proto__', '-_', '--no-more']) {
       await assert.rejects(received(`take it ${word}`), { message: /^-.* is not a flag/ }, word);
     }

@@ -1,4 +1,4 @@
-/** One node of a cluster whose nodes answer as told: whom it asks, and what it sends twice. */
+/** Coordinator selection, failover and retries against scripted nodes. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
@@ -8,14 +8,14 @@ import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
 const certain = { mayHaveApplied: false };
 const refused = () => new QuorateError('CONNECTION_FAILED', { ...certain, reason: 'refused' });
-/** What a client says of a write whose connection broke after it was sent. */
+/** The error for a write whose connection broke after it was sent. */
 const lost = () => new QuorateError('CONNECTION_FAILED', { mayHaveApplied: true, reason: 'lost' });
 const notReady = () => new QuorateError('NODE_NOT_READY', certain);
 const silent = () => new QuorateError('READ_TIMEOUT', { reason: 'no answer in time' });
 
 const nodes: readonly Seed[] = ['a', 'b', 'c'].map((name) => ({ name, address: `${name}:1` }));
 
-/** A cluster as told: nodes refuse connections while they are dead, calls end as planted. */
+/** A fake cluster in which dead nodes refuse connections and requests have scripted outcomes. */
 class ToldCluster {
   readonly dead = new Set<string>();
   /** `connect a` and `call a`, in order; connections that are up are not counted. */
@@ -46,12 +46,12 @@ class ToldCluster {
     );
   }
 
-  /** How the next calls through a node end. */
+  /** Scripts the outcomes of a node's next requests. */
   mutant(name: string, ...errors: readonly QuorateError[]): void {
     this.#planted.set(name, [...errors]);
   }
 
-  /** Makes a call. @returns what was done for it, and how it ended. */
+  /** Sends a request. @returns the recorded steps and the outcome. */
   async call(): Promise<readonly string[]> {
     this.log.length = 0;
     const outcome = await this.coordinator
@@ -83,8 +83,8 @@ class ToldCluster {
   }
 }
 
-describe('a coordinator', () => {
-  it('is the first node that answers, and stays so', async () => {
+describe('the coordinator selector', () => {
+  it('selects the first reachable node and stays with it', async () => {
     const cluster = new ToldCluster();
     cluster.dead.add('a');
     assert.deepEqual(await cluster.call(), ['connect a', 'connect b', 'call b', 'OK']);
@@ -94,7 +94,7 @@ describe('a coordinator', () => {
     assert.deepEqual([cluster.listings, cluster.open.size], [1, 1]);
   });
 
-  it('is another one when it dies, and a dead one only when all others have failed', async () => {
+  it('fails over, and returns to a failed node only after trying all others', async () => {
     const cluster = new ToldCluster();
     await cluster.call();
     cluster.dead.add('a');
@@ -109,7 +109,7 @@ describe('a coordinator', () => {
     assert.deepEqual((await cluster.call()).slice(-3), ['connect d', 'call d', 'OK']);
   });
 
-  it('hands on what certainly had no effect, to each node once', async () => {
+  it('retries a request that was definitely not applied, once per node', async () => {
     for (const error of [notReady(), refused(), new QuorateError('CLOCK_SKEW', certain)]) {
       const cluster = new ToldCluster();
       cluster.mutant('a', error);
@@ -122,7 +122,7 @@ describe('a coordinator', () => {
     assert.equal(cluster.open.size, 0);
   });
 
-  it('never sends an uncertain write again, but the next call goes elsewhere', async () => {
+  it('never retries an uncertain write, but fails over for the next request', async () => {
     const unanswered = new QuorateError('WRITE_TIMEOUT', { mayHaveApplied: true });
     for (const error of [lost(), unanswered, silent()]) {
       const cluster = new ToldCluster();
@@ -132,7 +132,7 @@ describe('a coordinator', () => {
     }
   });
 
-  it('stays when its answer is about the cluster', async () => {
+  it('keeps the coordinator after a cluster-wide error', async () => {
     const cluster = new ToldCluster();
     for (const error of [
       new QuorateError('NOT_ENOUGH_REPLICAS', { required: 2, alive: 1, ...certain }),
@@ -147,7 +147,7 @@ describe('a coordinator', () => {
     assert.deepEqual(cluster.moves, ['to a']);
   });
 
-  it('does without ZooKeeper once it knows the nodes', async () => {
+  it('works without ZooKeeper once it knows the nodes', async () => {
     const cluster = new ToldCluster();
     cluster.listing = () => Promise.reject(new QuorateError('NO_COORDINATOR'));
     assert.deepEqual(await cluster.call(), ['NO_COORDINATOR']);
@@ -160,7 +160,7 @@ describe('a coordinator', () => {
     assert.deepEqual((await cluster.call()).slice(-2), ['call a', 'OK']);
   });
 
-  it('says of each node why it cannot be reached, and of a single one just that', async () => {
+  it('reports why each node is unreachable, or the original error for a single node', async () => {
     const problemOf = async (cluster: ToldCluster) => {
       for (const { name = '' } of nodes) cluster.dead.add(name);
       const problem = await cluster.coordinator.connect(2_000).catch(QuorateError.from);
@@ -175,7 +175,7 @@ describe('a coordinator', () => {
     assert.equal((await problemOf(new ToldCluster(nodes.slice(0, 1)))).code, 'CONNECTION_FAILED');
   });
 
-  it('moves once for calls that come together', async () => {
+  it('fails over once for concurrent requests', async () => {
     const cluster = new ToldCluster();
     await cluster.call();
     cluster.dead.add('a');
@@ -188,7 +188,7 @@ describe('a coordinator', () => {
     assert.deepEqual([cluster.moves.length, cluster.open.size], [2, 1]);
   });
 
-  it('looks for nobody once it is closed', async () => {
+  it('opens no connections after it is closed', async () => {
     const cluster = new ToldCluster();
     const looking = cluster.call();
     cluster.coordinator.close();

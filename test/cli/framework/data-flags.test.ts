@@ -6,7 +6,7 @@ const unnamed = { dataDir: undefined, inMemory: false };
 const named = { dataDir: 'data', inMemory: false };
 const memory = { dataDir: undefined, inMemory: true };
 
-describe('the flags that say where data is', () => {
+describe('the storage flags', () => {
   it('name a directory, or memory', () => {
     assert.equal(directoryOf(named, 'replica1'), 'data');
     assert.equal(directoryOf(named, 'replica1', { rebuild: true }), 'data');
@@ -20,7 +20,7 @@ describe('the flags that say where data is', () => {
     assert.deepEqual(dataFlagsOf(memory, 'replica1'), ['--in-memory']);
   });
 
-  it('say what is promised', () => {
+  it('describe their durability', () => {
     assert.match(describePlace(unnamed), /durable, in \.quorate;/);
     assert.match(describePlace(memory), /in memory; a restarted node has lost its copy/);
   });

@@ -65,7 +65,7 @@ const values: fc.Arbitrary<Value> = fc
   )
   .map(([value, expireTimeMs]) => expiringValue(value, expireTimeMs));
 
-/** The whole way of a record: over the wire, to a line, and back. */
+/** Round-trips a record through the wire format and an export line. */
 function afterTheWay(key: Uint8Array, record: Parameters<typeof entryToWire>[0]['record']) {
   const out = Entry.decode(Entry.encode(entryToWire({ key, record }, ring)).finish());
   const line = formatEntryLine(entryAnswer(out));
@@ -76,7 +76,7 @@ function afterTheWay(key: Uint8Array, record: Parameters<typeof entryToWire>[0][
 }
 
 describe('a line of an export', () => {
-  it('brings back every key, version, value, time of expiry and tombstone as it was', () => {
+  it('round-trips every key, version, value, expiry and tombstone', () => {
     const records = fc.option(values, { nil: undefined });
     fc.assert(
       fc.property(keys, arbitraryVersion, records, (key, version, value) => {
@@ -117,14 +117,14 @@ describe('a line of an export', () => {
     ['with a wrong time', JSON.stringify({ ...good, expireTime: 'soon' }), /is not a time/],
   ];
   for (const [what, line, why] of damaged) {
-    it(`is damaged when it is ${what}`, () => {
+    it(`is rejected when it is ${what}`, () => {
       const found = parseEntryLine(line);
       assert.ok(typeof found === 'string', line);
       assert.match(found, why);
     });
   }
 
-  it('that was written while numbers and texts were different keys names the keys of today', () => {
+  it('from the first release maps to current keys', () => {
     const path = new URL(
       '../../../../test/fixtures/export-with-number-keys.ndjson',
       import.meta.url,
@@ -155,7 +155,7 @@ describe('a line of an export', () => {
     ]);
   });
 
-  it('is good otherwise', () => {
+  it('is accepted when it is valid', () => {
     assert.ok(typeof parseEntryLine(JSON.stringify(good)) !== 'string');
     assert.ok(typeof parseEntryLine(JSON.stringify({ ...bare, tombstone: true })) !== 'string');
   });

@@ -4,7 +4,7 @@ import { it } from 'node:test';
 import { replicasPath } from '../../../src/cli/framework/target.ts';
 import { temporaryFolder } from '../../support/processes.ts';
 
-it('a cluster starts in a folder without a replicas file, with the one that comes with Quorate', () => {
+it('the bundled replicas file is used if the current directory has none', () => {
   const before = process.cwd();
   const folder = temporaryFolder();
   process.chdir(folder.path);
