@@ -145,7 +145,7 @@ describe('the commands of a client', () => {
     await run('replica0', ['put', 'word', 'x']);
     const refused = await run('replica0', ['increment', 'word']);
     assert.equal(refused.code, 4);
-    assert.match(refused.stderr, /NOT_A_NUMBER: the key holds something else than a whole number/);
+    assert.match(refused.stderr, /NOT_A_NUMBER: the value of the key is not a 64-bit integer/);
   });
 
   it('store what expires, for a while', async () => {

@@ -739,7 +739,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     edits: [{ file: prepare, find: "(isLost && known === 'acc", replace: "(known === 'acc" }],
     test: [
       'test/server/coordinator/cas/prepare-core.test.js',
-      'judges anew if only ballots that are lost were accepted',
+      'reevaluates if it was accepted only under lost ballots',
     ],
   },
   {
@@ -753,7 +753,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     ],
     test: [
       'test/server/replica/key-acceptor.test.js',
-      'acknowledges what it accepts only when that is on the disk',
+      'acknowledges a proposal only when it is durable',
     ],
   },
   {
@@ -768,7 +768,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     ],
     test: [
       'test/server/coordinator/cas/conditional-operation.test.js',
-      'is refused only for what a majority holds',
+      'completes a partial write before it reports',
     ],
   },
   {
@@ -864,7 +864,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: 'src/server/coordinator/read-repair/read-repair.js',
-        find: 'this.#compare(other, second);',
+        find: 'this.#compare(other, followUp);',
         replace: ';',
       },
     ],
@@ -939,12 +939,12 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'true',
       },
     ],
-    test: ['test/server/paxos/agreement.test.js', 'prefers what was accepted under the greatest'],
+    test: ['test/server/paxos/agreement.test.js', 'inherits the value with the greatest ballot'],
   },
   {
     name: 'counts the answer of a replica where the condition does not hold as a promise',
     edits: [{ file: voter, find: 'isPromised: false,', replace: 'isPromised: true,' }],
-    test: ['test/server/replica/key-acceptor.test.js', 'promises nothing where the condition'],
+    test: ['test/server/replica/key-acceptor.test.js', 'returns its record without a promise'],
   },
   {
     name: 'answers a conditional write from the last one though it came after others had seen that',
@@ -957,7 +957,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     ],
     test: [
       'test/server/coordinator/cas/conditional-operation.test.js',
-      'who came after a replica had shown',
+      'after the last write became visible',
     ],
   },
   {
@@ -971,7 +971,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     ],
     test: [
       'test/server/coordinator/cas/conditional-operation.test.js',
-      'leaves a mark if nobody heard',
+      'if the decisive reply is lost',
     ],
   },
   {
@@ -988,7 +988,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
   {
     name: 'lets one vote decide long after it was asked for',
     edits: [{ file: voter, find: '&& !isLate', replace: '' }],
-    test: ['test/server/replica/key-acceptor.test.js', 'not if it was asked too late'],
+    test: ['test/server/replica/key-acceptor.test.js', 'unless the request is too old'],
   },
   {
     name: 'forgets what it has promised when it restarts',
@@ -1024,7 +1024,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'return (record.value?.expireTimeMs ?? Infinity) < this.#clock.realtimeMs();',
       },
     ],
-    test: ['test/server/replica/replica.test.js', 'answers as absent what expired below it'],
+    test: ['test/server/replica/replica.test.js', 'expired below the threshold as absent'],
   },
   {
     name: 'raises floors before all have what was stored until the last seal',

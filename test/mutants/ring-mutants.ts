@@ -16,7 +16,7 @@ export const ringMutants: readonly ScenarioPlant[] = [
     ],
     test: [
       'test/server/replica/ring-fence.test.js',
-      'refuses what was planned before a token changed, and nothing else',
+      'refuses only requests planned before their token changed',
     ],
   },
   {

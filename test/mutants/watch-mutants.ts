@@ -57,7 +57,7 @@ export const watchScenarioPlants: readonly ScenarioPlant[] = [
         replace: 'return { after: 0, upTo: generation };',
       },
     ],
-    test: [coreTest, 'tells nobody what is older than what was told, or the same'],
+    test: [coreTest, 'emits no duplicate or older version'],
   },
   {
     name: 'tells watchers of a version that one replica alone has',
@@ -72,7 +72,7 @@ export const watchScenarioPlants: readonly ScenarioPlant[] = [
   },
   {
     name: 'follows a replica from now on that was not followed before',
-    edits: [{ file: follower, find: 'if (!(await this.#hearAll()))', replace: 'if (false)' }],
+    edits: [{ file: follower, find: 'if (!(await this.#listAll()))', replace: 'if (false)' }],
     test: [scenarios, 'finds what a replica stored before it restarted'],
   },
   {
@@ -91,8 +91,8 @@ export const watchScenarioPlants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: feed,
-        find: 'const isTold = () => this.hasMajorities((node) => told.has(node));',
-        replace: 'const isTold = () => told.size > 0;',
+        find: 'const isCaughtUp = () => this.hasMajorities((node) => caughtUp.has(node));',
+        replace: 'const isCaughtUp = () => caughtUp.size > 0;',
       },
     ],
     test: [scenarios, 'asks a majority what a client has missed'],
@@ -102,8 +102,8 @@ export const watchScenarioPlants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: follower,
-        find: '(this.#context.core.settledUpTo(this.node) ?? this.#heard)',
-        replace: 'this.#heard',
+        find: '(this.#context.core.settledUpTo(this.node) ?? this.#received)',
+        replace: 'this.#received',
       },
     ],
     test: [scenarios, 'goes on before what was named and not told yet'],
@@ -163,14 +163,14 @@ export const watchScenarioPlants: readonly ScenarioPlant[] = [
         replace: 'if (!isWanted)',
       },
     ],
-    test: [coreTest, 'reads again until it finds what was named'],
+    test: [coreTest, 'until a read finds the reported version'],
   },
   {
     name: 'sends newcomers what was read before they came',
     edits: [
       {
         file: core,
-        find: 'const isEarly = generation < this.#generation && isNews;',
+        find: 'const isEarly = generation < this.#generation && isChanged;',
         replace: 'const isEarly = false;',
       },
     ],
@@ -187,7 +187,7 @@ export const watchScenarioPlants: readonly ScenarioPlant[] = [
     ],
     test: [
       'test/server/watch/watcher.test.js',
-      'holds no more with a thousand others that read nothing than the node has room for',
+      'stays within the node quota with a thousand stalled clients',
     ],
   },
 ];

@@ -185,7 +185,7 @@ describe('damaged records', () => {
     const range = rangeOfKey(Uint8Array.of(7));
     const query = { range, includesCurrent: false, position: undefined };
     const watch = cluster.engine('replica3').watches.watch(query)[Symbol.asyncIterator]();
-    await assert.rejects(time.settle(watch.next()), /replica0 and replica1 have damaged records/);
+    await assert.rejects(time.settle(watch.next()), /corrupt records on replica0 and replica1/);
     accepting = 'replica1';
     cluster.kill('replica1');
     await time.settle(cluster.boot('replica1'));

@@ -37,12 +37,12 @@ import { askingFirst, planReplicas, type ReplicaPlan } from './plan/replica-plan
 import { ReadOperation } from './quorum/read-operation.ts';
 import { WriteOperation } from './quorum/write-operation.ts';
 
-const finishTimeoutMs = 5_000;
-/** How many lists read at the same time; the others wait for some milliseconds. */
+const paxosRepairTimeoutMs = 5_000;
+/** Concurrent page reads across all lists. Others queue, typically for a few milliseconds. */
 const listsReadingMax = 8;
-/** How long a list waits for another one of the same keys, to read with those that come meanwhile. */
-const joinMsMax = 20;
-/** How late a deadline may fire: nodes answer earlier than that anyway. */
+/** How long a page read waits behind an identical one, so that later arrivals can share it. */
+const coalesceMsMax = 20;
+/** Timer granularity. Nodes respond ahead of the client's deadline by more than this. */
 const deadlineStepMs = 4;
 
 /**
@@ -50,7 +50,7 @@ const deadlineStepMs = 4;
  * starts an operation for it. `accept` opens and closes it to clients.
  */
 export class Coordinator {
-  /** By token how often clients have called for one of its keys since the start, lists aside. */
+  /** Single-key requests per token since startup. */
   readonly calls = new Float64Array(tokenCount);
   readonly #context: OperationContext;
   readonly #admission: AdmissionControl;
@@ -81,12 +81,12 @@ export class Coordinator {
       openLists: {
         count: 0,
         reads: new Semaphore(listsReadingMax),
-        joined: new RequestCoalescer(() => sleep(context.clock, joinMsMax)),
+        joined: new RequestCoalescer(() => sleep(context.clock, coalesceMsMax)),
       },
     };
   }
 
-  /** Accepts requests from now on, or answers them with NODE_NOT_READY. */
+  /** Opens or closes the coordinator. While closed, requests fail with NODE_NOT_READY. */
   accept(isAccepting: boolean): void {
     this.#admission.isAccepting = isAccepting;
   }
@@ -95,7 +95,7 @@ export class Coordinator {
     return this.#admission.inFlight;
   }
 
-  /** How many records reads have written back before they answered. */
+  /** The number of records that reads have written back before responding. */
   get writeBacks(): number {
     return this.#context.counts.writeBacks;
   }
@@ -125,10 +125,10 @@ export class Coordinator {
   }
 
   /**
-   * Lists the keys of a range that have a value, a few at a time. Each is as a get at the same level would
-   * have read it at some moment during the list.
+   * Lists the live keys of a range in pages. Each record is one that a get at the same level could
+   * have returned at some instant during the list.
    *
-   * @param onCancel receives a callback that ends the list.
+   * @param onCancel receives a callback that cancels the list.
    * @throws QuorateError as {@link get}
    */
   list(
@@ -150,8 +150,8 @@ export class Coordinator {
   }
 
   /**
-   * The newest records of a range, with those of deleted and expired keys. What a quorum had acknowledged
-   * before is among them.
+   * Lists the newest records of a range, including tombstones and expired values. The result
+   * reflects every write that a quorum acknowledged before the call.
    *
    * @throws QuorateError as {@link get}
    */
@@ -170,8 +170,8 @@ export class Coordinator {
     const bytes = recordBytes(request.key, undefined) + (request.value?.bytes.length ?? 0);
     return this.#admission.run(bytes, (resolve, reject) => {
       const plan = this.#plan(request, request.value === undefined);
-      const isAsking = plan.isLinearizable && request.version === undefined;
-      if (isAsking) requireReplicas(plan, plan.readable);
+      const queriesVersions = plan.isLinearizable && request.version === undefined;
+      if (queriesVersions) requireReplicas(plan, plan.readable);
       requireWritable(plan);
       requireCapacity(this.#context, plan, plan.writable, bytes);
       requireTrustedClock(this.#context, plan);
@@ -182,11 +182,11 @@ export class Coordinator {
   }
 
   /**
-   * Writes a key if a condition holds, or adds to a number. Always ends by the deadline. One such write
-   * of a key goes at a time, the others wait in line.
+   * Runs a conditional write or an increment, and always ends by the deadline. Such writes are
+   * serialized per key.
    *
-   * @throws QuorateError as {@link write}, and NOT_A_NUMBER. If the outcome is uncertain its details
-   * have an `attempt`: with that, the same request can be repeated.
+   * @throws QuorateError as {@link write}, and NOT_A_NUMBER. If the outcome is uncertain, the
+   * details include an `attempt` that makes a retry safe.
    */
   writeIf(request: ConditionalRequest): Promise<ConditionalResult> {
     const { timeoutMs } = request;
@@ -204,13 +204,13 @@ export class Coordinator {
     });
   }
 
-  /** Has what was begun for a key, and may be chosen, stored. @returns the version that everybody sees then. */
+  /** Completes any in-progress Paxos round for the key. @returns the version visible afterwards. */
   async completePaxosRound(key: Uint8Array): Promise<Version | undefined> {
     const change = {
       kind: 'write',
       condition: { kind: 'version', version: unmatchedVersion },
     } as const;
-    const request = { key, level: 'QUORUM', timeoutMs: finishTimeoutMs } as const;
+    const request = { key, level: 'QUORUM', timeoutMs: paxosRepairTimeoutMs } as const;
     const result = await this.writeIf({
       ...request,
       isExplained: false,
@@ -223,15 +223,15 @@ export class Coordinator {
   #planConditional(request: ConditionalRequest): ReplicaPlan {
     const { change } = request;
     const plan = this.#plan(request, change.kind === 'write' && change.value === undefined);
-    const voters = acceptorsOf(plan);
+    const acceptors = acceptorsOf(plan);
     requireWritable(plan);
-    requireReplicas(plan, voters);
-    requireCapacity(this.#context, plan, voters, conditionalBytes(request));
+    requireReplicas(plan, acceptors);
+    requireCapacity(this.#context, plan, acceptors, conditionalBytes(request));
     requireTrustedClock(this.#context, plan);
     return plan;
   }
 
-  /** Whether no request is in flight, and all writes that replicas missed are kept as hints. */
+  /** Whether no request is in flight and every missed write has been hinted. */
   get isIdle(): boolean {
     return this.#admission.isIdle;
   }
@@ -248,7 +248,7 @@ export class Coordinator {
   }
 }
 
-/** The outcome of an earlier try stays uncertain when a repetition fails, whatever the reason. */
+/** A failed retry leaves the earlier attempt's outcome uncertain, whatever the cause. */
 function stillUncertain(error: QuorateError, attempt: Attempt): QuorateError {
   if (error.mayHaveApplied) return error;
   const details = { ...error.details, mayHaveApplied: true, attempt: formatAttempt(attempt) };

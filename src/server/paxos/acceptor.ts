@@ -1,21 +1,21 @@
 import { compareVersions, type Version } from '../../model/version.ts';
 
 /**
- * Paxos for one decision (Lamport, "Paxos Made Simple", 2001), as pure functions: how several nodes
- * choose one value although any of them may fail, and messages come late, twice or never. It knows
- * neither what is decided nor how nodes talk.
+ * The acceptor rules of Paxos (Lamport, "Paxos Made Simple", 2001) as pure functions, independent
+ * of the value type and the transport. Nodes may fail, and messages may be delayed, duplicated or
+ * lost.
  *
- * A proposer takes a **ballot**, a number that nobody else has, and asks all acceptors to promise it.
- * An acceptor promises if it has promised no greater one, and tells what it has accepted. Once a
- * majority has promised, the proposer asks to accept a value: the one accepted under the greatest
- * ballot that it was told, and its own only if there was none. A value that a majority has accepted
- * under one ballot is **chosen**: every later majority contains somebody who tells of it.
+ * A proposer picks a unique **ballot** and asks the acceptors to promise it. An acceptor promises a
+ * ballot above all its earlier promises and reports the value that it has accepted. With promises
+ * from a majority, the proposer proposes the reported value with the greatest ballot, or its own if
+ * there is none. A value that a majority accepts under one ballot is **chosen**: every later
+ * majority includes an acceptor that reports it.
  *
- * Ballots are versions without a number. A proposer may go on under its ballot with the next of a row
- * of decisions, so values have an order too, and under one ballot they only grow.
+ * Ballots are versions without a `number`. As in Multi-Paxos, a proposer may reuse its ballot for
+ * successive decisions, so values are ordered too, and only increase under one ballot.
  */
 export interface Accepted {
-  /** Under which it was accepted. What it is, only the caller knows. */
+  /** The ballot under which the value was accepted. Callers add the value's fields. */
   readonly ballot: Version;
 }
 
@@ -32,7 +32,7 @@ export function mayAccept(promised: Version | undefined, ballot: Version): boole
   return compareVersions(ballot, promised) >= 0;
 }
 
-/** Whether what was accepted later takes the place of what was accepted before. */
+/** Whether `later` supersedes `before`: by ballot first, then by value order. */
 export function isSucceededBy<Value extends Accepted>(
   before: Value | undefined,
   later: Value,

@@ -2,7 +2,7 @@ import { newerVersion, type Version } from '../../model/version.ts';
 import { type Quorum, type QuorumOutcome, QuorumTally } from '../protocol/quorum-tally.ts';
 import { type Accepted, isSucceededBy, type ValueOrder } from './acceptor.ts';
 
-/** One ballot of a proposer: counts promises, then acceptances. Pure: a shell sends and waits. */
+/** Counts the promises and then the acceptances of one ballot. Pure: the caller does the I/O. */
 export class Proposer<Value extends Accepted> {
   readonly ballot: Version;
   readonly #acceptors: readonly string[];
@@ -14,8 +14,8 @@ export class Proposer<Value extends Accepted> {
   #greaterBallot: Version | undefined;
 
   /**
-   * @param quorums how many acceptors must promise and accept: a majority of all at least.
-   * @param acceptors those that are asked.
+   * @param quorums the votes required in each phase; each must be at least a majority.
+   * @param acceptors the nodes that are asked to vote.
    */
   constructor(
     ballot: Version,
@@ -31,7 +31,7 @@ export class Proposer<Value extends Accepted> {
     this.#acceptances = new QuorumTally(quorums, acceptors);
   }
 
-  /** An acceptor has promised the ballot, and tells what it has accepted. */
+  /** Records a promise, with the value that the acceptor had accepted. */
   addPromise(acceptor: string, accepted: Value | undefined): void {
     this.#promises.succeed(acceptor);
     if (accepted !== undefined && isSucceededBy(this.#latest, accepted, this.#order)) {
@@ -39,7 +39,7 @@ export class Proposer<Value extends Accepted> {
     }
   }
 
-  /** An acceptor has not promised the ballot. @param promised a greater one that is in the way. */
+  /** Records a failed prepare. @param promised the preempting ballot, if any. */
   addRefusal(acceptor: string, promised?: Version): void {
     this.#promises.fail(acceptor);
     this.#greaterBallot = newerVersion(this.#greaterBallot, promised);
@@ -50,17 +50,17 @@ export class Proposer<Value extends Accepted> {
   }
 
   /**
-   * The value that may be chosen already, and has to be proposed unless its decision is known to be
-   * over; `undefined` if there is none. Only valid once enough have promised.
+   * The value that may already be chosen. The caller must propose it unless its decision is known
+   * to be complete. Valid only once a quorum has promised.
    */
   get inherited(): Value | undefined {
     return this.#latest;
   }
 
   /**
-   * Begins to count acceptances of a value, the first or the next under this ballot.
+   * Starts counting acceptances for the next value under this ballot.
    *
-   * @returns that count, which outlives the next one.
+   * @returns the tally, which can still count late replies after another call.
    */
   propose(): QuorumTally {
     this.#acceptances = new QuorumTally(this.#quorums, this.#acceptors);
@@ -87,7 +87,7 @@ export class Proposer<Value extends Accepted> {
     return this.#promises.failed + this.#acceptances.failed > 0;
   }
 
-  /** The greatest ballot that was in the way: the next has to be greater. */
+  /** The greatest preempting ballot, which the next ballot must exceed. */
   get greaterBallot(): Version | undefined {
     return this.#greaterBallot;
   }

@@ -1,13 +1,12 @@
 /**
- * What clients asked of one node in one second. Nodes tell each other, so that each knows what happens
- * in the whole cluster.
+ * One second of a node's client traffic. Nodes exchange these to compute cluster-wide statistics.
  */
 export interface Activity {
-  /** Which second, since 1970 and by the node's own clock. */
+  /** Unix time in seconds, by the node's own clock. */
   readonly second: number;
-  /** How many calls failed through no fault of their callers. */
+  /** Requests that failed with a server-side error. */
   readonly failed: number;
-  /** How long the reads took: a bucket of latencies, how many fell into it, the next bucket … */
+  /** Sparse read latency histogram: alternating bucket indexes and counts. */
   readonly reads: readonly number[];
   /** The same for writes. */
   readonly writes: readonly number[];

@@ -5,7 +5,7 @@ import type { ReplicaReply, ReplicaRequest } from './replica-messages.ts';
 const requestTimeoutMs = 10_000;
 
 /**
- * Asks a replica something that no client waits for. Settles with its reply, within about 10 s.
+ * Sends a background request to a replica. Resolves with the reply within about 10 s.
  *
  * @param urgency see ReplicaClient.
  */

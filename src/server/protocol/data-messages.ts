@@ -5,32 +5,32 @@ import type { VersionedValue } from '../../model/versioned-value.ts';
 export type DataRequest =
   | {
       /**
-       * `read-value` and `read-version` answer with what is durable. `query-version` may answer
-       * with a version that is still being flushed, since it only serves to pick a greater one.
+       * `read-value` and `read-version` return durable state. `query-version` may return an
+       * unflushed version, since it only serves to pick a greater one.
        */
       readonly operation: 'read-value' | 'read-version' | 'query-version';
       readonly key: Uint8Array;
     }
   | {
       /**
-       * Asks for an upper bound on the clocks of all versions that the replica holds or is storing;
-       * the answer is a floor version with that clock. A replica that does not know it, or whose
-       * bound is too far ahead, refuses with `not-now`: then ask for one key with `query-version`.
+       * Requests an upper bound on the clocks of all stored and unflushed versions, as a threshold
+       * version. If the bound is unknown or too far ahead, the replica refuses with `not-now` and
+       * the coordinator falls back to `query-version`.
        */
       readonly operation: 'query-clock';
     }
   | {
       /**
-       * `store` brings a new write, which a replica refuses if it is too far ahead of its clock.
-       * `spread` brings a version that already exists elsewhere (write-back, read repair, hints),
-       * which is never refused for its clock.
+       * `store` carries a new write, which a replica refuses if it is too far ahead of its clock.
+       * `spread` carries an existing version (write-back, read repair, hints). It may be up to a
+       * day ahead, or more if another replica holds it.
        */
       readonly operation: 'store' | 'spread';
       readonly key: Uint8Array;
       readonly record: VersionedValue;
       /**
-       * Whether a majority of the old replicas of a joint token holds it. Then it is no late message, and who
-       * has not copied the token yet takes it however old it is.
+       * Whether a majority of a joint token's old replicas holds the record. That rules out a
+       * delayed message, so a bootstrapping replica accepts the record regardless of its age.
        */
       readonly isHeld?: boolean | undefined;
     };
@@ -38,11 +38,11 @@ export type DataRequest =
 /** The reply to a successful read or write. */
 export interface OkReply {
   readonly outcome: 'ok';
-  /** What the replica holds after the request; `undefined` if nothing. */
+  /** The replica's version after the request, if any. */
   readonly version: Version | undefined;
-  /** The answer to `read-value`; `undefined` if it holds no record. */
+  /** Set only for `read-value`, if the replica has a record. */
   readonly record: VersionedValue | undefined;
-  /** The replica's real time when it answered. */
+  /** The replica's wall time when it replied. */
   readonly clockMs: number;
 }
 

@@ -6,11 +6,14 @@ export interface GcVoteRequest {
   readonly clock: bigint;
 }
 
-/** The steps of a round that raises the floors of tokens; see TombstoneGc. */
+/**
+ * The steps of a tombstone GC round; see TombstoneGc. On the wire, "reclaim" means tombstone GC,
+ * "floor" a GC threshold, and "seal" a closed timestamp.
+ */
 export type GcRequest =
   | GcVoteRequest
   | {
-      /** Asks for the floors of all tokens. */
+      /** Requests the GC thresholds of all tokens. */
       readonly operation: 'read-floors';
     }
   | {
@@ -19,11 +22,11 @@ export type GcRequest =
       /** The tokens, as 256 bits. */
       readonly tokens: Uint8Array;
       readonly round: bigint;
-      /** The floor that they will get. */
+      /** The target GC threshold. */
       readonly clock: bigint;
     }
   | {
-      /** Sends the highest floors that any replica had when the round started. */
+      /** Carries the highest GC thresholds that any replica had when the round started. */
       readonly operation: 'open-reclaim';
       readonly round: bigint;
       readonly floors: Uint8Array;
@@ -32,7 +35,7 @@ export type GcRequest =
       /** Lists the keys that the replica has noted in a round, with their versions. */
       readonly operation: 'list-reclaim';
       readonly round: bigint;
-      /** Where the last list ended; empty for the first. */
+      /** The cursor from the previous page; empty for the first. */
       readonly key: Uint8Array;
     }
   | {
@@ -52,6 +55,6 @@ export type GcReply =
   | { readonly outcome: 'gc-vote'; readonly ballot: bigint; readonly isCommit: boolean }
   | {
       readonly outcome: 'floors';
-      /** The floor or the seal of each token; see GcThresholds. */
+      /** Each token's GC threshold or closed timestamp, encoded by GcThresholds. */
       readonly floors: Uint8Array;
     };

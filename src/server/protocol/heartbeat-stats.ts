@@ -5,11 +5,11 @@ import type { Activity } from './activity.ts';
 export interface HeartbeatStats {
   /** How many keys the node holds, tombstones included. */
   readonly entries: number;
-  /** What others may lack, as far as it knows: one for each node that may lack something. */
+  /** The sender's repair backlog, with one entry per replica that may be missing writes. */
   readonly debts: readonly ReplicaBacklog[];
-  /** The last seconds in which clients called. */
+  /** The most recent seconds with client traffic. */
   readonly activity: readonly Activity[];
-  /** What there is of each token, and how often it is called; see `unpackLoads`. */
+  /** Data size and request rate per token; see `unpackLoads`. */
   readonly loads: Uint8Array;
   /** Lower bound of the node's version clock. Older releases omit it. */
   readonly versionTimeMsMin?: number;
@@ -17,13 +17,13 @@ export interface HeartbeatStats {
   readonly health?: NodeHealth;
 }
 
-/** What a node may lack. */
+/** The writes that one replica may be missing. */
 export interface ReplicaBacklog {
   readonly node: string;
-  /** How many writes it missed that are kept for it. */
+  /** The number of hints stored for the replica. */
   readonly count: number;
-  /** Of how many tokens it may lack any write. */
+  /** The number of tokens in which it may be missing writes that have no hint. */
   readonly dirtyTokens: number;
-  /** Since when, in milliseconds since 1970. */
+  /** When the backlog began, in Unix milliseconds. */
   readonly sinceMs: number;
 }

@@ -1,12 +1,12 @@
 import { clockAtMs, clockToMs } from '../../model/version.ts';
 
 /**
- * Makes the clocks of new versions, each greater than every clock it has made or seen. Pure:
- * callers pass the time in.
+ * A hybrid logical clock: each new value exceeds all values issued or observed. Pure: callers pass
+ * the time in.
  *
- * The danger of a hybrid clock is that it believes the others: one node an hour ahead would drag
- * all nodes along and freeze every key it wrote for an hour. So this clock ignores anything more
- * than 500 ms ahead of the time, and makes no version further ahead than that.
+ * Without a bound, one node that is an hour ahead would advance every other clock and block the
+ * keys that it wrote for an hour. This clock therefore neither observes nor issues values more than
+ * 500 ms ahead of the time.
  */
 
 /** How far ahead of its own time a node accepts or makes versions. */
@@ -74,15 +74,15 @@ export function isTooFarAhead(clock: bigint, realtimeMs: number): boolean {
 }
 
 /**
- * Whether a version is so far ahead that only a wrong clock can have made it. Up to a day ahead
- * nodes take each other's word for it, since their own clock may be the wrong one.
+ * Whether a version is more than a day ahead. Up to that limit a replica trusts the sender, because
+ * its own clock may be the wrong one.
  */
 export function isFromTheFuture(clock: bigint, realtimeMs: number): boolean {
-  return clockToMs(clock) - realtimeMs > hearsayAheadMsMax;
+  return clockToMs(clock) - realtimeMs > unverifiedAheadMsMax;
 }
 
-const hearsayAheadMsMax = 24 * 60 * 60 * 1_000;
+const unverifiedAheadMsMax = 24 * 60 * 60 * 1_000;
 
-/** The last limit computed: many clocks in a row are compared with the same one. */
+/** Caches the last limit, since consecutive calls usually pass the same time. */
 let limit = 0n;
 let limitedMs = Number.NaN;

@@ -3,7 +3,7 @@ import type { Clock } from '../../runtime/clock.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import type { Random } from '../../runtime/random.ts';
 
-/** What all parts of a node share. A part that needs more extends it. */
+/** The dependencies common to all components of a node. */
 export interface NodeContext {
   /** The name of the node. */
   readonly node: string;

@@ -1,11 +1,11 @@
 import { assert } from '../../base/assert.ts';
 
-/** A set of a few nodes. Every request has several, so they are bits and not hash tables. */
+/** A small set of nodes. It is a bitmask because every request allocates several. */
 export class NodeSet {
   readonly #candidates: readonly string[];
   #bits = 0;
 
-  /** @param candidates all nodes that may be in it, 31 at most. */
+  /** @param candidates the possible members, at most 31. */
   constructor(candidates: readonly string[]) {
     this.#candidates = candidates;
   }
@@ -23,16 +23,16 @@ export class NodeSet {
   }
 }
 
-/** A map with a few nodes as keys, without a hash table for the same reason. */
+/** A small map keyed by node, backed by an array to keep allocation cheap. */
 export class NodeMap<Value> {
   readonly #candidates: readonly string[];
   readonly #values: (Value | undefined)[];
   #bits = 0;
 
-  /** @param candidates all nodes that may be in it, 31 at most. */
+  /** @param candidates the possible keys, at most 31. */
   constructor(candidates: readonly string[]) {
     this.#candidates = candidates;
-    // Allocated in full: an array that grows reserves room for 17.
+    // Preallocated, because V8 reserves 17 slots when an empty array grows.
     this.#values = new Array(candidates.length);
   }
 
@@ -62,7 +62,7 @@ export class NodeMap<Value> {
 /** The bit that stands for one of the candidates. */
 export function bitOf(node: string, candidates: readonly string[]): number {
   const index = candidates.indexOf(node);
-  assert(index >= 0 && index < bitsMax, 'a node is one of those that may be in the set');
+  assert(index >= 0 && index < bitsMax, 'the node is one of at most 31 candidates');
   return 1 << index;
 }
 

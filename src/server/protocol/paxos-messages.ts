@@ -2,39 +2,39 @@ import type { Condition } from '../../model/condition.ts';
 import { compareVersions, type Version } from '../../model/version.ts';
 import type { VersionedValue } from '../../model/versioned-value.ts';
 
-/** The steps of a conditional write before its record is stored; see `agreement`. */
+/** The Paxos requests of a conditional write; see `paxos/acceptor.ts`. */
 export type VoteRequest =
   | {
       /**
-       * Asks for a promise to accept nothing under a lower ballot, and for what is held and was
-       * accepted of the key. A replica where the condition does not hold promises nothing, so that
-       * whoever fails does not disturb whoever succeeds.
+       * Requests a promise, together with the key's record and accepted proposal. If the condition
+       * fails, the replica promises nothing, so that a failing write does not preempt one that can
+       * succeed.
        */
       readonly operation: 'prepare';
       readonly key: Uint8Array;
       readonly ballot: Version;
       readonly condition: Condition | undefined;
-      /** The time of day that decides what has expired; `undefined` if the coordinator cannot tell. */
+      /** Wall time for evaluating expiry; `undefined` if the coordinator's clock is not trusted. */
       readonly judgedAtMs: number | undefined;
-      /** Whether the answer is to have the value however long it is. */
+      /** Whether the reply must include the value regardless of its size. */
       readonly isValueWanted: boolean;
-      /** The earlier try of the same request that the replica is to tell about. */
+      /** An earlier attempt of this request, whose outcome the replica reports. */
       readonly attempt: EarlierTry | undefined;
     }
   | {
-      /** Asks to accept a record as the next version of the key. No read sees it before it is stored. */
+      /** Proposes the key's next record, which is invisible to reads until it is stored. */
       readonly operation: 'accept';
       readonly key: Uint8Array;
       readonly ballot: Version;
       readonly proposal: VersionedValue;
       /**
-       * Whether all others that a majority needs have accepted it: then it is chosen once this replica has,
-       * which stores it at once, and names the version that it holds then.
+       * Whether this vote completes a majority. Accepting then chooses the record, so the replica
+       * stores it immediately and replies with its resulting version.
        */
       readonly isDecisive?: boolean | undefined;
     }
   | {
-      /** Lists what was accepted of the keys of some tokens, in key order. */
+      /** Lists the accepted proposals of the given tokens in key order. */
       readonly operation: 'list-proposals';
       /** Where the list starts; empty for the first key. */
       readonly key: Uint8Array;
@@ -44,16 +44,21 @@ export type VoteRequest =
 
 /** A conditional write that may have been accepted before. */
 export interface EarlierTry {
-  /** The version that it was to get. */
+  /** The version that the attempt proposed. */
   readonly version: Version;
   readonly requestId: string;
   readonly madeAt: bigint;
 }
 
 /**
- * What a replica knows of an earlier try: it was chosen for its version, or another request was; it was
- * accepted here, perhaps only under ballots of the node that asks, or certainly never; or that is too long
- * ago to tell.
+ * A replica's knowledge of an earlier attempt.
+ *
+ * - `chosen`: the attempt was chosen for its version.
+ * - `other`: another request was chosen for that version.
+ * - `accepted`: this replica accepted it.
+ * - `accepted-from-asker`: accepted, but only under ballots of the requesting node.
+ * - `never`: this replica certainly never accepted it.
+ * - `forgotten`: the attempt predates the replica's history.
  */
 export type TryKnowledge =
   | 'chosen'
@@ -63,7 +68,7 @@ export type TryKnowledge =
   | 'never'
   | 'forgotten';
 
-/** What a replica has accepted of a key, and under which ballot. */
+/** An accepted record and its ballot. */
 export interface Proposal {
   readonly ballot: Version;
   readonly record: VersionedValue;
@@ -82,7 +87,7 @@ export interface KeyedProposal extends Proposal {
 export interface AdvisoryLeaseRequest {
   readonly operation: 'take-turn' | 'end-turn';
   readonly key: Uint8Array;
-  /** Names the turn; random. */
+  /** A random lease ID. */
   readonly round: bigint;
 }
 
@@ -90,26 +95,26 @@ export interface AdvisoryLeaseRequest {
 export type PaxosReply =
   | {
       readonly outcome: 'prepared';
-      /** Whether the ballot is promised: not where the condition does not hold. */
+      /** `false` if the condition failed at this replica. */
       readonly isPromised: boolean;
-      /** What the replica holds; that of a floor for an absent key. */
+      /** The stored version, or the GC threshold version for an absent key. */
       readonly version: Version | undefined;
       readonly record: VersionedValue | undefined;
-      /** Whether the record has its value: a long one is left out unless it is wanted. */
+      /** `false` if a large value was omitted; see `isValueWanted`. */
       readonly isWhole: boolean;
-      /** What may be chosen already. */
+      /** The accepted proposal, which may already be chosen. */
       readonly proposal: Proposal | undefined;
-      /** Of the earlier try that was asked about. */
+      /** Set if the request named an earlier attempt. */
       readonly known: TryKnowledge | undefined;
     }
   | {
-      /** Nothing was promised or accepted, because a greater ballot is promised. */
+      /** Preempted: the replica has promised a greater ballot, and did not vote. */
       readonly outcome: 'outvoted';
       readonly promised: Version;
     }
   | {
       readonly outcome: 'proposals';
-      /** A clock that no ballot which the replica has promised is newer than. */
+      /** An upper bound on the clocks of all ballots that the replica has promised. */
       readonly promised: bigint;
       readonly proposals: readonly KeyedProposal[];
       /** Where the next slice begins; `undefined` after the last. */

@@ -3,14 +3,14 @@ import type { TokenSet } from '../../model/token-set.ts';
 import type { VersionedValue } from '../../model/versioned-value.ts';
 import type { ReplicaReply, ReplicaRequest } from './replica-messages.ts';
 
-/** What the coordinator needs of the rest of the node. */
+/** The interfaces through which the coordinator uses the rest of the node. */
 
-/** One replica: this node's own, or one behind a link. */
+/** A local or remote replica. */
 export interface ReplicaClient {
   /**
-   * Asks the replica. `onReply` is called exactly once, perhaps before this returns; soon after
-   * `deadlineMs` (monotonic) it gets a reply that says so. No client waits for a patient request,
-   * so it may be held back a few milliseconds to be sent together with others.
+   * Sends a request. `onReply` is called exactly once, possibly synchronously. A remote request
+   * times out soon after `deadlineMs` (monotonic). A `patient` request has no client waiting for
+   * it, and may linger for a few milliseconds to be batched.
    */
   send(
     request: ReplicaRequest,
@@ -18,34 +18,39 @@ export interface ReplicaClient {
     onReply: (reply: ReplicaReply) => void,
     urgency?: 'urgent' | 'patient',
   ): void;
-  /** Whether there is room to queue a request of this size now. */
+  /** Whether the send queue can take a request of this size. */
   hasCapacity(bytes: number): boolean;
 }
 
-/** All replicas, and what they can do now. */
+/** The clients and current availability of all replicas. */
 export interface ReplicaDirectory {
   clientOf(node: string): ReplicaClient;
-  /** Whether the node is reachable and answers reads: not while it rebuilds its disk. */
+  /** Whether the node is reachable and not rebuilding. */
   servesReads(node: string): boolean;
-  /** Whether the node is reachable and accepts writes: not while its disk is full. */
+  /** Whether the node is reachable and has disk space for the write. */
   takesWrites(node: string, isDelete?: boolean): boolean;
-  /** How far away a node is, for sorting; this node comes first. Infinite while the node answers no pings. */
+  /**
+   * Latency for ranking replicas: lowest for the local node, infinite while pings go unanswered.
+   */
   distanceMs(node: string): number;
 }
 
 /**
- * Makes durable, before a write is sent anywhere, what this node must know of it after a restart:
- * that its clock has been used, and which token was being written.
+ * Persists, before a write is sent, the two facts that crash recovery needs: that its clock value
+ * was used, and that its token was being written.
  */
 export interface WriteGuard {
-  /** Calls back once that is durable, at once if it already is; with `false` if that fails. */
+  /**
+   * Calls back once both are durable, synchronously if they already are, or with `false` on
+   * failure.
+   */
   cover(token: Token, clock: bigint, onCovered: (isCovered: boolean) => void): void;
 }
 
 /** Keeps the writes that a replica missed. */
 export interface HintSink {
-  /** Keeps a write for a target, or marks its token DIRTY if it cannot. Never throws. */
+  /** Stores a hint for the target, or marks the token dirty if it cannot. Never throws. */
   keep(target: string, key: Uint8Array, record: VersionedValue): void;
-  /** Marks tokens as DIRTY: the target may lack a write that nobody can name. */
+  /** Marks tokens dirty: the target may be missing writes for which no hint exists. */
   mark(target: string, tokens: TokenSet): Promise<void>;
 }

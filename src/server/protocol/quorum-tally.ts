@@ -1,18 +1,18 @@
 import { bitOf, countBits } from './node-set.ts';
 
 /**
- * The outcome of counting answers has three states, as in etcd's raft quorums, so that a request that can
- * no longer succeed fails at once and not at its deadline.
+ * A tally has three states, as in etcd's raft, so that a request that can no longer succeed fails
+ * immediately rather than at its deadline.
  */
 export type QuorumOutcome = 'pending' | 'reached' | 'unreachable';
 
-/** Answers that are needed, and of whom. */
+/** Requires responses from `required` of `nodes`. */
 export interface Quorum {
   readonly nodes: readonly string[];
   readonly required: number;
 }
 
-/** Whether enough nodes of each quorum have something. */
+/** Whether the nodes that satisfy `has` meet every quorum. */
 export function isMet(quorums: readonly Quorum[], has: (node: string) => boolean): boolean {
   for (const { nodes, required } of quorums) {
     let count = 0;
@@ -22,17 +22,17 @@ export function isMet(quorums: readonly Quorum[], has: (node: string) => boolean
   return true;
 }
 
-/** Counts answers towards what is required. */
+/** Counts successes and failures towards one or more quorums. */
 export class QuorumTally {
   readonly #quorums: readonly Quorum[];
   readonly #candidates: readonly string[];
-  /** Bits of nodes; no node is in both. */
+  /** Disjoint bitmasks over the candidates. */
   #succeeded = 0;
   #failed = 0;
 
   /**
-   * @param quorums the successes that are needed: all of them, though one node may count in several.
-   * @param candidates the nodes that may answer.
+   * @param quorums all must be met; a node may count in several.
+   * @param candidates the nodes that may respond.
    */
   constructor(quorums: readonly Quorum[], candidates: readonly string[]) {
     this.#quorums = quorums;

@@ -5,13 +5,13 @@ import type { KeyedVersion } from './data-messages.ts';
 export type RepairRequest =
   | {
       /**
-       * Lists the keys of some tokens with their versions, tombstones included, in key order, and
-       * the keys whose records are damaged.
+       * Lists the keys and versions of the given tokens in key order, including tombstones and
+       * corrupt keys.
        */
       readonly operation: 'list';
       /** Where the list starts; empty for the first key. */
       readonly key: Uint8Array;
-      /** Where it ends, this key excluded; `undefined` for the last one. */
+      /** Exclusive end; `undefined` if unbounded. */
       readonly end?: Uint8Array | undefined;
       /** The tokens, as 256 bits. */
       readonly tokens: Uint8Array;
@@ -19,53 +19,53 @@ export type RepairRequest =
   | DigestRequest
   | {
       /**
-       * Sends keys with the versions that reads have returned. The replica answers with those for
-       * which it holds another version.
+       * Carries the versions that reads returned. The replica reports those that differ from its
+       * own.
        */
       readonly operation: 'compare';
       readonly compared: readonly ComparedVersion[];
     }
   | {
       /**
-       * Asks a replica to copy what it lacks of some tokens from all their other replicas. Repeated
-       * until the copy is done.
+       * Asks a replica to stream missing records of the given tokens from all their other replicas.
+       * The sender polls until the copy is done.
        */
       readonly operation: 'copy';
       /** The tokens, as 256 bits. */
       readonly tokens: Uint8Array;
-      /** Identifies this request for a copy across its repetitions; random. */
+      /** A random ID shared by all polls for one copy. */
       readonly round: bigint;
     };
 
 /**
- * Asks for digests of the next keys of some tokens and their versions. Two replicas that hold the same keys
- * of a range in the same versions have the same digest of it.
+ * Requests anti-entropy digests of a key range. Replicas with the same keys and versions in a range
+ * return the same digest.
  */
 export interface DigestRequest {
   readonly operation: 'digest';
   /** The first key of the range; empty for the very first. */
   readonly key: Uint8Array;
-  /** The key after the last one; `undefined` if there is none. */
+  /** Exclusive end; `undefined` if unbounded. */
   readonly end: Uint8Array | undefined;
   /** The tokens, as 256 bits. */
   readonly tokens: Uint8Array;
-  /** How many keys of the replica one digest stands for, whatever their tokens. */
+  /** Keys scanned per digest, counting those of all tokens. */
   readonly partKeys: number;
   /** Whether the digests also cover record checksums. Older releases ignore this. */
   readonly coversValues?: true | undefined;
   /** Only digests of the same round can be compared. */
   readonly round: bigint;
-  /** One digest is enough, which others may have had made: see SharedDigests for the number. */
+  /** Requests a single digest, which may be shared with other callers; see SharedDigests. */
   readonly firstNumber?: number | undefined;
 }
 
-/** Stands for the keys of a range, which begins where the one before it ends. */
+/** The digest of a range that starts where the previous one ends. */
 export interface RangeDigest {
-  /** The key behind the range; `undefined` if no key is left. */
+  /** Exclusive end; `undefined` if no keys remain. */
   readonly end: Uint8Array | undefined;
-  /** `undefined` if there is none, since something of the range is damaged or still being moved. */
+  /** `undefined` if a record in the range is corrupt, or committed but not yet applied. */
   readonly sum: bigint | undefined;
-  /** See SharedDigests; 0 for all others. */
+  /** The sequence number of a shared digest (see SharedDigests); otherwise 0. */
   readonly number: number;
 }
 
@@ -75,11 +75,11 @@ export interface ComparedVersion {
   readonly version: Version | undefined;
 }
 
-/** Where a replica holds another version. */
+/** A key for which the replica holds a different version. */
 export interface VersionDifference {
   /** The index of the key in the request. */
   readonly index: number;
-  /** What the replica holds; `undefined` if nothing. */
+  /** The replica's version, if any. */
   readonly version: Version | undefined;
 }
 
@@ -88,14 +88,14 @@ export type RepairReply =
   | {
       readonly outcome: 'listed';
       readonly keys: readonly KeyedVersion[];
-      /** Keys in this slice whose records are damaged here, so that their versions are unknown. */
+      /** Keys in this slice whose records are corrupt, so that their versions are unknown. */
       readonly damaged: readonly Uint8Array[];
       /** Where the next slice begins; `undefined` after the last. */
       readonly next: Uint8Array | undefined;
     }
   | {
       readonly outcome: 'digested';
-      /** From the first key that was asked for on; they may end before the range does. */
+      /** Consecutive digests from the requested start; they may end before the range does. */
       readonly digests: readonly RangeDigest[];
     }
   | {
@@ -104,6 +104,9 @@ export type RepairReply =
     }
   | {
       readonly outcome: 'copying';
-      /** Whether a copy has succeeded that started after it was asked for; to `hand-over`, whether all is done. */
+      /**
+       * For `copy`, whether a copy started after the first poll has succeeded. For `hand-over`,
+       * whether the handoff is complete.
+       */
       readonly isDone: boolean;
     };

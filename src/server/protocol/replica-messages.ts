@@ -6,19 +6,15 @@ import type { SliceReply, SliceRequest } from './slice-messages.ts';
 import type { TopologyReply, TopologyRequest } from './topology-messages.ts';
 import type { ChangesReply, WatchPoll } from './watch-messages.ts';
 
-/**
- * What a coordinator asks of one replica, and the possible answers: the same for its own replica
- * and for those behind links.
- */
+/** Any request to a replica, local or remote. The `*-messages.ts` files define them by feature. */
 export type ReplicaRequest = Planned & RequestBody;
 
 /**
- * Whoever counts answers towards a majority has to say which ring that majority belongs to. A replica
- * refuses with `stale-ring` if the token has changed its replicas since: then plan again, with the ring
- * that is current by now.
+ * A sender that counts replies towards a quorum must name the ring of that quorum. If the token's
+ * replicas have changed since, the replica refuses with `stale-ring` and the sender plans again.
  */
 interface Planned {
-  /** The epoch of the ring that the request was planned with; `undefined` if nobody counts the answer. */
+  /** The ring epoch of the plan; `undefined` if the reply does not count towards a quorum. */
   readonly epoch?: number | undefined;
 }
 
@@ -32,17 +28,17 @@ type RequestBody =
   | VoteRequest
   | GcRequest
   | {
-      /** Stands for a request that could not be read, or not be written: it is refused with `unreadable`. */
+      /** A placeholder for a request that could not be decoded or encoded. It is always refused. */
       readonly operation: 'unreadable';
-      /** What is wrong with it, for people. */
+      /** A description for the log. */
       readonly reason: string;
     };
 
-/** What a replica can do for others now. */
+/** The kinds of requests that a replica can currently serve. */
 export interface ReplicaStatus {
-  /** Whether it answers reads: not while it rebuilds a lost disk. */
+  /** `false` while the replica rebuilds a lost disk. */
   readonly servesReads: boolean;
-  /** Whether it accepts writes: not while its disk is full. */
+  /** `false` while its disk is full. */
   readonly takesWrites: boolean;
   /** The disk is full, but the replica still stores tombstones in its reserve. */
   readonly takesOnlyDeletes?: boolean | undefined;
@@ -68,14 +64,20 @@ export type ReplicaReply =
     };
 
 /**
- * `clock-ahead`: the version is more than 500 ms ahead of the replica's clock. `not-a-replica`: the
- * node does not hold the token. `not-sent`: the link was down, its queue was full, or time was up.
- * `rebuilding`: the replica lost its disk and does not know yet what it should hold.
- * `read-only`: its disk is full. `damaged`: its record of the key is corrupt, or another replica
- * must have lost the record. `below-floor`: the version is older than the floor of its token, below
- * which the replica knows every write. `not-now`: it cannot join a round, or name a clock, now.
- * `superseded`: it holds the version that it was to accept, or a newer one. `stale-ring`: the token has
- * changed its replicas since the request was planned. `unreadable`: it makes no sense to the replica.
+ * Why a request was refused.
+ *
+ * - `clock-ahead`: the version is more than 500 ms ahead of the replica's clock.
+ * - `not-a-replica`: the node does not own the token.
+ * - `not-sent`: the link was down, its queue was full, or the deadline had passed.
+ * - `rebuilding`: the replica lost its disk and has not recovered yet.
+ * - `read-only`: the replica's disk is full.
+ * - `damaged`: the record is corrupt, or another replica must have lost it.
+ * - `below-floor`: the version is below the GC threshold, up to which the replica has seen every
+ *   write.
+ * - `not-now`: a temporary condition, such as a GC round or an unknown clock bound.
+ * - `superseded`: the replica already holds the proposed version or a newer one.
+ * - `stale-ring`: the token's replicas have changed since the request was planned.
+ * - `unreadable`: the request is malformed.
  */
 export type RefusalReason =
   | 'clock-ahead'

@@ -4,32 +4,29 @@ import type { Version } from '../../model/version.ts';
 /** Requests that change the ring or track a bootstrap or decommission. */
 export type TopologyRequest =
   | {
-      /** Asks for the tokens of which the replica holds everything. */
+      /** Requests the tokens that the replica has fully bootstrapped. */
       readonly operation: 'read-arrivals';
     }
   | {
-      /** Asks for the clocks below which the replica takes nothing new: who enters a token keeps to them. */
+      /** Requests the closed timestamps, which a bootstrapping replica must also enforce. */
       readonly operation: 'read-seals';
     }
   | {
-      /** Asks a node that leaves the ring whether others have all that it had. */
+      /** Asks a decommissioning node whether it has handed off all its data. */
       readonly operation: 'hand-over';
     }
   | RingRequest;
 
-/**
- * The steps in which nodes decide on the ring after the present one; see `agreement`. The present one is
- * that of the request's epoch.
- */
+/** The Paxos requests that choose the successor of the ring with the request's epoch. */
 export interface RingRequest {
   readonly operation: 'promise-ring' | 'accept-ring';
   readonly vote: RingVote;
 }
 
-/** A ballot, and the ring that is to be accepted under it, or was. */
+/** A ballot, and the ring proposed or accepted under it. */
 export interface RingVote {
   readonly ballot: Version;
-  /** `undefined` while promises are asked for. */
+  /** `undefined` in the prepare phase. */
   readonly ring: Ring | undefined;
 }
 
@@ -42,6 +39,6 @@ export type TopologyReply =
     }
   | {
       readonly outcome: 'ring-promised';
-      /** What may have been decided already. */
+      /** The accepted proposal, which may already be chosen. */
       readonly accepted: RingVote | undefined;
     };

@@ -1,40 +1,40 @@
 import type { KeyedVersion } from './data-messages.ts';
 
-/** Asks what has been stored in a range of keys since a moment. */
+/** Requests the changes to a key range since a position in the replica's change log. */
 export interface WatchPoll {
   readonly operation: 'watch';
   /** The first key of the range. */
   readonly key: Uint8Array;
-  /** The key after the last one; `undefined` if there is none. */
+  /** Exclusive end; `undefined` if unbounded. */
   readonly end: Uint8Array | undefined;
-  /** Since when; `undefined` for whoever only wants to know where the replica is. */
+  /** `undefined` requests only the current position. */
   readonly since: ChangePosition | undefined;
-  /** Whether the answer may wait until there are changes. */
+  /** Whether this is a long poll, which waits for a change. */
   readonly isPatient: boolean;
 }
 
 /**
- * A place in what a replica remembers of its changes: how many had been stored before it. The number
- * means nothing in another memory, such as that of the next run of its process.
+ * An offset in a replica's change log. It is meaningless in another log, such as the one created
+ * after a restart.
  */
 export interface ChangePosition {
-  /** Random. */
+  /** The random ID of the log. */
   readonly memory: bigint;
   readonly number: number;
 }
 
-/** The answer to a {@link WatchPoll}. */
+/** The reply to a {@link WatchPoll}. */
 export interface ChangesReply {
   readonly outcome: 'changes';
   /**
-   * The keys that were stored, each with the version that the replica holds now. One that is being
-   * replaced may be missing: then it comes again.
+   * The changed keys with their current versions. A key that is being overwritten may be omitted; a
+   * later reply reports it.
    */
   readonly changes: readonly KeyedVersion[];
-  /** Where the replica is after them. */
+  /** The position after these changes. */
   readonly position: ChangePosition;
-  /** Whether these are all changes up to there: not if it has forgotten some. */
+  /** `false` if the log no longer reaches back to the requested position. */
   readonly isComplete: boolean;
-  /** Whether there are more already. */
+  /** Whether the log continues after `position`. */
   readonly hasMore: boolean;
 }

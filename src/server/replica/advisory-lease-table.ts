@@ -4,65 +4,65 @@ import type { AdvisoryLeaseRequest } from '../protocol/paxos-messages.ts';
 import { type ReplicaReply, refused } from '../protocol/replica-messages.ts';
 
 /**
- * Gives turns to nodes that write the same key under conditions, in the order in which they ask. Together
- * they would outvote each other, and some would run out of time.
+ * Grants per-key advisory leases ("turns" on the wire) to coordinators in FIFO order. Competing
+ * proposers would otherwise preempt each other until some time out.
  *
- * A turn is a courtesy: whoever gets none goes on without. So it may be lost with its holder, and ends after
- * a second.
+ * A coordinator that gets no lease proceeds without one, so safety does not depend on it. A lease
+ * expires after a second in case its holder has failed.
  */
 export class AdvisoryLeaseTable {
   readonly #clock: Clock;
-  /** By key those who want to write it; the first has the turn. */
-  readonly #lines = new Map<string, Turn[]>();
+  /** The waiters of each key; the first holds the lease. */
+  readonly #queues = new Map<string, Waiter[]>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
   answer({ operation, key, round }: AdvisoryLeaseRequest): ReplicaReply | Promise<ReplicaReply> {
-    return operation === 'take-turn' ? this.#take(key, round) : this.#end(key, round);
+    return operation === 'take-turn' ? this.#acquire(key, round) : this.#release(key, round);
   }
 
-  /** Settles when it is the turn of whoever asks. */
-  #take(key: Uint8Array, round: bigint): Promise<ReplicaReply> {
+  /** Resolves when the lease is granted or the wait is cancelled. */
+  #acquire(key: Uint8Array, round: bigint): Promise<ReplicaReply> {
     const mapKey = bytesToMapKey(key);
-    const line = this.#lines.get(mapKey) ?? [];
-    this.#lines.set(mapKey, line);
+    const queue = this.#queues.get(mapKey) ?? [];
+    this.#queues.set(mapKey, queue);
     return new Promise((resolve) => {
-      line.push({ round, tell: resolve, timer: undefined });
-      if (line.length === 1) this.#begin(key, line);
+      queue.push({ round, respond: resolve, timer: undefined });
+      if (queue.length === 1) this.#grant(key, queue);
     });
   }
 
-  /** Ends a turn, or the wait for it. */
-  #end(key: Uint8Array, round: bigint): ReplicaReply {
+  /** Releases a lease or cancels the wait for it. */
+  #release(key: Uint8Array, round: bigint): ReplicaReply {
     const mapKey = bytesToMapKey(key);
-    const line = this.#lines.get(mapKey) ?? [];
-    const at = line.findIndex((turn) => turn.round === round);
-    const [ended] = at === -1 ? [] : line.splice(at, 1);
+    const queue = this.#queues.get(mapKey) ?? [];
+    const at = queue.findIndex((waiter) => waiter.round === round);
+    const [ended] = at === -1 ? [] : queue.splice(at, 1);
     ended?.timer?.cancel();
-    ended?.tell(refused('not-now'));
-    if (line.length === 0) this.#lines.delete(mapKey);
-    else if (at === 0) this.#begin(key, line);
-    return this.#done();
+    ended?.respond(refused('not-now'));
+    if (queue.length === 0) this.#queues.delete(mapKey);
+    else if (at === 0) this.#grant(key, queue);
+    return this.#okReply();
   }
 
-  #begin(key: Uint8Array, [first]: readonly Turn[]): void {
+  #grant(key: Uint8Array, [first]: readonly Waiter[]): void {
     if (first === undefined) return;
-    first.timer = this.#clock.schedule(turnMsMax, () => this.#end(key, first.round));
-    first.tell(this.#done());
+    first.timer = this.#clock.schedule(leaseMsMax, () => this.#release(key, first.round));
+    first.respond(this.#okReply());
   }
 
-  #done(): ReplicaReply {
+  #okReply(): ReplicaReply {
     const clockMs = this.#clock.realtimeMs();
     return { outcome: 'ok', version: undefined, record: undefined, clockMs };
   }
 }
 
-interface Turn {
+interface Waiter {
   readonly round: bigint;
-  readonly tell: (reply: ReplicaReply) => void;
+  readonly respond: (reply: ReplicaReply) => void;
   timer: Timer | undefined;
 }
 
-const turnMsMax = 1_000;
+const leaseMsMax = 1_000;

@@ -32,14 +32,7 @@ import { StorageError } from '../storage/tables/storage-error.ts';
 import type { ReplicaReads } from './replica-reads.ts';
 import type { WriteAdmission } from './write-admission.ts';
 
-/**
- * A replica's part in deciding which conditional write comes next for a key: an acceptor of Paxos with
- * the key's record beside it. What is accepted here no read sees; once it is chosen, its coordinator
- * has it stored like any other record.
- *
- * Ordinary puts do not vote. One that is stored in between takes the place for which a write was
- * accepted, and this replica refuses to accept anything older than what it holds.
- */
+/** The dependencies of a {@link KeyAcceptor}. */
 export interface KeyAcceptorContext extends NodeContext {
   readonly storage: Storage;
   readonly floors: GcThresholdStore;
@@ -54,18 +47,25 @@ type AcceptRequest = Extract<ReplicaRequest, { readonly operation: 'accept' }>;
 export type StoreRequest = Extract<ReplicaRequest, { readonly record: VersionedValue }>;
 type ListRequest = Extract<VoteRequest, { readonly operation: 'list-proposals' }>;
 
-/** There are as many as writes are being decided, and those whose coordinators died. */
+/** Pending proposals come from writes in progress and from failed coordinators. */
 const proposalsMax = 10_000;
 const listedMax = 256;
 const listedBytesMax = 1024 * 1024;
 
+/**
+ * The Paxos acceptor that decides each key's next conditional write. Accepted proposals are
+ * invisible to reads until they are chosen and stored like any other record.
+ *
+ * Plain puts bypass Paxos. A put stored in the meantime supersedes a proposal, and the acceptor
+ * refuses proposals that are not newer than the stored record.
+ */
 export class KeyAcceptor {
   readonly #context: KeyAcceptorContext;
   readonly #reads: ReplicaReads;
   readonly #admission: WriteAdmission;
   readonly #store: (request: StoreRequest) => Promise<ReplicaReply>;
 
-  /** @param store has this replica store a record. */
+  /** @param store stores a record at the local replica. */
   constructor(
     context: KeyAcceptorContext,
     reads: ReplicaReads,
@@ -87,7 +87,7 @@ export class KeyAcceptor {
     const { floors, promises, storage } = this.#context;
     const { key, ballot, condition, judgedAtMs, attempt } = request;
     const { version, record } = this.#reads.read(token, { operation: 'read-value', key });
-    const answer = {
+    const reply = {
       outcome: 'prepared',
       isPromised: false,
       version,
@@ -95,33 +95,33 @@ export class KeyAcceptor {
       proposal: undefined,
       known: undefined,
     } as const;
-    // What it holds may be older than what was read, and must not pass for an answer to a read.
+    // After a crash the record may be older than one already read, so it must not fail a condition.
     if (condition && storage.isDoubted(key)) return refused('not-now');
-    if (condition && holds(condition, version, record, judgedAtMs) === false) return answer;
+    if (condition && holds(condition, version, record, judgedAtMs) === false) return reply;
     if (isTooFarAhead(ballot.clock, this.#versionTimeMs())) return refused('clock-ahead');
     const proposal = storage.proposalOf(key);
     const promised = this.#promisedOf(key, proposal);
     if (!mayPromise(promised, ballot)) return { outcome: 'outvoted', promised };
     const isPassed = compareVersions(proposal?.record.version, version) < 0;
-    const isForgone = isPassed && isThresholdVersion(version) && isOfTry(proposal, attempt);
+    const isForgone = isPassed && isThresholdVersion(version) && isOfAttempt(proposal, attempt);
     const known = isForgone
       ? 'never'
       : attempt && this.#knowledgeOf(key, attempt, record, ballot.node);
     const pending = proposal && restamped(proposal, version, floors.gcThresholdOf(token));
-    const promise = { ...answer, isPromised: true, proposal: pending, known };
+    const promise = { ...reply, isPromised: true, proposal: pending, known };
     const durable = promises.promise(key, ballot);
     return durable === undefined ? promise : durable.then(() => promise, failure);
   }
 
   /**
-   * Accepts what may become the next record of a key; settles when that is durable.
+   * Accepts a proposal for the key's next record, and replies once it is durable.
    *
    * @throws QuorateError RECORD_DAMAGED.
    */
   accept(token: Token, request: AcceptRequest): ReplicaReply | Promise<ReplicaReply> {
     const { arrivals, clock, floors, outcomes, promises, storage } = this.#context;
     const { key, ballot, proposal: record } = request;
-    // Only a forged attempt has a version from later than it was made: no put could ever replace that.
+    // Only a forged attempt has a version later than its write time. No put could overwrite it.
     const recordClock = laterClock(record.version.clock, madeAt(record));
     const newestClock = laterClock(ballot.clock, recordClock);
     if (isTooFarAhead(newestClock, this.#versionTimeMs())) return refused('clock-ahead');
@@ -131,7 +131,7 @@ export class KeyAcceptor {
     const threshold = floors.gcThresholdOf(token);
     const isOldChain = record.version.clock <= threshold;
     const visible = isOldChain ? visibleVersion(storage, key, threshold) : undefined;
-    // What is on its way to the disk counts: it may have been acknowledged by the time this is.
+    // Include unflushed versions: they may be acknowledged before this proposal is.
     const newest = newerVersion(storage.newestVersionOf(key), visible);
     if (compareVersions(newest, record.version) >= 0) return refused('superseded');
     // A bootstrapping replica may not have the base yet. The old replicas, whose majority must also
@@ -146,14 +146,15 @@ export class KeyAcceptor {
     outcomes.noteAccepted(key, record, ballot.node);
     const durable = Promise.all([
       promises.promise(key, ballot),
-      // Requests made until the mark count as forgotten after a restart, so it passes this one too.
+      // After a restart, attempts up to the durable bound count as forgotten. It must cover this
+      // one.
       promises.cover(newestClock),
       storage.propose(key, proposal),
     ]);
     return durable.then(() => {
       const clockMs = clock.realtimeMs();
       const accepted = { outcome: 'ok', version: undefined, record: undefined, clockMs } as const;
-      // Whoever asked has to know by when nothing is stored without being told.
+      // The coordinator relies on a time limit after which no record is stored without a commit.
       const isLate = clockToMs(madeAt(record)) < this.#versionTimeMs() - decisiveMsMax;
       return request.isDecisive && !isLate ? this.#storeChosen(request, accepted) : accepted;
     }, failure);
@@ -163,7 +164,7 @@ export class KeyAcceptor {
     return this.#context.hybridClock.timeAt(this.#context.clock.realtimeMs());
   }
 
-  /** Stores what was accepted just now. It counts as accepted even if that fails. */
+  /** Stores a record that this vote has chosen. The acceptance stands even if the store fails. */
   async #storeChosen(
     { epoch, key, proposal: record }: AcceptRequest,
     accepted: ReplicaReply,
@@ -172,7 +173,7 @@ export class KeyAcceptor {
     return stored.outcome === 'ok' ? stored : accepted;
   }
 
-  /** Lists what was accepted of the keys of some tokens and is not stored yet. */
+  /** Lists the uncommitted proposals of the given tokens. */
   list({ key: start, tokens: bytes }: ListRequest): ReplicaReply {
     const { promises, ring, storage } = this.#context;
     const promised = promises.bound;
@@ -193,8 +194,8 @@ export class KeyAcceptor {
   }
 
   /**
-   * The greatest ballot that is in the way. A proposal that came from the others when the key was healed
-   * may have one that was never promised here, and must not lose it to a lower one.
+   * The key's effective promise. A proposal copied by repair may have a ballot that this replica
+   * never promised, and a lower ballot must not replace it.
    */
   #promisedOf(key: Uint8Array, proposal: Proposal | undefined): Version {
     const promised = this.#context.promises.of(key);
@@ -205,21 +206,21 @@ export class KeyAcceptor {
     key: Uint8Array,
     attempt: EarlierTry,
     held: VersionedValue | undefined,
-    asker: string,
+    proposer: string,
   ): TryKnowledge {
     if (held !== undefined && compareVersions(held.version, attempt.version) === 0) {
       return held.origin?.requestId === attempt.requestId ? 'chosen' : 'other';
     }
-    return this.#context.outcomes.knowledgeOf(key, attempt, asker);
+    return this.#context.outcomes.knowledgeOf(key, attempt, proposer);
   }
 }
 
 /**
- * Whether a proposal is that of an earlier try. If a floor has passed it while it was still waiting to be
- * stored, no replica has ever stored it and none ever will: before a floor is raised, each replica gets
- * all that the others hold below it.
+ * Whether a proposal belongs to the earlier attempt. If the GC threshold passed it while it was
+ * uncommitted, no replica has stored it and none will: before a threshold rises, each replica
+ * receives every record that the others hold below it.
  */
-function isOfTry(proposal: Proposal | undefined, attempt: EarlierTry | undefined): boolean {
+function isOfAttempt(proposal: Proposal | undefined, attempt: EarlierTry | undefined): boolean {
   const { version, origin } = proposal?.record ?? {};
   if (version === undefined || compareVersions(version, attempt?.version) !== 0) return false;
   return origin?.requestId === attempt?.requestId;
@@ -242,7 +243,7 @@ function isSameRequest(before: Proposal | undefined, { record }: Proposal): bool
   return isSameVersion && before?.record.origin?.requestId === record.origin?.requestId;
 }
 
-/** The answer when the disk did not take a vote: nothing is promised or accepted for sure. */
+/** The reply when a vote could not be persisted, so that the proposer must not count it. */
 function failure(error: unknown): ReplicaReply {
   const isFull = error instanceof StorageError && error.code === 'NO_SPACE';
   return isFull ? refused('read-only') : { outcome: 'unknown', reason: 'failed' };

@@ -7,17 +7,11 @@ import type { ChangePosition, ChangesReply, WatchPoll } from '../protocol/watch-
 import type { Storage } from '../storage/records/storage.ts';
 import { isCorruptionError } from './replica-reads.ts';
 
-/**
- * What a replica has stored lately, in the order in which that became durable, from wherever it came. Who
- * watches keys asks what has changed since a position, and the question is held until there is something.
- *
- * It is kept whether or not anybody asks, so that a watch can go on at another node. It is bounded, and a
- * restart loses it: whoever asks with a position that is not in it any more has to compare everything.
- */
+/** The dependencies of {@link RecentChanges}. */
 export interface RecentChangesContext {
   readonly clock: Clock;
   readonly storage: Pick<Storage, 'isDoubted' | 'newestVersionOf' | 'versionOf'>;
-  /** The run of this process: random 64 bits. */
+  /** A random 64-bit ID of this process run. */
   readonly incarnation: bigint;
 }
 
@@ -26,69 +20,79 @@ interface Change {
   readonly version: Version;
 }
 
-/** A question that waits for its answer. */
-interface Held {
+/** A long poll that is waiting for a change. */
+interface PendingPoll {
   readonly range: WatchedRange;
   readonly memory: bigint;
-  /** Nothing has changed in the range from where it asks up to here. */
+  /** The range has no changes between the poll's position and this one. */
   from: number;
   isDue: boolean;
   readonly answer: () => void;
 }
 
-/** Text that stands for bytes, in the same order. */
+/** Bounds as map keys, which sort like the key bytes. */
 interface WatchedRange {
   readonly start: string;
   readonly end: string | undefined;
 }
 
-/** How many changes are remembered, and how many bytes their keys may take. Half of it may be gone. */
+/** Limits of the log. Exceeding one discards the older half. */
 const changesMax = 128 * 1024;
 const keyBytesMax = 32 * 1024 * 1024;
-/** How much one answer tells. */
-const toldMax = 1_024;
-const toldBytesMax = 256 * 1024;
-/** The longest that a question is held. A link has to look past it at all that was asked since. */
-const holdMsMax = 5_000;
+/** Limits of one reply. */
+const replyKeysMax = 1_024;
+const replyBytesMax = 256 * 1024;
+/**
+ * Long-poll timeout. It is short because a link must scan past a pending poll to later requests.
+ */
+const longPollMsMax = 5_000;
 
+/**
+ * An in-memory log of the records that a replica has stored, from any source, in the order in which
+ * they became durable. Watches long-poll it for changes after a position.
+ *
+ * The log is kept even without watchers, so that a watch can resume through another node. It is
+ * bounded and lost on restart. A caller whose position is no longer in the log must list the whole
+ * range.
+ */
 export class RecentChanges {
   readonly #context: RecentChangesContext;
   #memory: bigint;
   #changes: Change[] = [];
-  /** How many changes came before those that are remembered. */
-  #forgotten = 0;
+  /** The number of discarded entries before the first retained one. */
+  #discarded = 0;
   #bytes = 0;
-  /** By the start of its range: every key that it asks for begins with that. */
-  readonly #held = new Map<string, Set<Held>>();
-  /** How many of these starts have a length. */
+  /** Polls by range start, which is a prefix of every key that they watch. */
+  readonly #polls = new Map<string, Set<PendingPoll>>();
+  /** The number of range starts of each length. */
   readonly #startLengths = new Map<number, number>();
-  #due: Held[] = [];
+  #due: PendingPoll[] = [];
 
   constructor(context: RecentChangesContext) {
     this.#context = context;
     this.#memory = context.incarnation;
   }
 
-  /** A record is durable. */
+  /** Appends a record that has become durable. */
   note(key: Uint8Array, version: Version): void {
     const mapKey = bytesToMapKey(key);
     this.#changes.push({ mapKey, version });
     this.#bytes += mapKey.length;
-    if (this.#changes.length > changesMax || this.#bytes > keyBytesMax) this.#forgetHalf();
+    if (this.#changes.length > changesMax || this.#bytes > keyBytesMax) this.#discardHalf();
     for (const length of this.#startLengths.keys()) this.#wake(mapKey, mapKey.slice(0, length));
   }
 
-  /** Nobody knows any more what has been stored: all who watch have to compare. */
+  /** Invalidates all positions, which forces watches to list their ranges again. */
   forget(): void {
     this.#memory = BigInt.asUintN(64, this.#memory + 1n);
-    this.#forgotten = this.#next;
+    this.#discarded = this.#next;
     this.#changes = [];
     this.#bytes = 0;
   }
 
   /**
-   * The ring has changed. A node that enters a token may hold of it what it has never noted, and whoever waits
-   * may have to ask others from now on.
+   * Handles a ring change. A node that gains a token may hold records of it that were never logged,
+   * and waiting pollers may have to switch replicas.
    */
   followRing(node: string, ring: Ring, before: Ring): void {
     if (ring.lastMove === before.lastMove) return;
@@ -97,49 +101,53 @@ export class RecentChanges {
     this.answerAll();
   }
 
-  /** Answers all who wait. */
+  /** Completes all pending polls. */
   answerAll(): void {
-    for (const { answer } of [...this.#held.values()].flatMap((held) => [...held])) answer();
+    for (const { answer } of [...this.#polls.values()].flatMap((held) => [...held])) answer();
   }
 
   /**
-   * Answers a question, at once unless it may wait and nothing has changed. Who does not wait has all keys read
-   * that have changed, also those whose newest version is shown and will be noted in a moment.
+   * Replies immediately, unless this is a long poll and nothing has changed. A catch-up poll gets
+   * every changed key, including those whose newest version is readable but not yet logged.
    */
   answer({ key, end, since, isPatient }: WatchPoll): ChangesReply | Promise<ChangesReply> {
     const range = { start: bytesToMapKey(key), end: end && bytesToMapKey(end) };
-    const told = this.#changesSince(range, since, isPatient);
-    const isAnswer = !told.isComplete || told.hasMore || told.changes.length > 0;
-    if (isAnswer || !isPatient) return told;
+    const reply = this.#changesSince(range, since, isPatient);
+    const isReady = !reply.isComplete || reply.hasMore || reply.changes.length > 0;
+    if (isReady || !isPatient) return reply;
     return new Promise((resolve) => this.#hold(range, resolve));
   }
 
   get #next(): number {
-    return this.#forgotten + this.#changes.length;
+    return this.#discarded + this.#changes.length;
   }
 
-  #remembers({ memory, number }: ChangePosition): boolean {
-    return memory === this.#memory && number >= this.#forgotten && number <= this.#next;
+  #contains({ memory, number }: ChangePosition): boolean {
+    return memory === this.#memory && number >= this.#discarded && number <= this.#next;
   }
 
-  #forgetHalf(): void {
+  #discardHalf(): void {
     const forgotten = this.#changes.splice(0, Math.ceil(this.#changes.length / 2));
-    this.#forgotten += forgotten.length;
+    this.#discarded += forgotten.length;
     for (const { mapKey } of forgotten) this.#bytes -= mapKey.length;
   }
 
-  /** @param isHeld whether only versions are named that the replica holds, or all keys that have changed. */
+  /** @param isHeld whether to report only versions that the replica still holds. */
   #changesSince(
     range: WatchedRange,
     since: ChangePosition | undefined,
     isHeld: boolean,
   ): ChangesReply {
     const changes: KeyedVersion[] = [];
-    const isComplete = since !== undefined && this.#remembers(since);
+    const isComplete = since !== undefined && this.#contains(since);
     let bytes = 0;
     let number = isComplete ? since.number : this.#next;
-    for (; number < this.#next && changes.length < toldMax && bytes < toldBytesMax; number++) {
-      const change = this.#changes[number - this.#forgotten];
+    for (
+      ;
+      number < this.#next && changes.length < replyKeysMax && bytes < replyBytesMax;
+      number++
+    ) {
+      const change = this.#changes[number - this.#discarded];
       if (change === undefined || !isWithin(range, change.mapKey)) continue;
       const key = mapKeyToBytes(change.mapKey);
       if (isHeld && !this.#isHeld(key, change.version)) continue;
@@ -152,16 +160,16 @@ export class RecentChanges {
   }
 
   /**
-   * Whether a version is what the replica holds now. Who asks counts it like the answer to a read; whatever
-   * has taken its place comes by itself. So does a damaged record, once it is healed.
+   * Whether the replica still holds this version; the poller counts it like a read reply. A newer
+   * version gets its own log entry, and so does a corrupt record once it is repaired.
    */
   #isHeld(key: Uint8Array, version: Version): boolean {
     const { storage } = this.#context;
-    // Readers may have seen something newer; it comes when that is clear.
+    // Readers may have seen a newer version before a crash. It is logged once it is recovered.
     if (storage.isDoubted(key)) return false;
     try {
       if (compareVersions(storage.newestVersionOf(key), version) === 0) return true;
-      // The newest may be on its way to the disk, and not get there.
+      // The newest version may be unflushed, and its flush may fail.
       return compareVersions(storage.versionOf(key), version) === 0;
     } catch (error: unknown) {
       if (!isCorruptionError(error)) throw error;
@@ -171,7 +179,7 @@ export class RecentChanges {
 
   #hold(range: WatchedRange, resolve: (reply: ChangesReply) => void): void {
     const { start } = range;
-    const held: Held = {
+    const held: PendingPoll = {
       range,
       memory: this.#memory,
       from: this.#next,
@@ -182,32 +190,32 @@ export class RecentChanges {
         resolve(this.#changesSince(range, { memory: held.memory, number: held.from }, true));
       },
     };
-    const timer = this.#context.clock.schedule(holdMsMax, () => {
+    const timer = this.#context.clock.schedule(longPollMsMax, () => {
       if (!held.isDue) held.from = this.#next;
       held.answer();
     });
-    const others = this.#held.get(start);
+    const others = this.#polls.get(start);
     if (others !== undefined) others.add(held);
     else {
-      this.#held.set(start, new Set([held]));
+      this.#polls.set(start, new Set([held]));
       this.#startLengths.set(start.length, (this.#startLengths.get(start.length) ?? 0) + 1);
     }
   }
 
-  #release(held: Held): void {
+  #release(held: PendingPoll): void {
     const { start } = held.range;
-    const others = this.#held.get(start);
+    const others = this.#polls.get(start);
     others?.delete(held);
     if (others?.size !== 0) return;
-    this.#held.delete(start);
+    this.#polls.delete(start);
     const left = (this.#startLengths.get(start.length) ?? 0) - 1;
     if (left > 0) this.#startLengths.set(start.length, left);
     else this.#startLengths.delete(start.length);
   }
 
-  /** Answers those who wait for a key, once this turn of the event loop is over. */
+  /** Completes the polls that watch a key, after the current event loop iteration. */
   #wake(mapKey: string, start: string): void {
-    for (const held of this.#held.get(start) ?? []) {
+    for (const held of this.#polls.get(start) ?? []) {
       if (held.isDue || !isWithin(held.range, mapKey)) continue;
       held.isDue = true;
       held.from = this.#next - 1;

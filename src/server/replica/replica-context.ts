@@ -17,32 +17,32 @@ export interface ReplicaContext extends ReplicaReadsContext, KeyAcceptorContext 
   readonly copies: CopyRoundService;
   readonly reclaim: GcRounds;
   readonly changes: RecentChanges;
-  /** Whether the floors of all other replicas are known: not at the start of a rebuild. */
+  /** Whether the other replicas' GC thresholds are known; `false` early in a rebuild. */
   readonly knowsThresholds: () => boolean;
   readonly arrivals: BootstrapProgress;
-  /** Whether nobody needs this node any more, which leaves the ring. */
+  /** Whether this decommissioning node has handed off all its data. */
   readonly hasHandedOver: () => boolean;
   readonly sharedDigests: Pick<SharedDigests, 'answer'>;
   readonly ring: RingKeeper & RingAcceptor;
 }
 
-/** Takes part in deciding on the next ring. */
+/** The Paxos acceptor for ring changes. */
 interface RingAcceptor {
   vote(request: Extract<ReplicaRequest, RingRequest>): Promise<ReplicaReply>;
-  /** Whether it is not known yet which ring the current one is, after the loss of a disk. */
+  /** Whether the node lost its disk and has not yet confirmed the current ring. */
   readonly isUncertain: boolean;
 }
 
-/** This node's part in the rounds that raise floors; see GcParticipant. */
+/** This node's part in tombstone GC rounds; see GcParticipant. */
 export interface GcRounds extends WatchedRounds {
   answer(request: GcRequest): Promise<ReplicaReply>;
-  /** See GcParticipant. */
+  /** Resolves when the round that has closed the token ends; `undefined` if there is none. */
   untilReopened(token: Token): Promise<void> | undefined;
-  /** Raises a token's floor to that of another replica; `false` if this node never agreed. */
+  /** Adopts another replica's GC threshold; `false` if this node never agreed to it. */
   raiseTo(token: Token, clock: bigint): Promise<boolean>;
 }
 
-/** How far this node has become a replica of the tokens that it enters; see Arrivals. */
+/** The bootstrap state of this node's tokens. A token is "whole" once it is fully streamed. */
 export interface BootstrapProgress {
   readonly areOpening: boolean;
   opening(tokens: readonly Token[]): Promise<void> | undefined;

@@ -11,7 +11,7 @@ import type { Storage } from '../storage/records/storage.ts';
 import { visibleVersion } from '../storage/records/visible-version.ts';
 import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
 
-/** The read side of a replica. For absent keys it answers with the floor of their token. */
+/** The dependencies of a replica's read path. */
 export interface ReplicaReadsContext extends NodeContext {
   readonly storage: Storage;
   readonly floors: GcThresholdStore;
@@ -31,8 +31,11 @@ type ReadReply = Extract<ReplicaReply, { readonly outcome: 'ok' }>;
  * behind can still follow, since a version may be 500 ms ahead. A single key that is further ahead
  * must not hold up all others.
  */
-const namedAheadMsMax = 200;
+const reportedAheadMsMax = 200;
 
+/**
+ * Serves single-key reads. An absent key is reported with its token's GC threshold as the version.
+ */
 export class ReplicaReads {
   readonly #clock: Clock;
   readonly #ring: RingView;
@@ -52,7 +55,7 @@ export class ReplicaReads {
   newestClock(): ReplicaReply {
     const clockMs = this.#clock.realtimeMs();
     const clock = this.#storage.newestClock();
-    if (clock === undefined || clock > clockAtMs(clockMs + namedAheadMsMax)) {
+    if (clock === undefined || clock > clockAtMs(clockMs + reportedAheadMsMax)) {
       return refused('not-now');
     }
     return { outcome: 'ok', version: thresholdVersion(clock), record: undefined, clockMs };
@@ -65,18 +68,18 @@ export class ReplicaReads {
    */
   read(token: Token, { operation, key }: ReplicaReadRequest): ReadReply {
     const clockMs = this.#clock.realtimeMs();
-    const floor = thresholdVersion(this.#floors.gcThresholdOf(token));
+    const threshold = thresholdVersion(this.#floors.gcThresholdOf(token));
     if (operation === 'read-value') {
       const record = this.#visible(token, this.#storage.get(key));
-      return { outcome: 'ok', version: record?.version ?? floor, record, clockMs };
+      return { outcome: 'ok', version: record?.version ?? threshold, record, clockMs };
     }
     if (operation === 'query-version') {
       const newest = this.#storage.newestVersionOf(key);
-      // The version of a conditional write has the clock of the first of its chain, and a put has to be made
-      // after all that it replaces: restored snapshots go by that.
+      // A conditional version carries the clock of the start of its chain. Snapshot restore
+      // requires a put to be later than every write that it replaces, so the write time counts too.
       const record = newest?.number === undefined ? undefined : this.#storage.get(key);
       const made = record && thresholdVersion(madeAt(record));
-      const version = newerVersion(newerVersion(newest, made), floor);
+      const version = newerVersion(newerVersion(newest, made), threshold);
       return { outcome: 'ok', version, record: undefined, clockMs };
     }
     const version = visibleVersion(this.#storage, key, this.#floors.gcThresholdOf(token));
@@ -84,9 +87,8 @@ export class ReplicaReads {
   }
 
   /**
-   * Compares this replica's versions with those that a read has returned, and reports the
-   * differences. Leaves out keys that this node does not hold, damaged records, and newer versions
-   * that are still being flushed.
+   * Reports the keys whose local version differs from the one that a read returned. Skips keys that
+   * this node does not own, corrupt records, and newer versions that are still being flushed.
    */
   compare({ compared }: CompareRequest): ReplicaReply {
     const differences: VersionDifference[] = [];
@@ -94,7 +96,7 @@ export class ReplicaReads {
       const token = this.#ring.current.partitioner.tokenOf(key);
       if (!this.#ring.current.holds(this.#node, token)) continue;
       try {
-        // Usually they are equal, and the versions in memory show that without a read from disk.
+        // The versions usually match, which the in-memory version shows without a disk read.
         const newest = this.#storage.newestVersionOf(key);
         if (version !== undefined && compareVersions(newest, version) === 0) continue;
         const held = this.read(token, { operation: 'read-version', key }).version;
@@ -110,10 +112,10 @@ export class ReplicaReads {
   }
 
   #visible(token: Token, record: VersionedValue | undefined): VersionedValue | undefined {
-    return record !== undefined && this.#isGone(token, record) ? undefined : record;
+    return record !== undefined && this.#isCollected(token, record) ? undefined : record;
   }
 
-  #isGone(token: Token, record: VersionedValue): boolean {
+  #isCollected(token: Token, record: VersionedValue): boolean {
     return isAbsentBefore(record, this.#floors.gcThresholdOf(token));
   }
 }

@@ -21,14 +21,14 @@ type ListRequest = Extract<ReplicaRequest, { readonly operation: 'list' }>;
 type Request = Extract<ReplicaRequest, SliceRequest>;
 type Slice = Pick<SliceRequest, 'range' | 'tokens' | 'isReverse' | 'limit' | 'bytesMax'>;
 
-/** How many records a slice has at most, and how large they may be together, but for the last one. */
+/** Limits of one slice. The last record may exceed the byte limit. */
 const sliceKeysMax = 4_000;
 const sliceBytesMax = 1024 * 1024;
 const listedMax = 512;
-/** How many keys it looks at, of which others may have the wrong tokens. */
-const passedMax = 2 * sliceKeysMax;
+/** Limit on scanned keys, including those of other tokens. */
+const scannedKeysMax = 2 * sliceKeysMax;
 
-/** Reads what a replica holds, slice by slice: one takes a few milliseconds, whatever is there. */
+/** Serves range reads in bounded slices, each of which takes a few milliseconds. */
 export class ReplicaSlices {
   readonly #clock: Clock;
   readonly #logger: Logger;
@@ -59,7 +59,7 @@ export class ReplicaSlices {
     return { outcome: 'listed', keys, damaged, next: last && keyAfter(last) };
   }
 
-  /** Reads the next records of some tokens: one slice in each turn, so that others need not wait for many. */
+  /** Reads one slice per event loop iteration, so that scans do not starve other requests. */
   read(request: Request): Promise<ReplicaReply> {
     const turn = this.#lastRead.then(() => sleep(this.#clock, 0));
     const read = turn
@@ -74,7 +74,7 @@ export class ReplicaSlices {
 
   #read(request: Request): ReplicaReply {
     const ring = this.#ring.current;
-    // It may have changed since the request came.
+    // The ring may have changed while the request was queued.
     if (isFencedOff(ring, request)) return refused('stale-ring');
     const held = ring.tokensHeld(this.#node);
     const isHeld = TokenSet.fromBytes(request.tokens).without(held).isEmpty;
@@ -96,22 +96,24 @@ export class ReplicaSlices {
     return { outcome: 'slice', records: packer.packed(), digests, damaged, last };
   }
 
-  /** Whether readers may have seen more of some tokens than is here. */
+  /**
+   * Whether readers may have seen, before a crash, newer records of these tokens than are stored.
+   */
   #isDoubted(bytes: Uint8Array): boolean {
     const tokens = TokenSet.fromBytes(bytes);
     return this.#storage.doubtedKeys().some((key) => tokens.has(this.#tokenOf(key)));
   }
 
   /**
-   * Visits the records of a slice as they are stored; they are valid during the visit.
+   * Visits the encoded records of a slice. Their buffers are valid only during the callback.
    *
-   * @returns the keys whose records are damaged, and where the slice ended; `undefined` if nothing is left.
+   * @returns the corrupt keys, and the last key if the slice ends before the range does.
    */
   #walk(slice: Slice, visit: Visit) {
     const { range, isReverse } = slice;
     const tokens = TokenSet.fromBytes(slice.tokens);
     const last = this.#visit(slice, tokens, visit);
-    // A key with a damaged record must not look absent.
+    // A key with a corrupt record must not look absent.
     const damaged = this.#storage.damagedKeys().filter((key) => {
       const isBehind = last !== undefined && compareBytes(key, last) * (isReverse ? -1 : 1) > 0;
       return !isBehind && isWithin(key, range) && tokens.has(this.#tokenOf(key));
@@ -132,7 +134,7 @@ export class ReplicaSlices {
       token = partitioner.tokenOf(key);
       return tokens.has(token);
     };
-    const look = (key: Uint8Array, record: Uint8Array) => {
+    const onRecord = (key: Uint8Array, record: Uint8Array) => {
       if (this.#isAbsent(token, record)) return true;
       keysLeft--;
       bytesLeft -= key.length + record.length;
@@ -141,14 +143,14 @@ export class ReplicaSlices {
     };
     const parts = partsOf(partitioner, tokens.tokens(), range);
     for (const part of isReverse ? [...parts].reverse() : parts) {
-      const walk = { range: part, isReverse, keysMax: passedMax };
-      const last = this.#storage.visit(walk, isWanted, look);
+      const walk = { range: part, isReverse, keysMax: scannedKeysMax };
+      const last = this.#storage.visit(walk, isWanted, onRecord);
       if (last !== undefined) return last;
     }
     return undefined;
   }
 
-  /** Whether a read would answer with the floor of the token instead. */
+  /** Whether the record was deleted or expired below the token's GC threshold. */
   #isAbsent(token: Token, record: Uint8Array): boolean {
     return (
       !isLasting(record) && isAbsentBefore(recordIn(record), this.#floors.gcThresholdOf(token))

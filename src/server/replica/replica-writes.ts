@@ -76,7 +76,7 @@ export class ReplicaWrites {
     const token = ring.partitioner.tokenOf(key);
     if (!ring.holds(this.#context.node, token)) return refused('not-a-replica');
     if (!canStore(this.#status(), record.value === undefined)) return refused('read-only');
-    // Together with a node that slept through a change it would acknowledge for a ring that is gone.
+    // This node and one that missed a ring change could form a quorum of an obsolete ring.
     if (this.#context.ring.isUncertain) return refused('rebuilding');
     const { version } = record;
     const isNew = operation === 'store';
@@ -89,14 +89,20 @@ export class ReplicaWrites {
     ) {
       return refused('clock-ahead');
     }
-    // Until the floors are known, an old hint could bring back what the others have purged.
-    const isBlind = !(isNew || this.#status().servesReads || this.#context.knowsThresholds());
-    if (isBlind) return refused('rebuilding');
+    // Until the GC thresholds are known, an old hint could resurrect a purged key.
+    const lacksThresholds = !(
+      isNew ||
+      this.#status().servesReads ||
+      this.#context.knowsThresholds()
+    );
+    if (lacksThresholds) return refused('rebuilding');
     const isTrusted = isHeld && !this.#context.arrivals.isWhole(token);
     return this.#admission.admits(token, key, record, isTrusted) ? undefined : this.#tooOld(token);
   }
 
-  /** Between its seal and its floor a round was interrupted: what is refused there may yet be taken. */
+  /**
+   * A closed timestamp above the GC threshold may still be revoked, so that refusal is temporary.
+   */
   #tooOld(token: Token): ReplicaReply {
     const floors = this.#context.floors;
     return refused(
@@ -113,7 +119,7 @@ export class ReplicaWrites {
     }
   }
 
-  /** Ignores the record that was sent, and asks the other replicas on this node's own links. */
+  /** Ignores a record from the future and fetches the key from its other replicas instead. */
   async #fetchInstead(request: StoreRequest): Promise<ReplicaReply> {
     const refusal = this.#refusal(request);
     if (refusal !== undefined) return refusal;
@@ -132,23 +138,24 @@ export class ReplicaWrites {
     return refused('clock-ahead');
   }
 
-  /** A read writes back the floor with which another replica has answered. */
+  /** Handles a read's write-back of the GC threshold that another replica reported. */
   async #adoptThreshold(request: StoreRequest): Promise<ReplicaReply> {
     const { key, record } = request;
     const token = this.#context.ring.current.partitioner.tokenOf(key);
     if (!this.#context.ring.current.holds(this.#context.node, token))
       return refused('not-a-replica');
-    // Taking the floor would say that nothing is missing here; a tombstone speaks for its key alone.
+    // Adopting the threshold would claim that the token is complete. A tombstone covers only its
+    // key.
     if (!this.#context.arrivals.isWhole(token)) {
       return this.#store(key, record);
     }
     try {
       const isRaised = await this.#context.reclaim.raiseTo(token, record.version.clock);
       if (!isRaised) return refused('rebuilding');
-      const answer = this.#reads.read(token, { operation: 'read-value', key });
-      const held = answer.record;
+      const reply = this.#reads.read(token, { operation: 'read-value', key });
+      const held = reply.record;
       if (held === undefined || compareVersions(held.version, record.version) > 0) {
-        return { ...answer, record: undefined };
+        return { ...reply, record: undefined };
       }
       const { expireTimeMs } = held.value ?? {};
       if (expireTimeMs === undefined || expireTimeMs > this.#context.clock.realtimeMs()) {
@@ -171,7 +178,7 @@ export class ReplicaWrites {
     });
   }
 
-  /** Stores records, and answers each by its index among them. */
+  /** Stores records in one batch, and calls `respond` with the index of each. */
   apply(
     stores: readonly KeyedRecord[],
     respond: (index: number, reply: ReplicaReply) => void,
@@ -179,7 +186,7 @@ export class ReplicaWrites {
     const realtimeMs = this.#context.clock.realtimeMs();
     for (const { key, record } of stores) {
       this.#context.hybridClock.observe(record.version.clock, realtimeMs);
-      // Only what was chosen is stored.
+      // A conditional record is stored only after Paxos has chosen it.
       if (record.origin !== undefined) this.#context.outcomes.noteChosen(key, record);
     }
     this.#context.storage.applyBatch(stores).then(
@@ -198,9 +205,9 @@ export class ReplicaWrites {
           records: stores.length,
           reason: String(error),
         });
-        // Some of it may be there.
+        // Part of the batch may be stored without being in the change log.
         this.#context.changes.forget();
-        const reply: ReplicaReply = isFull(error)
+        const reply: ReplicaReply = isDiskFull(error)
           ? refused('read-only')
           : { outcome: 'unknown', reason: 'failed' };
         for (let index = 0; index < stores.length; index++) respond(index, reply);
@@ -209,7 +216,7 @@ export class ReplicaWrites {
   }
 }
 
-/** Whether nothing of a batch was stored because the disk is full. */
-function isFull(error: unknown): boolean {
+/** Whether a full disk rejected the entire batch. */
+function isDiskFull(error: unknown): boolean {
   return error instanceof StorageError && error.code === 'NO_SPACE';
 }

@@ -52,14 +52,13 @@ export class Replica {
     return this.#status;
   }
 
-  /** Changes what the replica can do for others. */
   setStatus(change: Partial<ReplicaStatus>): void {
     this.#status = { ...this.#status, ...change };
   }
 
   /**
-   * Answers requests that arrived together. Calls `respond` once for each, with its index: for
-   * reads before this returns, for writes once they are durable.
+   * Handles requests that arrived together. Calls `respond` once for each, with its index:
+   * synchronously for single-key reads that are not deferred, and for writes once they are durable.
    */
   handle(
     requests: readonly ReplicaRequest[],
@@ -70,11 +69,11 @@ export class Replica {
     let next = 0;
     for (const request of requests) {
       const index = next++;
-      let answer = this.#replyTo(request);
-      if (isTooOld(answer)) answer = this.#afterSeal(request) ?? answer;
-      answer ??= this.#afterAcceptance(request);
-      if (answer instanceof Promise) void answer.then((reply) => respond(index, reply));
-      else if (answer !== undefined) respond(index, answer);
+      let result = this.#replyTo(request);
+      if (isTooOld(result)) result = this.#afterGcRound(request) ?? result;
+      result ??= this.#afterAcceptance(request);
+      if (result instanceof Promise) void result.then((reply) => respond(index, reply));
+      else if (result !== undefined) respond(index, result);
       else {
         assert(isWrite(request), 'only a write is routed without a reply');
         stores.push(request);
@@ -89,7 +88,6 @@ export class Replica {
     });
   }
 
-  /** The answer, or when there will be one; `undefined` for a write that has to be applied. */
   #replyTo(request: ReplicaRequest): RouteResult {
     if (isRingVote(request)) return this.#context.ring.vote(request);
     if (isLeaseRequest(request)) return this.#leases.answer(request);
@@ -100,10 +98,10 @@ export class Replica {
   }
 
   /**
-   * A request that is refused only until a round ends, which takes some milliseconds, waits for that.
-   * `undefined` if there is none.
+   * Retries a refused request when the GC round that has closed its token ends, usually within
+   * milliseconds. Returns `undefined` if there is no such round.
    */
-  #afterSeal(request: ReplicaRequest): Promise<ReplicaReply> | undefined {
+  #afterGcRound(request: ReplicaRequest): Promise<ReplicaReply> | undefined {
     if (!('key' in request)) return undefined;
     const token = this.#context.ring.current.partitioner.tokenOf(request.key);
     const ended = this.#context.reclaim.untilReopened(token);
@@ -114,15 +112,19 @@ export class Replica {
     return new Promise((resolve) => this.handle([request], (_index, reply) => resolve(reply)));
   }
 
-  /** A record that is being accepted here is on the disk as soon as that is, and needs no other flush. */
+  /**
+   * Defers the commit of a proposal that is still being flushed, so that it needs no second fsync.
+   */
   #afterAcceptance(request: ReplicaRequest): Promise<ReplicaReply> | undefined {
     if (!isWrite(request)) return undefined;
     const accepted = this.#context.storage.accepting(request.key, request.record.version);
-    const answer = () => this.#handleOne(request);
-    return accepted?.then(answer, answer);
+    const retry = () => this.#handleOne(request);
+    return accepted?.then(retry, retry);
   }
 
-  /** Some questions have to wait for a moment after tokens have changed their replicas. */
+  /**
+   * After a token move, scans wait for the flush barrier, and all requests for new tokens to open.
+   */
   #waitForMove(request: ReplicaRequest): Promise<void> | undefined {
     const { operation } = request;
     const isList = operation === 'list' || operation === 'digest' || operation === 'list-proposals';
@@ -132,8 +134,8 @@ export class Replica {
   }
 
   /**
-   * What was planned before a token changed may still be on its way to the disk, and will be acknowledged.
-   * Whoever enters the token must find it in the lists.
+   * Writes planned before a token move may still be unflushed, and will be acknowledged. A
+   * bootstrapping replica must see them when it lists the token.
    */
   #raiseFlushBarrier(): void {
     const barrier = this.#context.floors
@@ -146,21 +148,21 @@ export class Replica {
   }
 
   /**
-   * Stores a record that this node has copied.
+   * Stores a record that this node has streamed from another replica.
    *
-   * @param isTrusted whether the source's floor is as high as this node's seal, so that a record
-   * below it is one that this node has lost.
-   * @returns whether the record is stored, or so old that no replica may hold it.
+   * @param isTrusted whether the source's GC threshold is at least this node's closed timestamp, so
+   * that an older record must be one that this node has lost.
+   * @returns whether the record is stored, or is so old that no replica may hold it.
    */
   keepCopy(key: Uint8Array, record: VersionedValue, isTrusted: boolean): Promise<boolean> {
     return this.#writes.keepCopy(key, record, isTrusted);
   }
 }
 
-function isTooOld(answer: RouteResult): boolean {
-  if (answer === undefined || answer instanceof Promise || answer.outcome !== 'refused')
+function isTooOld(result: RouteResult): boolean {
+  if (result === undefined || result instanceof Promise || result.outcome !== 'refused')
     return false;
-  return answer.reason === 'below-floor' || answer.reason === 'not-now';
+  return result.reason === 'below-floor' || result.reason === 'not-now';
 }
 
 function isWrite(request: ReplicaRequest): request is StoreRequest {

@@ -109,7 +109,8 @@ export class RequestRouter {
     const token = this.#ownedToken(request.key);
     if (token === undefined) return refused('not-a-replica');
     if (!this.#status().servesReads) return refused('rebuilding');
-    // Whoever heals or copies gets what is here, and the proposal too: it cannot wait for the votes.
+    // After a crash the record may be stale until Paxos repair completes. Repair and streaming
+    // cannot wait for that: they send no epoch, and copy the proposal as well.
     const isCounted = request.epoch !== undefined;
     if (isCounted && this.#context.storage.isDoubted(request.key)) return refused('not-now');
     try {
@@ -145,7 +146,7 @@ export class RequestRouter {
 
   #refuseMalformed(reason: string): ReplicaReply {
     this.#warnings.warn(
-      'a request of another node makes no sense, and was refused: run the same version of Quorate on all nodes, and report it if they do',
+      'refused a malformed peer request: run the same version of Quorate on all nodes, and report a bug if they already do',
       { reason },
     );
     return refused('unreadable');

@@ -6,23 +6,23 @@ import type { ReplicaRequest } from '../protocol/replica-messages.ts';
 /**
  * Whether one of a request's tokens has changed its replicas since the request was planned.
  *
- * A majority of the replicas that a token had two stages ago may have nothing in common with one of those
- * that it has now. So whoever was paused for a while must not count on them, neither to read nor to store.
- * A replica decides that by what it knows itself: no clock and no deadline play a part.
+ * A majority from two ring stages ago need not intersect a current majority, so a coordinator that
+ * was paused must not read or write with its old plan. The replica decides from its own ring alone,
+ * without clocks or deadlines.
  */
 export function isFencedOff(ring: Ring, request: ReplicaRequest): boolean {
   const { epoch } = request;
   if (epoch === undefined || epoch >= ring.lastMove) return false;
   const tokens = tokensOf(ring, request);
-  // Without any it is about all of them.
+  // A request without tokens concerns all of them.
   return tokens.length === 0 || tokens.some((token) => ring.placeOf(token).changedAt > epoch);
 }
 
-/** The tokens that a request names by themselves or by keys; none if it is about all, or about the node. */
+/** The tokens that a request addresses; empty if it concerns all tokens or the node itself. */
 export function tokensOf(ring: Ring, request: ReplicaRequest): readonly Token[] {
   const { partitioner } = ring;
   if ('tokens' in request) return TokenSet.fromBytes(request.tokens).tokens();
-  // A place in the list of a round is no key, and a watch is about a range.
+  // In a GC request `key` is a cursor, and in a watch poll it is the start of a range.
   if ('round' in request || 'since' in request) return [];
   if ('key' in request) return [partitioner.tokenOf(request.key)];
   return 'compared' in request ? request.compared.map(({ key }) => partitioner.tokenOf(key)) : [];

@@ -3,37 +3,36 @@ import { keyBytesMax } from '../../base/limits.ts';
 import { copyVersion, versionBytesMax } from '../../model/record-layout.ts';
 
 /**
- * A digest of keys and their versions, equal for two replicas only if they hold the same. They are joined
- * in a buffer first, since a call of the hash costs more than a key.
+ * Hashes keys and versions so that replicas can compare a slice. Entries are buffered, because a
+ * call to the hash costs more than hashing one key.
  */
 export class SliceDigest {
   readonly #hash = createHash('sha256');
-  readonly #joined = Buffer.allocUnsafe(joinedBytes);
+  readonly #buffer = Buffer.allocUnsafe(bufferBytes);
   #end = 0;
 
-  /** @param record as it is stored. */
+  /** @param record in its storage encoding. */
   add(key: Uint8Array, record: Uint8Array): void {
-    if (this.#end + entryBytesMax > joinedBytes) this.#flush();
-    const keyStart = copyVersion(record, this.#joined, this.#end + lengthBytes);
-    this.#joined.writeUInt16BE(key.length, this.#end);
-    this.#joined.set(key, keyStart);
+    if (this.#end + entryBytesMax > bufferBytes) this.#flush();
+    const keyStart = copyVersion(record, this.#buffer, this.#end + lengthBytes);
+    this.#buffer.writeUInt16BE(key.length, this.#end);
+    this.#buffer.set(key, keyStart);
     this.#end = keyStart + key.length;
   }
 
-  /** The digest of all that was added; add nothing after it. */
+  /** Returns the digest. No entry may be added afterwards. */
   end(): Uint8Array {
     this.#flush();
     return this.#hash.digest().subarray(0, digestBytes);
   }
 
   #flush(): void {
-    this.#hash.update(this.#joined.subarray(0, this.#end));
+    this.#hash.update(this.#buffer.subarray(0, this.#end));
     this.#end = 0;
   }
 }
 
-/** The length of a digest. */
 const digestBytes = 16;
 const lengthBytes = 2;
 const entryBytesMax = lengthBytes + versionBytesMax + keyBytesMax;
-const joinedBytes = 16 * 1024;
+const bufferBytes = 16 * 1024;

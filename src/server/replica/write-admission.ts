@@ -6,14 +6,7 @@ import type { RecordStore } from '../storage/records/storage.ts';
 import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
 import { isCorruptionError } from './replica-reads.ts';
 
-/**
- * Whether the floors of a token allow a record to be stored. Below its seal a replica takes nothing
- * that it does not hold; while a round is under way, it notes what comes in below the next one.
- *
- * The version of a conditional write has the clock of the write that its chain began with, which may be
- * years old. So it counts as old only if it was made below the limit, or if this replica does not hold
- * its chain: then nobody could tell it from one that was forgotten.
- */
+/** The dependencies of {@link WriteAdmission}. */
 export interface AdmissionContext {
   readonly storage: RecordStore;
   readonly floors: GcThresholdStore;
@@ -21,13 +14,22 @@ export interface AdmissionContext {
   readonly reclaim: WatchedRounds;
 }
 
-/** The rounds under way that raise floors. */
+/** The tombstone GC rounds in progress. */
 export interface WatchedRounds {
   /** New writes to a token below this clock have to be reported; 0 if there is no such clock. */
   watchedBelow(token: Token): bigint;
   noteStored(token: Token, key: Uint8Array): void;
 }
 
+/**
+ * Keeps late writes from resurrecting keys whose tombstones were collected. Below a token's closed
+ * timestamp, a replica refuses records that it does not already hold. During a GC round it also
+ * reports writes below the round's target.
+ *
+ * A conditional version carries the clock of the write that started its chain, which may be years
+ * old. Such a record counts as old only if its write time is below the limit, or if the replica
+ * does not hold its chain and so cannot distinguish it from a collected one.
+ */
 export class WriteAdmission {
   readonly #context: AdmissionContext;
 
@@ -36,39 +38,44 @@ export class WriteAdmission {
   }
 
   /**
-   * Whether a record may be stored, now.
+   * Whether a record may be stored now.
    *
-   * @param isTrusted whether it comes from a replica that has lost nothing below this one's seal.
+   * @param isTrusted whether its source has lost nothing below this replica's closed timestamp.
    */
   admits(token: Token, key: Uint8Array, record: VersionedValue, isTrusted: boolean): boolean {
     const { floors, reclaim } = this.#context;
-    const seal = floors.closedTimestampOf(token);
+    const closedTimestamp = floors.closedTimestampOf(token);
     const watched = reclaim.watchedBelow(token);
     const restsOn = record.origin?.restsOn;
-    const isResting = restsOn !== undefined && restsOn < seal;
-    if (record.version.clock >= laterClock(seal, watched) && !isResting) return true;
+    const reliesOnClosedAbsence = restsOn !== undefined && restsOn < closedTimestamp;
+    if (record.version.clock >= laterClock(closedTimestamp, watched) && !reliesOnClosedAbsence)
+      return true;
     const held = this.#held(token, key);
     // A record that this replica already has does no harm.
     if (held === undefined || isOlder(held, record)) {
-      if (!isTrusted && isFrozen(record, held, seal)) return false;
+      if (!isTrusted && isFrozen(record, held, closedTimestamp)) return false;
       if (isFrozen(record, held, watched)) reclaim.noteStored(token, key);
     }
-    return isTrusted || !isResting || this.#knew(key, record, held);
+    return isTrusted || !reliesOnClosedAbsence || this.#wasSeenBeforeGc(key, record, held);
   }
 
-  /** Whether a proposal could be stored. Nothing is noted, since it is not stored yet. */
+  /** Whether a proposal could be stored. Unlike {@link admits}, reports nothing to GC rounds. */
   wouldAdmit(token: Token, key: Uint8Array, record: VersionedValue): boolean {
-    const seal = this.#context.floors.closedTimestampOf(token);
-    if (record.version.clock >= seal) return true;
-    return !isFrozen(record, this.#held(token, key), seal);
+    const closedTimestamp = this.#context.floors.closedTimestampOf(token);
+    if (record.version.clock >= closedTimestamp) return true;
+    return !isFrozen(record, this.#held(token, key), closedTimestamp);
   }
 
   /**
-   * Whether a write that relied on an absence was here before a floor took the place of that absence.
-   * If it reached nobody then, it must never count as done: a replica that holds something newer would
-   * otherwise pass for one that has seen it overwritten.
+   * Whether a write that relied on a key's absence reached this replica before a GC threshold
+   * replaced that absence. A write that reached no replica by then must never be acknowledged:
+   * holding a newer version would be mistaken for having seen it overwritten.
    */
-  #knew(key: Uint8Array, record: VersionedValue, held: VersionedValue | undefined): boolean {
+  #wasSeenBeforeGc(
+    key: Uint8Array,
+    record: VersionedValue,
+    held: VersionedValue | undefined,
+  ): boolean {
     const { version, origin } = record;
     const isOfChain = held !== undefined && haveSameRoot(held.version, version);
     if (isOfChain && !isOlder(held, record)) return true;
@@ -78,13 +85,14 @@ export class WriteAdmission {
     );
   }
 
-  /** The record of a key, unless it is gone or damaged. */
+  /** The key's record, unless it is collected or corrupt. */
   #held(token: Token, key: Uint8Array): VersionedValue | undefined {
     const { floors, storage } = this.#context;
     try {
       const record = storage.get(key);
-      const isGone = record !== undefined && isAbsentBefore(record, floors.gcThresholdOf(token));
-      return isGone ? undefined : record;
+      const isCollected =
+        record !== undefined && isAbsentBefore(record, floors.gcThresholdOf(token));
+      return isCollected ? undefined : record;
     } catch (error: unknown) {
       if (!isCorruptionError(error)) throw error;
       return undefined;
@@ -92,7 +100,7 @@ export class WriteAdmission {
   }
 }
 
-/** Whether a record belongs to what must not change below a clock. */
+/** Whether storing the record would change history below `clock`. */
 function isFrozen(
   record: VersionedValue,
   held: VersionedValue | undefined,

@@ -5,36 +5,38 @@ import { isMet, type Quorum } from '../protocol/quorum-tally.ts';
 import type { ChangePosition } from '../protocol/watch-messages.ts';
 
 /**
- * Decides what a feed has to read, and whom the outcome is news for. Pure: the shell hands in what replicas
- * name, does the reads, and reports what came of them.
+ * Decides which keys a feed reads and which watchers receive each result. Pure: Feed passes in the
+ * replicas' reports, performs the reads and returns their results.
  *
- * What a replica names is a reason to look, not news: the write may have reached nobody else, and vanish
- * again. Once a majority names the same version, no later read can miss it, and its value may be sent.
- * Where that takes too long the key is read at QUORUM, which finishes the write. Whatever was named stays
- * open until that version or a newer one has been read, so that no write can complete unseen behind it.
+ * One replica's report is not yet an event: the write may have reached no other replica and may
+ * vanish. Once a majority reports the same version, no later read can miss it, so it can be
+ * delivered. If that takes too long, a QUORUM read completes the write. A key stays pending until
+ * the reported version or a newer one has been read, so that no write completes unnoticed. The key
+ * is then **settled**.
  *
- * The feed remembers the version of each key that has a value, and of many that are gone. So nothing is sent
- * twice or goes back, and a replica whose changes it has missed only needs to list its versions.
+ * The core remembers the version of every live key and of recently deleted ones. This suppresses
+ * duplicate and out-of-order events, and lets a replica with a gap in its change log resynchronize
+ * by listing its versions.
  *
- * Watchers join one after another. Each begins a **generation**, and gets nothing that was asked for in an
- * earlier one: it may know something newer from another node.
+ * Each joining watcher starts a **generation**. It receives no result that was requested in an
+ * earlier generation, because it may have seen a newer version through another node.
  */
 export class FeedCore {
   readonly #quorumsOf: (mapKey: string) => readonly Quorum[];
-  readonly #present = new Map<string, Known>();
-  readonly #gone = new RecentMap<Known>(goneMax);
-  /** What was named and is not settled, the oldest first. */
-  readonly #open = new Map<string, Open>();
-  /** What of that can be read without waiting for anybody. */
+  readonly #present = new Map<string, KnownState>();
+  readonly #deleted = new RecentMap<KnownState>(deletedKeysMax);
+  /** Unsettled keys, oldest first. */
+  readonly #pending = new Map<string, PendingKey>();
+  /** The pending keys that can be read without waiting for more reports. */
   readonly #ready = new Set<string>();
   /**
-   * What each replica has named of that, the earliest first, with the position from which it was asked; and what
-   * each watcher waits for.
+   * The pending keys of each replica or watcher, oldest first. A replica's entries carry the
+   * position of the poll that reported them.
    */
-  readonly #askedBy = new Map<Asker, Map<string, ChangePosition | undefined>>();
+  readonly #pendingBy = new Map<Asker, Map<string, ChangePosition | undefined>>();
   #generation = 0;
 
-  /** @param quorumsOf the nodes that hold a key, and how many of them are a majority. */
+  /** @param quorumsOf returns the majority quorums of a key. */
   constructor(quorumsOf: (mapKey: string) => readonly Quorum[]) {
     this.#quorumsOf = quorumsOf;
   }
@@ -48,11 +50,11 @@ export class FeedCore {
     return ++this.#generation;
   }
 
-  /** A replica has said that it holds a version, in answer to a question of a generation. */
+  /** Records a version that a replica reported to a poll sent in `generation`. */
   hear(node: string, name: Name, generation: number, nowMs: number): void {
     const { mapKey, version } = name;
     if (compareVersions(this.#knownOf(mapKey)?.version, version) >= 0) return;
-    const open = this.#opened(mapKey, nowMs);
+    const open = this.#ensurePending(mapKey, nowMs);
     const order = compareVersions(version, open.version);
     if (order > 0) {
       open.version = version;
@@ -63,13 +65,13 @@ export class FeedCore {
       open.by.push(node);
       open.generation = Math.min(open.generation, generation);
     }
-    this.#note(node, mapKey, name.since);
-    if (this.#isNamed(mapKey, open)) this.#ready.add(mapKey);
+    this.#track(node, mapKey, name.since);
+    if (this.#hasMajority(mapKey, open)) this.#ready.add(mapKey);
   }
 
   /**
-   * A replica whose changes were missed holds this. Where the feed knows something newer, that may have been
-   * deleted meanwhile, and forgotten.
+   * Records a version from a replica's full listing. If the feed knows a newer one, that may have
+   * been deleted and garbage-collected since, so the key is read again.
    */
   hearListed(node: string, name: Name, generation: number, nowMs: number): void {
     const known = this.#present.get(name.mapKey);
@@ -78,7 +80,7 @@ export class FeedCore {
     } else this.hear(node, name, generation, nowMs);
   }
 
-  /** A replica has listed all that it holds: whatever else it should hold may be gone. */
+  /** After a full listing, rereads the live keys that the replica omitted: they may be deleted. */
   hearMissing(node: string, listed: ReadonlySet<string>, nowMs: number): void {
     for (const mapKey of this.#present.keys()) {
       if (listed.has(mapKey)) continue;
@@ -87,77 +89,78 @@ export class FeedCore {
     }
   }
 
-  /** How many keys it remembers. */
+  /** The number of live keys tracked. */
   get keys(): number {
     return this.#present.size;
   }
 
   /**
-   * Compares a value that was read with what is known of its key: positive if it is newer, negative if the
-   * key has changed since.
+   * Compares a live version with the known state of its key: positive if it is newer, negative if
+   * the key has changed since.
    */
   compare(mapKey: string, version: Version): number {
     const known = this.#knownOf(mapKey);
     return compareVersions(version, known?.version) || (known?.isPresent === true ? 0 : -1);
   }
 
-  /** Has a key read again for somebody, whatever is known of it. */
+  /** Forces a QUORUM read of a key on behalf of a replica or watcher. */
   want(by: Asker, mapKey: string, nowMs: number): void {
-    this.#opened(mapKey, nowMs).isWanted = true;
+    this.#ensurePending(mapKey, nowMs).isWanted = true;
     this.#ready.add(mapKey);
-    this.#note(by, mapKey);
+    this.#track(by, mapKey);
   }
 
   get isIdle(): boolean {
-    return this.#open.size === 0;
+    return this.#pending.size === 0;
   }
 
-  /** Whether all is settled that a replica has named, or that somebody wanted. */
+  /** Whether a replica or watcher has no pending keys. */
   isSettled(by: Asker): boolean {
-    return !this.#askedBy.has(by);
+    return !this.#pendingBy.has(by);
   }
 
-  /** How many keys that a replica has named are not settled. */
+  /** The number of pending keys that a replica has reported. */
   unsettledOf(node: string): number {
-    return this.#askedBy.get(node)?.size ?? 0;
+    return this.#pendingBy.get(node)?.size ?? 0;
   }
 
-  /** Up to where all is settled that a replica has named; `undefined` if that is everything. */
+  /** The position of the replica's oldest pending report; `undefined` if there is none. */
   settledUpTo(node: string): ChangePosition | undefined {
-    const [first] = this.#askedBy.get(node)?.values() ?? [];
+    const [first] = this.#pendingBy.get(node)?.values() ?? [];
     return first;
   }
 
   /**
-   * The next keys to read.
+   * Claims the next keys to read.
    *
-   * @param waitMs how long a majority has to name the same version.
+   * @param waitMs how long to wait for a majority to report the same version.
    */
   take(limit: number, nowMs: number, waitMs: number): readonly Reading[] {
     const taken: Reading[] = [];
-    const take = (mapKey: string, open: Open | undefined) => {
+    const take = (mapKey: string, open: PendingKey | undefined) => {
       if (open === undefined || open.isTaken || open.notBeforeMs > nowMs) return;
       const { version, outline, by: holders, isWanted } = open;
       const { generation } = this;
-      const isAgreed = !isWanted && open.generation === generation && this.#isNamed(mapKey, open);
+      const isAgreed =
+        !isWanted && open.generation === generation && this.#hasMajority(mapKey, open);
       open.isTaken = true;
       taken.push({ mapKey, version, outline, holders, isAgreed, generation });
     };
     for (const mapKey of this.#ready) {
       if (taken.length >= limit) return taken;
       this.#ready.delete(mapKey);
-      take(mapKey, this.#open.get(mapKey));
+      take(mapKey, this.#pending.get(mapKey));
     }
-    for (const [mapKey, open] of this.#open) {
+    for (const [mapKey, open] of this.#pending) {
       if (taken.length >= limit || nowMs < open.sinceMs + waitMs) break;
       take(mapKey, open);
     }
     return taken;
   }
 
-  /** A read has failed: the key is read at QUORUM, after a rest. */
+  /** Schedules a QUORUM read of the key after a backoff. */
   retry(mapKey: string, nowMs: number): void {
-    const open = this.#open.get(mapKey);
+    const open = this.#pending.get(mapKey);
     if (open === undefined) return;
     open.isTaken = false;
     open.isWanted = true;
@@ -165,67 +168,67 @@ export class FeedCore {
   }
 
   /**
-   * A key was read.
+   * Records the result of a read.
    *
-   * @returns whom that is news for; `undefined` for nobody.
+   * @returns the generations of the watchers to notify, if any.
    */
   settle(reading: Settled, found: Found, nowMs: number): Generations | undefined {
     const { mapKey, generation } = reading;
     const known = this.#knownOf(mapKey);
-    const isNews = isNewer(found, known);
-    const after = isNews ? 0 : (known?.generation ?? 0);
+    const isChanged = isNewer(found, known);
+    const after = isChanged ? 0 : (known?.generation ?? 0);
     const isOld = compareVersions(found.version, known?.version) < 0;
     if (!isOld) this.#remember(mapKey, { ...found, generation: Math.max(generation, after) });
-    // Whoever has joined since may know something newer than this.
-    const isEarly = generation < this.#generation && isNews;
-    this.#goOn(reading, isOld ? known?.version : found.version, isEarly, nowMs);
+    // A watcher that joined during the read may have seen a newer version.
+    const isEarly = generation < this.#generation && isChanged;
+    this.#closeOrRequeue(reading, isOld ? known?.version : found.version, isEarly, nowMs);
     return isOld || after >= generation ? undefined : { after, upTo: generation };
   }
 
-  /** Closes a key that was read, unless there is more to it. */
-  #goOn(
+  /** Settles a key that was read, unless it needs another read. */
+  #closeOrRequeue(
     { mapKey, generation, version: named }: Settled,
     newest: Version | undefined,
     isEarly: boolean,
     nowMs: number,
   ): void {
-    const open = this.#open.get(mapKey);
+    const open = this.#pending.get(mapKey);
     if (open === undefined) return;
-    this.#open.delete(mapKey);
+    this.#pending.delete(mapKey);
     if (compareVersions(newest, named) < 0) {
-      // Who named it was not among those who answered.
-      this.#open.set(mapKey, { ...open, isTaken: false });
+      // The read's quorum did not include the reporting replica.
+      this.#pending.set(mapKey, { ...open, isTaken: false });
       return this.retry(mapKey, nowMs);
     }
     const isWanted = isEarly || (generation < this.#generation && open.isWanted);
     if (!isWanted && compareVersions(newest, open.version) >= 0) return this.#close(mapKey);
-    // Something newer was named meanwhile.
+    // A newer version was reported, or a watcher joined, during the read.
     const next = { ...open, isTaken: false, isWanted, sinceMs: nowMs };
-    this.#open.set(mapKey, next);
-    if (isWanted || this.#isNamed(mapKey, next)) this.#ready.add(mapKey);
+    this.#pending.set(mapKey, next);
+    if (isWanted || this.#hasMajority(mapKey, next)) this.#ready.add(mapKey);
   }
 
-  #knownOf(mapKey: string): Known | undefined {
-    return this.#present.get(mapKey) ?? this.#gone.get(mapKey);
+  #knownOf(mapKey: string): KnownState | undefined {
+    return this.#present.get(mapKey) ?? this.#deleted.get(mapKey);
   }
 
-  #remember(mapKey: string, known: Known): void {
+  #remember(mapKey: string, known: KnownState): void {
     if (known.isPresent) {
       this.#present.set(mapKey, known);
-      this.#gone.delete(mapKey);
+      this.#deleted.delete(mapKey);
     } else {
       this.#present.delete(mapKey);
-      this.#gone.set(mapKey, known);
+      this.#deleted.set(mapKey, known);
     }
   }
 
-  /** Whether a majority has named the newest version. */
-  #isNamed(mapKey: string, { by }: Open): boolean {
+  /** Whether a majority has reported the newest version. */
+  #hasMajority(mapKey: string, { by }: PendingKey): boolean {
     return by.length > 0 && isMet(this.#quorumsOf(mapKey), (node) => by.includes(node));
   }
 
-  #opened(mapKey: string, nowMs: number): Open {
-    const open = this.#open.get(mapKey) ?? {
+  #ensurePending(mapKey: string, nowMs: number): PendingKey {
+    const open = this.#pending.get(mapKey) ?? {
       version: undefined,
       outline: undefined,
       by: [],
@@ -235,30 +238,30 @@ export class FeedCore {
       isWanted: false,
       isTaken: false,
     };
-    this.#open.set(mapKey, open);
+    this.#pending.set(mapKey, open);
     return open;
   }
 
-  #note(by: Asker, mapKey: string, since?: ChangePosition): void {
-    const asked = this.#askedBy.get(by) ?? new Map<string, ChangePosition | undefined>();
-    this.#askedBy.set(by, asked);
-    // Who goes on from where it was named last is told of the key, so what came before does not matter.
+  #track(by: Asker, mapKey: string, since?: ChangePosition): void {
+    const asked = this.#pendingBy.get(by) ?? new Map<string, ChangePosition | undefined>();
+    this.#pendingBy.set(by, asked);
+    // A watch that resumes from the latest report still sees the key, so earlier ones are dropped.
     asked.delete(mapKey);
     asked.set(mapKey, since);
   }
 
   #close(mapKey: string): void {
-    this.#open.delete(mapKey);
+    this.#pending.delete(mapKey);
     this.#ready.delete(mapKey);
-    for (const [by, asked] of this.#askedBy) {
-      if (asked.delete(mapKey) && asked.size === 0) this.#askedBy.delete(by);
+    for (const [by, asked] of this.#pendingBy) {
+      if (asked.delete(mapKey) && asked.size === 0) this.#pendingBy.delete(by);
     }
   }
 }
 
 const retryMs = 100;
-/** One that is forgotten may be told once more. */
-const goneMax = 32 * 1024;
+/** Deleted keys to remember. An evicted deletion may be delivered twice. */
+const deletedKeysMax = 32 * 1024;
 
 /** A replica by its name, or a watcher by its generation. */
 export type Asker = string | number;
@@ -267,19 +270,19 @@ export type Asker = string | number;
 export interface Name {
   readonly mapKey: string;
   readonly version: Version;
-  /** The record without the bytes of its value, if it was told. */
+  /** The record without its value bytes, if the replica sent it. */
   readonly outline?: VersionedValue;
-  /** The position from which the replica was asked for changes. */
+  /** The position of the poll that reported this version. */
   readonly since?: ChangePosition | undefined;
 }
 
-/** What a read has found. */
+/** The state of a key as a read found it. */
 export interface Found {
   readonly version: Version | undefined;
   readonly isPresent: boolean;
 }
 
-/** The watchers that joined in a generation after one, and no later than another. */
+/** The watchers whose generation is in the interval (`after`, `upTo`]. */
 export interface Generations {
   readonly after: number;
   readonly upTo: number;
@@ -288,44 +291,44 @@ export interface Generations {
 /** A key that was read. */
 export interface Settled {
   readonly mapKey: string;
-  /** In which it was asked for. */
+  /** The generation in which the read started. */
   readonly generation: number;
-  /** The newest version that had been named; `undefined` if none was. */
+  /** The newest version reported before the read, if any. */
   readonly version: Version | undefined;
 }
 
 /** A key to read. */
 export interface Reading extends Settled {
   readonly outline: VersionedValue | undefined;
-  /** Who holds that. */
+  /** The replicas that reported `version`. */
   readonly holders: readonly string[];
-  /** Whether they are a majority: one of them can be asked for the value. If not, read at QUORUM. */
+  /** Whether the holders are a majority, so that reading from one can replace a QUORUM read. */
   readonly isAgreed: boolean;
 }
 
-interface Known extends Found {
-  /** The watchers that joined no later than this have heard of it. */
+interface KnownState extends Found {
+  /** Watchers up to this generation have been notified. */
   readonly generation: number;
 }
 
-interface Open {
-  /** The newest version that was named. */
+interface PendingKey {
+  /** The newest reported version. */
   version: Version | undefined;
   outline: VersionedValue | undefined;
-  /** Who holds exactly that. */
+  /** The replicas that reported exactly that version. */
   by: string[];
-  /** The earliest in which one of them was asked. */
+  /** The earliest generation in which one of them was polled. */
   generation: number;
   readonly sinceMs: number;
   notBeforeMs: number;
-  /** Whether to read it at QUORUM, without waiting for anybody. */
+  /** Whether to read at QUORUM without waiting for reports. */
   isWanted: boolean;
   isTaken: boolean;
 }
 
-function isNewer(found: Found, known: Known | undefined): boolean {
+function isNewer(found: Found, known: KnownState | undefined): boolean {
   if (known === undefined) return true;
   const order = compareVersions(found.version, known.version);
-  // A key that was gone and has a newer version is still gone; one that has expired has the same one.
+  // A newer version of an absent key is no event. An expiry is one, with an unchanged version.
   return found.isPresent ? order > 0 : order >= 0 && known.isPresent;
 }

@@ -20,45 +20,48 @@ import { RecentExpiries } from './recent-expiries.ts';
 import { ReplicaFollower } from './replica-follower.ts';
 import type { WatchPosition } from './watch-position.ts';
 
-/**
- * What changes in a range of keys. Each replica has a follower; what they name is read as FeedCore decides.
- * The position of the feed is that of all followers: whatever was stored before it has been told, or was
- * replaced by something that has.
- */
+/** The dependencies of a {@link Feed}. */
 export interface FeedContext extends NodeContext {
   readonly clockMonitor: ClockMonitor;
   readonly replicas: ReplicaDirectory;
   readonly coordinator: Pick<Coordinator, 'get' | 'list'>;
-  /** Told of each change that was read, and whom it is news for. */
+  /** Receives each change with the generations of the watchers to notify. */
   readonly onChange: (change: KeyedResult, audience: Generations) => void;
 }
 
 const readMsMax = 2_000;
-const readsAtOnce = 64;
+const concurrentReadsMax = 64;
 /**
- * How long a majority has to name the same version before the key is read at QUORUM. A write that was acknowledged
- * never needs it, however slow the nodes are at the moment, and such a read would make them slower.
+ * How long to wait for a majority to report a version before reading at QUORUM. An acknowledged
+ * write never needs that read, which would only add load to slow nodes.
  */
 const agreeMs = 100;
-/** The same while all replicas list what they hold, some faster than others. */
+/** The same wait during the initial listing, which replicas complete at different speeds. */
 const listMs = 200;
-const lookEveryMs = 10;
+const dispatchIntervalMs = 10;
 const expiryStepMs = 10;
-/** By then an expiry has been told, by the clocks of all nodes. */
-const expiryToldMsMax = 5_000;
+/** Upper bound on the delay of an expiry event, by any node's clock. */
+const expiryDelayMsMax = 5_000;
 /** Timers cannot wait for years. */
 const expiryWaitMsMax = 60 * 60 * 1_000;
-/** Who asks for a key when its value has expired. */
+/** The requester recorded for reads that an expiry triggers. */
 const expiry = 'expiry';
 
+/**
+ * The change feed of one key range. A ReplicaFollower polls each replica, and the feed reads the
+ * reported keys as FeedCore directs.
+ *
+ * The feed's position combines those of all followers. Every write before it has been emitted, or
+ * was overwritten by a write that has.
+ */
 export class Feed {
   readonly #context: FeedContext;
   readonly #range: KeyRange;
   readonly #core: FeedCore;
-  /** Those that keys in the range can have. */
+  /** The tokens that the range covers. */
   readonly #tokens: TokenSet;
   readonly #followers = new Map<string, ReplicaFollower>();
-  /** The majorities of all these tokens, each once. */
+  /** The distinct quorums of those tokens. */
   #quorums: readonly Quorum[] = [];
   readonly #expiries = new Map<string, Deadline<string>>();
   readonly #deadlines: Deadlines<string>;
@@ -67,9 +70,9 @@ export class Feed {
   #reads = 0;
   /** Whether the last read has failed. */
   #hasFailed = false;
-  /** Whether the next look is due at once. */
-  #isLooking = false;
-  #nextLook: Timer | undefined;
+  /** Whether an immediate dispatch is scheduled. */
+  #isDispatchDue = false;
+  #dispatchTimer: Timer | undefined;
   #waiting: { readonly condition: () => boolean; readonly resolve: () => void }[] = [];
   #isEnded = false;
 
@@ -84,7 +87,7 @@ export class Feed {
     );
     this.#deadlines = new Deadlines(clock, expiryStepMs, (mapKey) => {
       this.#core.want(expiry, mapKey, clock.monotonicMs());
-      this.#lookSoon();
+      this.#scheduleDispatch();
     });
     this.followRing();
   }
@@ -97,7 +100,7 @@ export class Feed {
     const nodes = new Set(this.#quorums.flatMap((quorum) => quorum.nodes));
     for (const node of this.#followers.keys()) if (!nodes.has(node)) this.#followers.delete(node);
     for (const node of nodes) if (!this.#followers.has(node)) this.#follow(node);
-    this.#onNews();
+    this.#onProgress();
   }
 
   #follow(node: string): void {
@@ -109,7 +112,7 @@ export class Feed {
         core: this.#core,
         until: (condition) => this.until(condition),
         hasEnded: () => this.#isEnded || this.#followers.get(node) !== follower,
-        onNews: () => this.#onNews(),
+        onProgress: () => this.#onProgress(),
       },
       node,
     );
@@ -118,43 +121,45 @@ export class Feed {
     this.#running.add(running);
   }
 
-  /** Up to where all is settled; without the replicas that are not followed yet. */
+  /**
+   * The position up to which all changes are settled. Omits replicas that are not yet synchronized.
+   */
   get position(): WatchPosition {
-    const timeMs = Math.max(0, this.#context.clock.realtimeMs() - expiryToldMsMax);
+    const timeMs = Math.max(0, this.#context.clock.realtimeMs() - expiryDelayMsMax);
     const places = [...this.#followers.values()].flatMap(({ node, position }) =>
       position === undefined ? [] : [[node, position] as const],
     );
     return { places: new Map(places), timeMs };
   }
 
-  /** How many keys it remembers. */
+  /** The number of live keys tracked. */
   get keys(): number {
     return this.#core.keys;
   }
 
-  /** The replicas without which it cannot begin, because records of theirs are damaged. */
+  /** The replicas whose corrupt records prevent the feed from starting. */
   get heldUpBy(): readonly string[] {
     const isBlocked = (node: string) => this.#followers.get(node)?.isBlocked === true;
     if (this.isFollowing || this.hasMajorities((node) => !isBlocked(node))) return [];
     return [...this.#followers.keys()].filter(isBlocked);
   }
 
-  /** Whether all that was named is settled. */
+  /** Whether no key is pending. */
   get isIdle(): boolean {
     return this.#core.isIdle;
   }
 
-  /** Whether there is something to read, and nothing can be. */
+  /** Whether keys are pending and reads are failing. */
   get isStalled(): boolean {
     return this.#hasFailed && !this.#core.isIdle;
   }
 
-  /** Whether every change from now on will be heard of. */
+  /** Whether enough replicas are synchronized to observe every future change. */
   get isFollowing(): boolean {
     return this.hasMajorities((node) => this.#followers.get(node)?.position !== undefined);
   }
 
-  /** Whether of each key's replicas a majority fulfils a condition. */
+  /** Whether a majority of every key's replicas satisfies the condition. */
   hasMajorities(condition: (node: string) => boolean): boolean {
     return isMet(this.#quorums, condition);
   }
@@ -165,17 +170,17 @@ export class Feed {
   }
 
   /**
-   * Reads again for a watcher what was stored since a position.
+   * Rereads, for a resuming watcher, the keys that changed or expired since a position.
    *
-   * @param watcher its generation.
-   * @returns whether that is all: not if replicas have forgotten too much.
+   * @param watcher the watcher's generation.
+   * @returns `false` if too little history remains to find all of them.
    */
   async catchUp(watcher: number, { places, timeMs }: WatchPosition): Promise<boolean> {
     const expired = this.#expired.since(timeMs);
     if (places.size === 0 || expired === undefined) return false;
     const nowMs = this.#context.clock.monotonicMs();
     for (const mapKey of expired) this.#core.want(watcher, mapKey, nowMs);
-    const told = new Set<string>();
+    const caughtUp = new Set<string>();
     let asked = 0;
     for (const follower of this.#followers.values()) {
       const since = places.get(follower.node);
@@ -184,42 +189,42 @@ export class Feed {
       const checks = [follower.catchUp(watcher, since), follower.retainsExpiriesSince(timeMs)];
       void Promise.all(checks).then((results) => {
         asked--;
-        if (results.every(Boolean)) told.add(follower.node);
-        this.#onNews();
+        if (results.every(Boolean)) caughtUp.add(follower.node);
+        this.#onProgress();
       });
     }
-    const isTold = () => this.hasMajorities((node) => told.has(node));
-    await this.until(() => asked === 0 || isTold());
+    const isCaughtUp = () => this.hasMajorities((node) => caughtUp.has(node));
+    await this.until(() => asked === 0 || isCaughtUp());
     await this.settled(watcher);
-    return isTold();
+    return isCaughtUp();
   }
 
   /**
-   * Compares what was listed for a watcher with what everybody has been told.
+   * Reconciles a page of a watcher's initial listing with the feed's state.
    *
-   * @param watcher its generation; the list began after that.
-   * @returns what is news for this watcher alone.
+   * @param watcher the watcher's generation, which started before the listing.
+   * @returns the records to send to this watcher only.
    */
   hearListed(watcher: number, listed: readonly PackedRecord[]): readonly KeyedResult[] {
     const nowMs = this.#context.clock.monotonicMs();
     const changes = listed.map(({ key, record, expireTimeMs }) => ({ key, record, expireTimeMs }));
-    const news = changes.filter((change) => {
+    const unchanged = changes.filter((change) => {
       const { version } = change.record;
       const mapKey = bytesToMapKey(change.key);
       const order = this.#core.compare(mapKey, version);
-      // It has changed since, and the watcher may have joined too late to be told.
+      // The key has changed since, and the watcher may have joined too late for that event.
       if (order < 0) this.#core.want(watcher, mapKey, nowMs);
       else if (order > 0) this.#settle({ mapKey, generation: watcher, version }, change, nowMs);
       return order === 0;
     });
-    // Followers may wait for what is settled now.
-    this.#onNews();
-    return news;
+    // Followers may be waiting for the keys just settled.
+    this.#onProgress();
+    return unchanged;
   }
 
-  /** Settles when all has been read that was wanted for a watcher. */
+  /** Resolves when the watcher has no pending keys. */
   settled(watcher: number): Promise<void> {
-    this.#lookSoon();
+    this.#scheduleDispatch();
     return this.until(() => this.#core.isSettled(watcher));
   }
 
@@ -229,49 +234,51 @@ export class Feed {
     return new Promise((resolve) => this.#waiting.push({ condition, resolve }));
   }
 
-  /** Settles when nothing is under way; the replicas still hold the last questions. */
+  /** Stops the feed. Resolves when the followers' outstanding long polls have returned. */
   async end(): Promise<void> {
     this.#isEnded = true;
     for (const deadline of this.#expiries.values()) this.#deadlines.remove(deadline);
-    this.#onNews();
+    this.#onProgress();
     await Promise.all(this.#running);
   }
 
-  /** Something was named or settled. */
-  #onNews(): void {
+  /** Wakes the waiters after a key was reported or settled. */
+  #onProgress(): void {
     const waiting = this.#waiting;
     this.#waiting = [];
     for (const one of waiting) {
       if (this.#isEnded || one.condition()) one.resolve();
       else this.#waiting.push(one);
     }
-    this.#lookSoon();
+    this.#scheduleDispatch();
   }
 
-  #lookSoon(): void {
-    if (this.#isLooking || this.#isEnded || this.#core.isIdle) return;
-    this.#isLooking = true;
-    this.#nextLook?.cancel();
-    this.#nextLook = this.#context.clock.schedule(0, () => {
-      this.#isLooking = false;
-      this.#look();
+  #scheduleDispatch(): void {
+    if (this.#isDispatchDue || this.#isEnded || this.#core.isIdle) return;
+    this.#isDispatchDue = true;
+    this.#dispatchTimer?.cancel();
+    this.#dispatchTimer = this.#context.clock.schedule(0, () => {
+      this.#isDispatchDue = false;
+      this.#dispatchReads();
     });
   }
 
-  #look(): void {
+  #dispatchReads(): void {
     if (this.#isEnded) return;
     const nowMs = this.#context.clock.monotonicMs();
     const waitMs = this.#core.generation === 0 ? listMs : agreeMs;
-    for (const reading of this.#core.take(readsAtOnce - this.#reads, nowMs, waitMs)) {
+    for (const reading of this.#core.take(concurrentReadsMax - this.#reads, nowMs, waitMs)) {
       this.#reads++;
       void this.#read(reading).then(() => {
         this.#reads--;
-        this.#onNews();
+        this.#onProgress();
       });
     }
-    // Some of it can only be read after a while.
-    if (!this.#isLooking && !this.#core.isIdle) {
-      this.#nextLook = this.#context.clock.schedule(lookEveryMs, () => this.#look());
+    // Some keys are still waiting for a majority or a backoff.
+    if (!this.#isDispatchDue && !this.#core.isIdle) {
+      this.#dispatchTimer = this.#context.clock.schedule(dispatchIntervalMs, () =>
+        this.#dispatchReads(),
+      );
     }
   }
 
@@ -279,7 +286,7 @@ export class Feed {
     const { mapKey } = reading;
     const key = mapKeyToBytes(mapKey);
     const change =
-      this.#judge(key, reading) ??
+      this.#fromOutline(key, reading) ??
       (await this.#fetch(key, reading)) ??
       (await this.#readQuorum(key, reading));
     const nowMs = this.#context.clock.monotonicMs();
@@ -301,8 +308,11 @@ export class Feed {
     if (audience !== undefined) this.#context.onChange(change, audience);
   }
 
-  /** As long as nobody watches, no value is needed. */
-  #judge(key: Uint8Array, { generation, isAgreed, outline }: Reading): KeyedResult | undefined {
+  /** Before the first watcher joins, values are not needed, so a listed record suffices. */
+  #fromOutline(
+    key: Uint8Array,
+    { generation, isAgreed, outline }: Reading,
+  ): KeyedResult | undefined {
     if (generation > 0 || !isAgreed || outline === undefined) return undefined;
     const { expireTimeMs, isDropped } = outline.value ?? {};
     const nowMs = this.#context.clock.monotonicMs();
@@ -311,7 +321,7 @@ export class Feed {
     return { key, record: isGone ? { ...outline, value: undefined } : outline, expireTimeMs };
   }
 
-  /** The value of a version that a majority has; `undefined` if it takes more than one question. */
+  /** Reads an agreed version from one replica; `undefined` if a QUORUM read is needed. */
   async #fetch(key: Uint8Array, reading: Reading): Promise<KeyedResult | undefined> {
     const { clock, node, replicas } = this.#context;
     const { holders, isAgreed, version } = reading;
@@ -322,7 +332,7 @@ export class Feed {
       replicas.clientOf(holder).send(request, clock.monotonicMs() + readMsMax, resolve);
     });
     const record = reply.outcome === 'ok' ? reply.record : undefined;
-    // Whether a value has expired is judged elsewhere.
+    // Values with a TTL go through the coordinator, which evaluates expiry.
     const isPlain = record !== undefined && record.value?.expireTimeMs === undefined;
     const isSame = isPlain && compareVersions(record.version, version) === 0;
     return isSame ? { key, record, expireTimeMs: undefined } : undefined;
@@ -341,7 +351,7 @@ export class Feed {
       const { record, expireTimeMs } = await this.#context.coordinator.get(request);
       return { key, record, expireTimeMs };
     } catch {
-      // It is tried again for as long as anybody watches.
+      // The read is retried until the feed ends.
       return undefined;
     }
   }

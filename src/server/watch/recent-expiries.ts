@@ -1,21 +1,21 @@
-/**
- * The values that have expired lately. An expiry is no change that a replica would number, so whoever goes on
- * from a position has to hear of those after the time of that position.
- */
 const expiriesMax = 32 * 1024;
-const keptMs = 10 * 60 * 1_000;
+const retentionMs = 10 * 60 * 1_000;
 
+/**
+ * Remembers recently expired keys. Expiries do not appear in the replicas' change logs, so a
+ * resuming watch looks them up here by the time in its position.
+ */
 export class RecentExpiries {
   readonly #times = new Map<string, number>();
-  /** The latest expiry that is not remembered. */
+  /** The latest expiry time among the evicted entries. */
   #forgottenMs = Number.NEGATIVE_INFINITY;
 
-  /** The value of a key has expired. Times are milliseconds since 1970. */
+  /** Records an expiry. Times are Unix milliseconds. */
   note(mapKey: string, expireTimeMs: number, nowMs: number): void {
     this.#times.delete(mapKey);
     this.#times.set(mapKey, expireTimeMs);
     const [first] = this.#times.keys();
-    if (expireTimeMs < nowMs - keptMs) this.#forget(mapKey);
+    if (expireTimeMs < nowMs - retentionMs) this.#forget(mapKey);
     else if (this.#times.size > expiriesMax && first !== undefined) this.#forget(first);
   }
 

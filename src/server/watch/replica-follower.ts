@@ -10,42 +10,43 @@ import type { ReplicaReply, ReplicaRequest } from '../protocol/replica-messages.
 import type { ChangePosition } from '../protocol/watch-messages.ts';
 import type { FeedCore } from './feed-core.ts';
 
-/**
- * Follows what one replica stores in a range of keys. It asks what has changed since it last heard of it, and
- * the replica holds the question until there is something. The next question does not wait until what was named
- * is settled, but the position does. A replica whose changes were missed lists all its versions first.
- */
+/** The dependencies of a {@link ReplicaFollower}. */
 export interface FollowerContext extends NodeContext {
   readonly replicas: ReplicaDirectory;
   readonly range: KeyRange;
-  /** Those that keys in the range can have. */
+  /** The tokens that the range covers. */
   readonly tokens: TokenSet;
   readonly core: FeedCore;
   /** Settles when a condition holds, or when the feed has ended. */
   readonly until: (condition: () => boolean) => Promise<void>;
   readonly hasEnded: () => boolean;
-  /** Called when something was named, and when the position has changed. */
-  readonly onNews: () => void;
+  /** Called when keys were reported or the position has changed. */
+  readonly onProgress: () => void;
 }
 
-/** Longer than a replica holds a question. */
-const questionMsMax = 15_000;
+/** Exceeds the replica's long-poll timeout. */
+const requestTimeoutMs = 15_000;
 const retryMs = 100;
 const sliceKeys = 1_000;
 const sliceBytes = 256 * 1024;
 /**
- * What changes in this time shares an answer. All replicas are asked at the same moments, so that a majority names
- * the same versions at once.
+ * Batches changes. Polls of all replicas are aligned to this interval, so that a majority reports
+ * the same versions together.
  */
-const askEveryMs = 20;
-/** The next question waits while this many keys are not settled that the replica has named. */
+const pollIntervalMs = 20;
+/** Backpressure: polling pauses while this many of the replica's keys are pending. */
 const unsettledMax = 4_096;
 
+/**
+ * Long-polls one replica's change log for a key range. Polling runs ahead of the feed's reads, but
+ * the position advances only past settled keys. At the start and after a gap in the log, the
+ * follower first lists all versions that the replica holds.
+ */
 export class ReplicaFollower {
   readonly node: string;
   readonly #context: FollowerContext;
-  /** Up to where all changes were named. */
-  #heard: ChangePosition | undefined;
+  /** The position up to which changes have been received. */
+  #received: ChangePosition | undefined;
   #isBlocked = false;
 
   constructor(context: FollowerContext, node: string) {
@@ -53,36 +54,36 @@ export class ReplicaFollower {
     this.node = node;
   }
 
-  /** Up to where all is settled; `undefined` while not all is known that the replica holds. */
+  /** The position up to which changes are settled; `undefined` until the listing completes. */
   get position(): ChangePosition | undefined {
-    return this.#heard && (this.#context.core.settledUpTo(this.node) ?? this.#heard);
+    return this.#received && (this.#context.core.settledUpTo(this.node) ?? this.#received);
   }
 
-  /** Whether the replica cannot tell what it holds because a record is damaged. */
+  /** Whether a corrupt record prevents the replica from listing the range. */
   get isBlocked(): boolean {
     return this.#isBlocked;
   }
 
   /** Settles when the feed has ended. */
   async run(): Promise<void> {
-    while (!this.#context.hasEnded()) await this.#rest(await this.#hearNext());
+    while (!this.#context.hasEnded()) await this.#sleep(await this.#poll());
   }
 
   /**
-   * Has all read again for a watcher that has changed since a position.
+   * Requests a read, for a resuming watcher, of every key changed since a position.
    *
-   * @param watcher its generation.
-   * @returns whether the replica could tell.
+   * @param watcher the watcher's generation.
+   * @returns whether the replica could report all of those changes.
    */
   async catchUp(watcher: number, position: ChangePosition): Promise<boolean> {
-    const { clock, core, hasEnded, onNews } = this.#context;
+    const { clock, core, hasEnded, onProgress } = this.#context;
     for (let since = position; !hasEnded(); ) {
-      const reply = await this.#ask({ ...this.#question(since), isPatient: false });
+      const reply = await this.#ask({ ...this.#pollRequest(since), isPatient: false });
       if (reply?.outcome !== 'changes' || !reply.isComplete) return false;
       for (const { key } of reply.changes) {
         core.want(watcher, bytesToMapKey(key), clock.monotonicMs());
       }
-      onNews();
+      onProgress();
       if (!reply.hasMore) return true;
       since = reply.position;
     }
@@ -102,12 +103,12 @@ export class ReplicaFollower {
     return watched.every((token) => clockToMs(closed.of(token)) <= timeMs);
   }
 
-  /** @returns how long to rest before the next question. */
-  async #hearNext(): Promise<number> {
-    const { clock, core, onNews, until } = this.#context;
+  /** @returns the delay before the next poll. */
+  async #poll(): Promise<number> {
+    const { clock, core, onProgress, until } = this.#context;
     const { generation } = core;
-    const since = this.#heard;
-    const reply = await this.#ask(this.#question(since));
+    const since = this.#received;
+    const reply = await this.#ask(this.#pollRequest(since));
     if (reply?.outcome !== 'changes') return retryMs;
     if (reply.isComplete) {
       for (const { key, version } of reply.changes) {
@@ -115,27 +116,27 @@ export class ReplicaFollower {
         core.hear(this.node, name, generation, clock.monotonicMs());
       }
     } else {
-      this.#heard = undefined;
-      if (!(await this.#hearAll())) return retryMs;
-      onNews();
+      this.#received = undefined;
+      if (!(await this.#listAll())) return retryMs;
+      onProgress();
       await until(() => core.isSettled(this.node));
     }
-    this.#heard = reply.position;
-    onNews();
+    this.#received = reply.position;
+    onProgress();
     await until(() => core.unsettledOf(this.node) < unsettledMax);
-    return reply.hasMore ? 0 : askEveryMs - (clock.monotonicMs() % askEveryMs);
+    return reply.hasMore ? 0 : pollIntervalMs - (clock.monotonicMs() % pollIntervalMs);
   }
 
-  /** Hears of all that the replica holds. @returns whether it could tell. */
-  async #hearAll(): Promise<boolean> {
-    const { clock, core, hasEnded, onNews, ring, tokens } = this.#context;
+  /** Lists all of the replica's versions in the range. @returns whether that succeeded. */
+  async #listAll(): Promise<boolean> {
+    const { clock, core, hasEnded, onProgress, ring, tokens } = this.#context;
     const held = ring.current.tokensHeld(this.node).common(tokens).toBytes();
     const slice = { operation: 'read-slice', tokens: held, sent: held, groups: [] } as const;
     const limits = { limit: sliceKeys, bytesMax: sliceBytes } as const;
     const listed = new Set<string>();
-    for (let rest: KeyRange | undefined = this.#context.range; rest !== undefined; ) {
+    for (let remaining: KeyRange | undefined = this.#context.range; remaining !== undefined; ) {
       const { generation } = core;
-      const request = { ...slice, ...limits, range: rest, isReverse: false, isOutline: true };
+      const request = { ...slice, ...limits, range: remaining, isReverse: false, isOutline: true };
       const reply: ReplicaReply | undefined = await this.#ask(request);
       if (reply?.outcome !== 'slice' || hasEnded()) return false;
       this.#isBlocked = reply.damaged.length > 0;
@@ -145,15 +146,15 @@ export class ReplicaFollower {
         listed.add(name.mapKey);
         core.hearListed(this.node, name, generation, clock.monotonicMs());
       }
-      onNews();
-      rest = reply.last && rangeBehind(rest, reply.last, false);
+      onProgress();
+      remaining = reply.last && rangeBehind(remaining, reply.last, false);
     }
-    // What it does not hold may have been deleted, and the deletion forgotten.
+    // An unlisted key may have been deleted and its tombstone collected.
     core.hearMissing(this.node, listed, clock.monotonicMs());
     return true;
   }
 
-  #question(since: ChangePosition | undefined) {
+  #pollRequest(since: ChangePosition | undefined) {
     const { start: key, end } = this.#context.range;
     return { operation: 'watch', key, end, since, isPatient: true } as const;
   }
@@ -161,14 +162,14 @@ export class ReplicaFollower {
   #ask(request: ReplicaRequest): Promise<ReplicaReply | undefined> {
     const { clock, replicas, ring } = this.#context;
     if (!replicas.servesReads(this.node)) return Promise.resolve(undefined);
-    const deadlineMs = clock.monotonicMs() + questionMsMax;
+    const deadlineMs = clock.monotonicMs() + requestTimeoutMs;
     const { epoch } = ring.current;
     return new Promise((resolve) => {
       replicas.clientOf(this.node).send({ ...request, epoch }, deadlineMs, resolve);
     });
   }
 
-  #rest(delayMs: number): Promise<void> {
+  #sleep(delayMs: number): Promise<void> {
     return sleep(this.#context.clock, delayMs);
   }
 }

@@ -1,9 +1,10 @@
 /**
- * What the clients that watch at a node have not taken yet, within one budget. What many wait for is there
- * once, and counts once.
+ * The node-wide memory quota for undelivered watch events. A batch shared by several watchers
+ * counts once.
  *
- * Whoever wants to hold more than a quarter of what is free has to go on at another node. So clients that read
- * nothing use up the room for large news only, and those that read go on as if nothing had happened.
+ * A watcher whose batch exceeds a quarter of the free quota must resume at another node. Stalled
+ * clients therefore exhaust the quota only for large batches, and clients that keep reading are
+ * unaffected.
  */
 export class WatchBufferQuota {
   readonly #held = new Map<object, { readonly bytes: number; holders: number }>();
@@ -14,21 +15,20 @@ export class WatchBufferQuota {
     this.#bytesMax = bytesMax;
   }
 
-  /** How much is held. */
   get bytes(): number {
     return this.#bytes;
   }
 
   /**
-   * Somebody holds this from now on.
+   * Adds a reference to a batch. The caller must release it, whatever the result.
    *
-   * @returns whether there is room for it.
+   * @returns whether the batch fits the quota.
    */
-  hold(news: object, measure: () => number): boolean {
-    let held = this.#held.get(news);
+  hold(batch: object, measure: () => number): boolean {
+    let held = this.#held.get(batch);
     if (held === undefined) {
       held = { bytes: measure(), holders: 0 };
-      this.#held.set(news, held);
+      this.#held.set(batch, held);
       this.#bytes += held.bytes;
     }
     held.holders++;
@@ -37,17 +37,17 @@ export class WatchBufferQuota {
     return isAlone || held.bytes <= smallBytesMax || held.bytes * freeFactor <= freeBytes;
   }
 
-  /** One of those who held it does so no more. */
-  release(news: object | undefined): void {
-    const held = news && this.#held.get(news);
-    if (news === undefined || held === undefined || --held.holders > 0) return;
-    this.#held.delete(news);
+  /** Drops one reference to a batch. */
+  release(batch: object | undefined): void {
+    const held = batch && this.#held.get(batch);
+    if (batch === undefined || held === undefined || --held.holders > 0) return;
+    this.#held.delete(batch);
     this.#bytes -= held.bytes;
   }
 }
 
-/** What is encoded and on its way to the sockets comes on top. */
+/** Excludes encoded messages that are queued on sockets. */
 export const heldBytesMax = 128 * 1024 * 1024;
-/** Up to this size there is always room. */
+/** Batches up to this size always fit. */
 const smallBytesMax = 16 * 1024;
 const freeFactor = 4;

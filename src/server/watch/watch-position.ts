@@ -5,51 +5,51 @@ import { murmur3 } from '../../model/murmur3.ts';
 import type { ChangePosition } from '../protocol/watch-messages.ts';
 
 /**
- * Where a watch is: for each replica the place in its changes up to which all is settled. That means the
- * same at every node, so a watch can go on at any of them.
+ * The resume position of a watch: for each replica, the offset in its change log up to which all
+ * changes are settled. It is valid at every node.
  *
- * As text it is `1 RANGE TIME NODE:MEMORY:NUMBER …`. Clients get its bytes and make nothing of them.
+ * The encoding, `1 RANGE TIME NODE:MEMORY:NUMBER …`, is opaque to clients.
  */
 export interface WatchPosition {
   readonly places: ReadonlyMap<string, ChangePosition>;
-  /** Whatever had expired by then has been told; milliseconds since 1970. */
+  /** All expiries up to this Unix time in milliseconds have been delivered. */
   readonly timeMs: number;
 }
 
-const form = '1';
+const formatVersion = '1';
 
 export function encodePosition(range: KeyRange, position: WatchPosition): Uint8Array {
   const places = [...position.places].map(
     ([node, { memory, number }]) => `${node}:${memory.toString(16)}:${number}`,
   );
   const timeMs = Math.floor(position.timeMs);
-  return encodeText([form, nameOf(range), timeMs, ...places].join(' '));
+  return encodeText([formatVersion, rangeHash(range), timeMs, ...places].join(' '));
 }
 
 /**
- * The position in some bytes.
+ * Decodes a position that a client sent.
  *
- * @throws QuorateError INVALID_ARGUMENT if they are none, or that of other keys.
+ * @throws QuorateError INVALID_ARGUMENT if it is malformed or belongs to another range.
  */
 export function decodePosition(range: KeyRange, bytes: Uint8Array): WatchPosition {
   const [first, name, time = '', ...places] = (decodeText(bytes) ?? '').split(' ');
-  if (first !== form) throw wrongPosition('is none that a watch has told');
-  if (name !== nameOf(range)) throw wrongPosition('comes from a watch of other keys');
-  if (!/^\d{1,15}$/.test(time)) throw wrongPosition('is none that a watch has told');
+  if (first !== formatVersion) throw invalidPosition('was not returned by a watch');
+  if (name !== rangeHash(range)) throw invalidPosition('comes from a watch of other keys');
+  if (!/^\d{1,15}$/.test(time)) throw invalidPosition('was not returned by a watch');
   return { places: new Map(places.map(parsePlace)), timeMs: Number(time) };
 }
 
 function parsePlace(place: string): readonly [string, ChangePosition] {
   const [, node, memory, number] = /^([^:]+):([0-9a-f]{1,16}):(\d{1,15})$/.exec(place) ?? [];
-  if (node === undefined) throw wrongPosition('is none that a watch has told');
+  if (node === undefined) throw invalidPosition('was not returned by a watch');
   return [node, { memory: BigInt(`0x${memory}`), number: Number(number) }];
 }
 
-function wrongPosition(problem: string): QuorateError {
-  return QuorateError.invalid('position', `the position ${problem}: leave it out to begin anew`);
+function invalidPosition(problem: string): QuorateError {
+  return QuorateError.invalid('position', `the position ${problem}: omit it to start a new watch`);
 }
 
-/** Tells the keys of one watch from those of another. */
-function nameOf({ start, end }: KeyRange): string {
+/** Binds a position to its key range. */
+function rangeHash({ start, end }: KeyRange): string {
   return murmur3(Buffer.concat([start, end ?? new Uint8Array()])).toString(36);
 }

@@ -7,23 +7,25 @@ import type { Generations } from './feed-core.ts';
 import { decodePosition, encodePosition, type WatchPosition } from './watch-position.ts';
 import type { Watcher } from './watcher.ts';
 
-/** What was found, and whom it is news for. */
+/** A change and the watchers that must receive it. */
 interface Change {
   readonly change: KeyedResult;
   readonly audience: Generations;
 }
 
-/** A single change is told at once. If more has been named, what is read in this time is told together. */
-const gatherMs = 5;
-/** A message costs the node some 50 µs, whatever is in it. They should take half of its time at most. */
-const tellMsPerWatcher = 0.1;
-/** How long a majority may be out of reach before the clients are to go on elsewhere. */
+/** Batching delay while more keys are pending. A lone change is not delayed by it. */
+const lingerMs = 5;
+/**
+ * A message costs about 50 µs regardless of size. This caps delivery at half of the node's time.
+ */
+const flushMsPerWatcher = 0.1;
+/** How long a majority may be unreachable before clients are sent to another node. */
 const unreachableMsMax = 3_000;
-/** How often a watcher learns of a new position if there is no news. */
+/** Interval of position updates when there are no events. */
 const positionEveryMs = 15_000;
 const noPosition = new Uint8Array();
 
-/** A range of keys that somebody watches: brings what its feed finds to the watchers. */
+/** Delivers the changes of one key range's feed to all its watchers. */
 export class WatchedRange {
   readonly name: string;
   readonly #clock: Clock;
@@ -31,9 +33,9 @@ export class WatchedRange {
   readonly #range: KeyRange;
   readonly #feed: Feed;
   readonly #watchers = new Set<Watcher>();
-  #untold: Change[] = [];
-  #isTelling = false;
-  #toldAtMs: number;
+  #queued: Change[] = [];
+  #isFlushScheduled = false;
+  #flushedAtMs: number;
   #reachedAtMs: number;
   #isEnded = false;
 
@@ -42,29 +44,28 @@ export class WatchedRange {
     this.#context = context;
     this.#clock = context.clock;
     this.#range = range;
-    this.#toldAtMs = this.#clock.monotonicMs();
-    this.#reachedAtMs = this.#toldAtMs;
+    this.#flushedAtMs = this.#clock.monotonicMs();
+    this.#reachedAtMs = this.#flushedAtMs;
     const onChange = (change: KeyedResult, audience: Generations) => {
-      this.#untold.push({ change, audience });
-      this.#tellSoon();
+      this.#queued.push({ change, audience });
+      this.#scheduleFlush();
     };
     this.#feed = new Feed({ ...context, onChange }, range);
   }
 
-  /** How many keys it has to remember. */
+  /** The number of live keys tracked. */
   get keys(): number {
     return this.#feed.keys;
   }
 
-  /** Whether nobody watches. */
   get isIdle(): boolean {
     return this.#watchers.size === 0;
   }
 
   /**
-   * Begins to tell a watcher what changes, and first what it has missed.
+   * Adds a watcher, which first receives the changes that it has missed.
    *
-   * @throws QuorateError INVALID_ARGUMENT for a position that comes from elsewhere.
+   * @throws QuorateError INVALID_ARGUMENT if the position is malformed or belongs to another range.
    */
   add(watcher: Watcher, { position, includesCurrent }: WatchQuery): void {
     const since = position && decodePosition(this.#range, position);
@@ -73,7 +74,7 @@ export class WatchedRange {
     this.#start(watcher, since, includesCurrent);
   }
 
-  /** Sends everything anew to a watcher that was too slow. */
+  /** Resends the whole range to a watcher whose buffer overflowed. */
   restart(watcher: Watcher): void {
     watcher.isOverrun = false;
     this.#start(watcher, { places: new Map(), timeMs: 0 }, true);
@@ -87,7 +88,7 @@ export class WatchedRange {
     this.#feed.followRing();
   }
 
-  /** Ends the feed and its watches, with an error if the clients are to go on elsewhere. */
+  /** Ends the feed and its watches, with `error` if given. */
   end(error?: QuorateError): void {
     this.#isEnded = true;
     for (const watcher of this.#watchers) watcher.end(error);
@@ -112,20 +113,20 @@ export class WatchedRange {
     watcher.generation = generation;
     const isKnown = since !== undefined && (await feed.catchUp(generation, since));
     if (!isKnown && (includesCurrent || since !== undefined)) {
-      this.#tell();
-      if (since !== undefined) watcher.tell(news({ isRestart: true }));
-      // Whatever it was told before that is forgotten.
+      this.#flush();
+      if (since !== undefined) watcher.tell(events({ isRestart: true }));
+      // The restart makes the client discard all earlier events.
       generation = feed.join();
       watcher.generation = generation;
       await this.#sendAll(watcher);
     }
     if (watcher.generation !== generation || watcher.isOverrun || this.#isEnded) return;
-    this.#tell();
+    this.#flush();
     watcher.isCurrent = true;
-    watcher.tell(news({ position: this.#position(), isCurrent: true }));
+    watcher.tell(events({ position: this.#position(), isCurrent: true }));
   }
 
-  /** Sends what is there now, except what has changed while it was read: that is told like any change. */
+  /** Sends the current contents. Keys that change during the listing arrive as ordinary events. */
   async #sendAll(watcher: Watcher): Promise<void> {
     const { generation } = watcher;
     const query = { range: this.#range, level: 'QUORUM', limit: undefined } as const;
@@ -133,9 +134,9 @@ export class WatchedRange {
     for await (const listed of lists) {
       if (watcher.generation !== generation || watcher.isOver) return;
       const changes = this.#feed.hearListed(generation, listed);
-      // What everybody was told before comes first, or this could take it back.
-      this.#tell();
-      if (changes.length > 0) watcher.tell(news({ changes }));
+      // Flush earlier changes first, to keep each key's events in order.
+      this.#flush();
+      if (changes.length > 0) watcher.tell(events({ changes }));
       await watcher.taken();
     }
     await this.#feed.settled(generation);
@@ -145,39 +146,43 @@ export class WatchedRange {
     return encodePosition(this.#range, this.#feed.position);
   }
 
-  #tellSoon(): void {
-    if (this.#isTelling) return;
-    this.#isTelling = true;
-    const restMs =
-      this.#toldAtMs + this.#watchers.size * tellMsPerWatcher - this.#clock.monotonicMs();
-    this.#clock.schedule(Math.max(restMs, this.#feed.isIdle ? 0 : gatherMs), () => {
-      this.#isTelling = false;
-      if (this.#untold.length > 0) this.#tell();
+  #scheduleFlush(): void {
+    if (this.#isFlushScheduled) return;
+    this.#isFlushScheduled = true;
+    const throttleMs =
+      this.#flushedAtMs + this.#watchers.size * flushMsPerWatcher - this.#clock.monotonicMs();
+    this.#clock.schedule(Math.max(throttleMs, this.#feed.isIdle ? 0 : lingerMs), () => {
+      this.#isFlushScheduled = false;
+      if (this.#queued.length > 0) this.#flush();
     });
   }
 
-  /** Tells each watcher what is news for it; those who get the same share one object. */
-  #tell(): void {
-    const untold = this.#untold;
-    this.#untold = [];
-    this.#toldAtMs = this.#clock.monotonicMs();
+  /** Delivers the queued changes. Up-to-date watchers that receive all of them share one object. */
+  #flush(): void {
+    const queued = this.#queued;
+    this.#queued = [];
+    this.#flushedAtMs = this.#clock.monotonicMs();
     const position = this.#position();
-    const all = news({ changes: untold.map(({ change }) => change), position });
+    const all = events({ changes: queued.map(({ change }) => change), position });
     for (const watcher of this.#watchers) {
       const { generation } = watcher;
-      const own = untold.filter(
+      const own = queued.filter(
         ({ audience }) => audience.after < generation && generation <= audience.upTo,
       );
-      if (own.length === 0 && !(watcher.isCurrent && untold.length === 0)) continue;
-      if (own.length === untold.length && watcher.isCurrent) watcher.tell(all);
+      if (own.length === 0 && !(watcher.isCurrent && queued.length === 0)) continue;
+      if (own.length === queued.length && watcher.isCurrent) watcher.tell(all);
       else {
         const changes = own.map(({ change }) => change);
-        watcher.tell(news({ changes, position: watcher.isCurrent ? position : watcher.position }));
+        watcher.tell(
+          events({ changes, position: watcher.isCurrent ? position : watcher.position }),
+        );
       }
     }
   }
 
-  /** Looks whether enough replicas can be reached, and whether positions are getting old. */
+  /**
+   * Fails the watches if the range has been unreadable for too long, and refreshes idle positions.
+   */
   check(): void {
     const nowMs = this.#clock.monotonicMs();
     const { replicas } = this.#context;
@@ -185,17 +190,17 @@ export class WatchedRange {
     const { heldUpBy } = this.#feed;
     if (isReached && !this.#feed.isStalled && heldUpBy.length === 0) this.#reachedAtMs = nowMs;
     if (nowMs > this.#reachedAtMs + unreachableMsMax) {
-      const sentence =
+      const message =
         heldUpBy.length === 0
-          ? `${this.#context.node} cannot read what is watched now: go on at another node`
-          : `${heldUpBy.join(' and ')} have damaged records of what is watched, and cannot tell what is there until these are healed: see quorate status`;
-      const error = new QuorateError('NOT_ENOUGH_REPLICAS', { mayHaveApplied: false }, sentence);
+          ? `${this.#context.node} cannot read the watched keys: resume the watch at another node`
+          : `corrupt records on ${heldUpBy.join(' and ')} block this watch until they are repaired: see quorate status`;
+      const error = new QuorateError('NOT_ENOUGH_REPLICAS', { mayHaveApplied: false }, message);
       for (const watcher of this.#watchers) watcher.end(error);
     }
-    if (nowMs > this.#toldAtMs + positionEveryMs) this.#tell();
+    if (nowMs > this.#flushedAtMs + positionEveryMs) this.#flush();
   }
 }
 
-function news(told: Partial<WatchEvents>): WatchEvents {
-  return { changes: [], position: noPosition, isCurrent: false, isRestart: false, ...told };
+function events(fields: Partial<WatchEvents>): WatchEvents {
+  return { changes: [], position: noPosition, isCurrent: false, isRestart: false, ...fields };
 }

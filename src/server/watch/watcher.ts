@@ -5,63 +5,63 @@ import { recordBytes } from '../../model/versioned-value.ts';
 import type { WatchBufferQuota } from './watch-buffer-quota.ts';
 
 /**
- * What a client that watches has not taken yet. One that reads fast gets the news as the feed tells them,
- * the same objects as everybody else. For a slow one only the newest of each key is kept, and if that is
- * too much, nothing: then everything is sent anew.
+ * Buffers the undelivered events of one client. A fast client receives the same batch objects as
+ * the other watchers. For a slow client, events are coalesced to the newest per key. If even those
+ * exceed the limit, the buffer is dropped and the whole range is sent again.
  */
 export class Watcher {
   /** See FeedCore; 0 until it has joined. */
   generation = 0;
-  /** Whether it has everything up to the position of the feed. */
+  /** Whether the watcher has caught up with the feed. */
   isCurrent = false;
-  /** Where it began, for as long as it is not current. */
+  /** The starting position, which is reported until the watcher has caught up. */
   position: Uint8Array = new Uint8Array();
-  /** Whether it was too slow, and has to begin anew. */
+  /** Whether the buffer overflowed, so that the watch must restart. */
   isOverrun = false;
   #waiting: WatchEvents | undefined;
-  /** By key what of the waiting changes is the newest, once there was more than one piece of news. */
+  /** The newest change per key, once more than one batch is waiting. */
   #newest: Map<string, KeyedResult> | undefined;
   #bytes = 0;
-  /** What the client is taking, as it is held. */
+  /** The quota entry of the batch being sent. */
   #sending: object | undefined;
-  readonly #untaken: WatchBufferQuota;
+  readonly #quota: WatchBufferQuota;
   #isOver = false;
   #error: QuorateError | undefined;
   #wake: (() => void) | undefined;
   #onTaken: (() => void) | undefined;
 
-  constructor(untaken: WatchBufferQuota) {
-    this.#untaken = untaken;
+  constructor(quota: WatchBufferQuota) {
+    this.#quota = quota;
   }
 
   get isOver(): boolean {
     return this.#isOver;
   }
 
-  tell(news: WatchEvents): void {
+  tell(events: WatchEvents): void {
     if (this.#isOver || this.isOverrun) return;
-    if (news.isRestart) this.#drop();
+    if (events.isRestart) this.#drop();
     const before = this.#waiting;
-    if (before === undefined) this.#waiting = news;
+    if (before === undefined) this.#waiting = events;
     else {
-      this.#untaken.release(this.#held);
+      this.#quota.release(this.#held);
       this.#newest ??= this.#merge(new Map(), before.changes);
-      this.#merge(this.#newest, news.changes);
+      this.#merge(this.#newest, events.changes);
       this.#waiting = {
         changes: [],
-        position: news.position,
-        isCurrent: before.isCurrent || news.isCurrent,
-        isRestart: before.isRestart || news.isRestart,
+        position: events.position,
+        isCurrent: before.isCurrent || events.isCurrent,
+        isRestart: before.isRestart || events.isRestart,
       };
     }
-    const measure = () => (this.#newest === undefined ? bytesOf(news.changes) : this.#bytes);
-    const hasCapacity = this.#untaken.hold(this.#held ?? news, measure);
+    const measure = () => (this.#newest === undefined ? bytesOf(events.changes) : this.#bytes);
+    const hasCapacity = this.#quota.hold(this.#held ?? events, measure);
     if (this.#bytes > waitingBytesMax) this.#overrun();
-    else if (!hasCapacity) this.end(QuorateError.overloaded({}, noRoomSentence));
+    else if (!hasCapacity) this.end(QuorateError.overloaded({}, quotaExceededMessage));
     this.#wake?.();
   }
 
-  /** Ends the watch, with an error if the client is to go on elsewhere. */
+  /** Ends the watch. If `error` is given, {@link next} throws it. */
   end(error?: QuorateError): void {
     this.#isOver = true;
     this.#error ??= error;
@@ -69,14 +69,14 @@ export class Watcher {
     this.#wake?.();
   }
 
-  /** Ends the watch of a client that takes nothing any more. */
+  /** Ends the watch and also releases the batch being sent. */
   close(): void {
     this.end();
-    this.#untaken.release(this.#sending);
+    this.#quota.release(this.#sending);
     this.#sending = undefined;
   }
 
-  /** Settles when the client has taken everything, or is gone. */
+  /** Resolves when the buffer is drained or the watch has ended. */
   taken(): Promise<void> {
     if (this.#waiting === undefined || this.#isOver) return Promise.resolve();
     return new Promise((resolve) => {
@@ -85,12 +85,12 @@ export class Watcher {
   }
 
   /**
-   * The next news; `undefined` once the watch has ended, or the client is overrun.
+   * The next batch; `undefined` once the watch has ended or overflowed.
    *
-   * @throws QuorateError what it was ended with.
+   * @throws QuorateError the error passed to {@link end}.
    */
   async next(): Promise<WatchEvents | undefined> {
-    this.#untaken.release(this.#sending);
+    this.#quota.release(this.#sending);
     this.#sending = undefined;
     while (this.#waiting === undefined && !this.#isOver && !this.isOverrun) {
       await new Promise<void>((resolve) => {
@@ -103,13 +103,13 @@ export class Watcher {
     return this.#take();
   }
 
-  /** By what the waiting news are counted. */
+  /** The quota entry of the waiting events. */
   get #held(): object | undefined {
     return this.#newest ?? this.#waiting;
   }
 
   #drop(): void {
-    this.#untaken.release(this.#held);
+    this.#quota.release(this.#held);
     this.#take();
   }
 
@@ -145,5 +145,5 @@ function bytesOf(changes: readonly KeyedResult[]): number {
 }
 
 const waitingBytesMax = 8 * 1024 * 1024;
-const noRoomSentence =
-  'Clients that watch here and do not read take up the room for news: go on at another node';
+const quotaExceededMessage =
+  'Slow clients have filled the watch buffers of this node: resume the watch at another node';

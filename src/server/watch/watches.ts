@@ -10,10 +10,7 @@ import { heldBytesMax, WatchBufferQuota } from './watch-buffer-quota.ts';
 import { WatchedRange } from './watched-range.ts';
 import { Watcher } from './watcher.ts';
 
-/**
- * All that clients watch at this node. Those who watch the same keys share a feed, which lives on for a
- * while after the last of them, since most come back.
- */
+/** The dependencies of {@link Watches}. */
 export interface WatchesContext extends Omit<FeedContext, 'onChange'> {
   readonly ring: RingKeeper;
   readonly memoryBytes?: number;
@@ -23,52 +20,56 @@ const watchersMax = 10_000;
 const rangesMax = 1_000;
 const lingerMs = 10_000;
 const checkEveryMs = 500;
-/** How many keys all feeds remember; each takes some 200 bytes. */
+/** Limit on the keys tracked by all feeds, at about 200 bytes each. */
 const keysMax = 500_000;
 
+/**
+ * All watches on this node. Watchers of the same range share a feed, which outlives the last of
+ * them briefly because most clients reconnect.
+ */
 export class Watches {
   readonly #context: WatchesContext;
   readonly #ranges = new Map<string, WatchedRange>();
-  readonly #untaken: WatchBufferQuota;
+  readonly #quota: WatchBufferQuota;
   #open = 0;
   #timer: Timer | undefined;
   #isStopped = false;
 
   constructor(context: WatchesContext) {
     this.#context = context;
-    this.#untaken = new WatchBufferQuota(memoryBudget(heldBytesMax, context.memoryBytes));
+    this.#quota = new WatchBufferQuota(memoryBudget(heldBytesMax, context.memoryBytes));
     context.ring.onChange((ring, before) => {
       if (ring.lastMove === before.lastMove) return;
       for (const range of this.#ranges.values()) range.followRing();
     });
   }
 
-  /** How many clients watch. */
+  /** The number of open watches. */
   get count(): number {
     return this.#open;
   }
 
   /**
-   * Tells what changes, until the client is gone or the node stops.
+   * Streams changes until the client disconnects or the node stops.
    *
    * @param onCancel receives a callback that ends the watch.
-   * @throws QuorateError INVALID_ARGUMENT, OVERLOADED; NODE_NOT_READY or NOT_ENOUGH_REPLICAS when the client
-   * is to go on at another node.
+   * @throws QuorateError INVALID_ARGUMENT, OVERLOADED; NODE_NOT_READY or NOT_ENOUGH_REPLICAS if the
+   * client should resume at another node.
    */
   async *watch(
     query: WatchQuery,
     onCancel?: (cancel: () => void) => void,
   ): AsyncIterable<WatchEvents> {
     const range = this.#rangeOf(query.range);
-    const watcher = new Watcher(this.#untaken);
+    const watcher = new Watcher(this.#quota);
     onCancel?.(() => watcher.end());
     this.#open++;
     try {
       range.add(watcher, query);
       for (;;) {
         if (watcher.isOverrun) range.restart(watcher);
-        const news = await watcher.next();
-        if (news !== undefined) yield news;
+        const events = await watcher.next();
+        if (events !== undefined) yield events;
         else if (watcher.isOver) return;
       }
     } finally {
@@ -79,7 +80,7 @@ export class Watches {
     }
   }
 
-  /** Ends all watches, so that their clients go on at other nodes. */
+  /** Ends all watches, so that their clients resume at other nodes. */
   stop(): void {
     this.#isStopped = true;
     this.#timer?.cancel();
@@ -96,7 +97,7 @@ export class Watches {
     if (isFull || this.#open >= watchersMax) {
       throw QuorateError.overloaded(
         { watches: this.#open, ranges: this.#ranges.size },
-        `${this.#context.node} has ${this.#open} watches of ${this.#ranges.size} different keys or prefixes, and takes no more: use another node, or watch a common prefix`,
+        `${this.#context.node} has reached its limit with ${this.#open} watches of ${this.#ranges.size} different keys or prefixes: use another node, or watch a common prefix`,
       );
     }
     const watched = known ?? new WatchedRange(this.#context, range, name);
@@ -105,7 +106,7 @@ export class Watches {
     return watched;
   }
 
-  /** Looks after all ranges for as long as there are some. */
+  /** Checks health and the key limit periodically while any range exists. */
   #check(): void {
     const ranges = [...this.#ranges.values()];
     this.#timer = undefined;
@@ -118,8 +119,8 @@ export class Watches {
 
   #endLargest(ranges: readonly WatchedRange[]): void {
     const largest = ranges.reduce((most, range) => (range.keys > most.keys ? range : most));
-    const sentence = `there are ${largest.keys} keys under this prefix, and a node can watch ${keysMax}: watch a longer prefix`;
-    this.#end(largest, QuorateError.invalid('prefix', sentence));
+    const message = `there are ${largest.keys} keys under this prefix, and a node can watch ${keysMax}: watch a longer prefix`;
+    this.#end(largest, QuorateError.invalid('prefix', message));
   }
 
   #end(range: WatchedRange, error?: QuorateError): void {
@@ -133,7 +134,7 @@ export class Watches {
     });
   }
 
-  /** Makes room for another range. @returns whether there was one that nobody watches. */
+  /** Evicts a range without watchers. @returns whether there was one. */
   #endIdle(): boolean {
     const idle = [...this.#ranges.values()].find(({ isIdle }) => isIdle);
     if (idle !== undefined) this.#end(idle);

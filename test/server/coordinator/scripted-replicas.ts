@@ -21,7 +21,7 @@ export interface Asked {
   readonly reply: (reply: ReplicaReply) => void;
 }
 
-/** A coordinator on node a whose replicas a, b and c are played by the test. */
+/** A coordinator on node a, with replicas a, b and c scripted by the test. */
 export class ScriptedReplicas {
   readonly time = new SimulatedTime();
   readonly host = new SimulatedHost(this.time);
@@ -29,7 +29,7 @@ export class ScriptedReplicas {
   readonly coordinator: Coordinator;
   readonly readable = new Set(['a', 'b', 'c']);
   readonly writable = new Set(['a', 'b', 'c']);
-  /** Whether what a write needs is durable at once; else the test says when. */
+  /** Whether the write guard completes synchronously; otherwise the test completes it. */
   isCovering = true;
   readonly uncovered: ((isCovered: boolean) => void)[] = [];
   readonly full = new Set<string>();
@@ -72,7 +72,7 @@ export class ScriptedReplicas {
     for (const node of ['b', 'c']) this.compareClocks(node, 0);
   }
 
-  /** A node's process dies, or comes back. */
+  /** Marks a node up or down. */
   setLive(node: string, isLive: boolean): void {
     for (const set of [this.readable, this.writable]) {
       if (isLive) set.add(node);
@@ -80,18 +80,18 @@ export class ScriptedReplicas {
     }
   }
 
-  /** A ping says that a node's clock is ahead by so much. */
+  /** Records a clock sample for a node. */
   compareClocks(node: string, aheadMs: number): void {
     const now = readClock(this.host);
     this.clockMonitor.addSample(node, now.realtimeMs + aheadMs, now, now);
   }
 
-  /** What was asked since the last look. */
+  /** Returns the requests sent since the last call. */
   take(): readonly Asked[] {
     return this.#asked.splice(0);
   }
 
-  /** A reply that a version is held. */
+  /** A successful reply that reports `version`. */
   holds(version: Version | undefined, behindMs = 0): ReplicaReply {
     const clockMs = this.host.realtimeMs() - behindMs;
     return { outcome: 'ok', version, record: undefined, clockMs };

@@ -7,7 +7,7 @@ import { numberKey, versionAt } from '../../model/samples.ts';
 import { settlePromises } from '../../support/simulated-time.ts';
 import { ScriptedReplicas } from './scripted-replicas.ts';
 
-describe('a write that was made before', () => {
+describe('a write of an existing version', () => {
   const version = versionAt(-5_000, 'elsewhere');
   let replicas: ScriptedReplicas;
   let outcome: unknown;
@@ -62,7 +62,7 @@ describe('a write that was made before', () => {
     assert.deepEqual(replicas.hints, [['c', { version, value: undefined }]]);
   });
 
-  it('fails for good below the floor of its replicas, and says so in plain words', async () => {
+  it('fails below the GC threshold and reports the reason', async () => {
     for (const { reply } of bringBack(undefined)) {
       reply({ outcome: 'refused', reason: 'below-floor' });
     }
@@ -71,14 +71,14 @@ describe('a write that was made before', () => {
     assert.deepEqual(replicas.hints, []);
   });
 
-  it('waits until the token is kept durably as one that is written', () => {
+  it('waits until the write guard has persisted the token', () => {
     replicas.isCovering = false;
     assert.deepEqual(bringBack(undefined), []);
     replicas.uncovered[0]?.(true);
     assert.equal(replicas.take().length, 3);
   });
 
-  it('is refused while too few replicas take stores', async () => {
+  it('is refused while too few replicas accept writes', async () => {
     for (const node of ['b', 'c']) {
       replicas.readable.delete(node);
       replicas.writable.delete(node);

@@ -77,7 +77,7 @@ function walk(seed: number, isSound = true): ReadonlySet<string> {
   for (let steps = 0; steps < 400 && messages.length > 0; steps++) {
     const at = random.below(messages.length);
     const message = messages[at];
-    // Some come twice, and some never.
+    // Duplicate some messages and drop others.
     if (random.fraction() < 0.95) messages.splice(at, 1);
     if (random.fraction() < 0.97) message?.();
   }
@@ -86,7 +86,7 @@ function walk(seed: number, isSound = true): ReadonlySet<string> {
 
 const twoOfThree = [{ nodes: ['a', 'b', 'c'], required: 2 }];
 
-describe('agreement', () => {
+describe('Paxos', () => {
   it('chooses one value at most, whatever order messages come in', () => {
     let decided = 0;
     for (let seed = 0; seed < 20_000; seed++) {
@@ -102,7 +102,7 @@ describe('agreement', () => {
     assert.ok(isBroken.includes(true));
   });
 
-  it('prefers what was accepted under the greatest ballot, then what is decided last', () => {
+  it('inherits the value with the greatest ballot, then the latest decision', () => {
     const inOrder = [1, 5, 3].map((clock) => ({ ballot: ballotAt(clock), value: `${clock}` }));
     const proposer = new Proposer<Choice>(
       ballotAt(9),
@@ -118,7 +118,7 @@ describe('agreement', () => {
     assert.equal(proposer.inherited?.value, '7');
   });
 
-  it('tells a proposer which ballot is in its way, and when a majority has refused', () => {
+  it('reports the preempting ballot and a refusal by a majority', () => {
     const proposer = new Proposer<Choice>(ballotAt(2), twoOfThree, ['a', 'b', 'c'], order);
     proposer.addPromise('a', undefined);
     assert.equal(proposer.isOpposed, false);

@@ -34,12 +34,12 @@ class PingedNode {
     this.#realtimeMs += ms;
   }
 
-  /** The time of day jumps. */
+  /** Steps the wall clock. */
   step(ms: number): void {
     this.#realtimeMs += ms;
   }
 
-  /** A ping of a node whose clock is ahead by so much. */
+  /** Samples a peer whose clock leads by `aheadMs`. */
   ping(node: string, aheadMs: number, roundTripMs = 0, stepMs = 0): boolean {
     const sent = this.now;
     this.pass(roundTripMs);
@@ -73,7 +73,7 @@ describe('ClockMonitor, before it trusts its clock,', () => {
     assert.equal(node.verdict(), 'uncompared');
   });
 
-  it('has nobody to wait for when it is alone', () => {
+  it('does not wait in a single-node cluster', () => {
     assert.equal(new PingedNode(0).verdict(), 'agrees');
   });
 
@@ -86,7 +86,7 @@ describe('ClockMonitor, before it trusts its clock,', () => {
     assert.equal(node.verdict(), 'agrees');
   });
 
-  it('knows a clock that is far away by a slow answer too', () => {
+  it('detects large skew even from a slow sample', () => {
     const node = new PingedNode(2);
     for (const other of ['b', 'c']) {
       assert.equal(node.ping(other, 1_250, 2_000), false, 'it may be right');
@@ -95,7 +95,7 @@ describe('ClockMonitor, before it trusts its clock,', () => {
     assert.equal(node.verdict(), 'apart');
   });
 
-  it('stays compared when the others are forgotten', () => {
+  it('keeps its verdict when peers become unreachable', () => {
     const node = new PingedNode(2);
     node.ping('b', 0);
     node.ping('c', 0);
@@ -105,7 +105,7 @@ describe('ClockMonitor, before it trusts its clock,', () => {
   });
 });
 
-describe('ClockMonitor, after a step of its time of day,', () => {
+describe('ClockMonitor, after a wall clock step,', () => {
   let node: PingedNode;
 
   beforeEach(() => {
@@ -115,7 +115,7 @@ describe('ClockMonitor, after a step of its time of day,', () => {
   });
 
   for (const stepMs of [50, -50, 3_600_000]) {
-    it(`begins comparing anew after ${stepMs} ms`, () => {
+    it(`discards its samples after a step of ${stepMs} ms`, () => {
       node.step(stepMs);
       assert.equal(node.verdict(), 'uncompared');
       assert.equal(node.monitor.aheadMs('b'), undefined);
@@ -126,7 +126,7 @@ describe('ClockMonitor, after a step of its time of day,', () => {
     });
   }
 
-  it('takes less than 50 ms for slewing', () => {
+  it('treats less than 50 ms as slewing', () => {
     node.step(49);
     assert.equal(node.verdict(), 'agrees');
     node.ping('b', 0);
@@ -134,12 +134,12 @@ describe('ClockMonitor, after a step of its time of day,', () => {
     assert.equal(node.verdict(), 'agrees');
   });
 
-  it('does not count the sample that the step happened in', () => {
+  it('discards a sample that spans the step', () => {
     assert.equal(node.ping('b', 0, 2, 60), false);
     assert.equal(node.verdict(), 'uncompared');
   });
 
-  it('notices the step of a sample before it counts it', () => {
+  it('detects the step before it records the next sample', () => {
     node.step(80);
     assert.equal(node.ping('b', 0), true);
     assert.equal(node.verdict(), 'uncompared');
@@ -154,7 +154,7 @@ describe('ClockMonitor, against the median,', () => {
     assert.equal(node.monitor.aheadMs('b'), 70);
   });
 
-  it('is apart when it is more than 250 ms from it, either way', () => {
+  it('reports skew beyond 250 ms in either direction', () => {
     for (const [aheadMs, verdict] of [
       [250, 'agrees'],
       [251, 'apart'],
@@ -168,7 +168,7 @@ describe('ClockMonitor, against the median,', () => {
     }
   });
 
-  it('says how far it is ahead of the others or behind them', () => {
+  it('reports its offset from the peers', () => {
     const node = new PingedNode(3);
     for (const [other, aheadMs] of [
       ['b', -9_000],
@@ -180,14 +180,14 @@ describe('ClockMonitor, against the median,', () => {
     assert.equal(node.monitor.aheadOfOthersMs(), 8_000);
   });
 
-  it('is not apart for one clock of three that is wrong', () => {
+  it('tolerates one wrong peer clock out of three clocks', () => {
     const node = new PingedNode(2);
     node.ping('b', 3_600_000);
     node.ping('c', 10);
     assert.equal(node.verdict(), 'agrees');
   });
 
-  it('takes the middle of the two in the middle of four', () => {
+  it('averages the middle two of four clocks', () => {
     const node = new PingedNode(3);
     node.ping('b', 200);
     node.ping('c', 302);
@@ -197,14 +197,14 @@ describe('ClockMonitor, against the median,', () => {
     assert.equal(node.verdict(), 'agrees');
   });
 
-  it('is apart also before a majority was compared', () => {
+  it('reports skew even before a majority is sampled', () => {
     const node = new PingedNode(5);
     node.ping('b', 300);
     node.ping('c', 300);
     assert.equal(node.verdict(), 'apart');
   });
 
-  it('only alarms with two clocks, since nobody knows which is wrong', () => {
+  it('only warns with two clocks, since either may be wrong', () => {
     const node = new PingedNode(2);
     node.ping('b', 0);
     node.ping('c', 251);
@@ -218,7 +218,7 @@ describe('ClockMonitor, against the median,', () => {
     assert.equal(node.monitor.isAlarming(), false);
   });
 
-  it('does not count the clock of a forgotten node while enough others are known', () => {
+  it('ignores an unreachable peer while enough others are live', () => {
     const node = new PingedNode(3);
     node.ping('b', 300);
     node.ping('c', 300);
@@ -228,7 +228,7 @@ describe('ClockMonitor, against the median,', () => {
     assert.equal(node.verdict(), 'apart');
   });
 
-  it('does not become right because the others cannot be seen any more', () => {
+  it('still reports skew after its peers become unreachable', () => {
     const node = new PingedNode(3);
     for (const other of ['b', 'c', 'd']) node.ping(other, 300);
     for (const other of ['b', 'c', 'd']) node.monitor.forget(other);
@@ -243,7 +243,7 @@ describe('ClockMonitor, against the median,', () => {
     assert.equal(node.verdict(), 'apart');
   });
 
-  it('lets times be judged where it agrees, and with two clocks only if those agree', () => {
+  it('trusts an agreeing clock, and one of two clocks only if both agree', () => {
     const node = new PingedNode(3);
     assert.equal(node.mayJudgeTimes(), false);
     node.ping('b', 200);

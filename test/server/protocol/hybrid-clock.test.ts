@@ -10,7 +10,7 @@ import {
 
 const nowMs = 1_767_225_600_000;
 
-/** What happens to a clock: time steps either way, clocks are seen, clocks are made. */
+/** A random sequence of wall time steps, observations and issued values. */
 const history = fc.array(
   fc.tuple(
     // Mostly within few milliseconds, so that several clocks are made in one.
@@ -21,7 +21,7 @@ const history = fc.array(
 );
 
 describe('HybridClock', () => {
-  it('makes only clocks greater than all it made or observed, and none beyond the limit', () => {
+  it('issues values above all issued or observed ones, and within the drift limit', () => {
     fc.assert(
       fc.property(history, (steps) => {
         const clock = new HybridClock();
@@ -57,19 +57,19 @@ describe('HybridClock', () => {
     assert.equal(clock.next(nowMs), limit + 1n);
   });
 
-  it('makes two in one millisecond that differ', () => {
+  it('issues distinct values within one millisecond', () => {
     const clock = new HybridClock();
     assert.equal(clock.next(nowMs), clockAtMs(nowMs));
     assert.equal(clock.next(nowMs), clockAtMs(nowMs) + 1n);
   });
 
-  it('goes on in the next millisecond when the counter of one is used up', () => {
+  it('carries into the next millisecond when the counter overflows', () => {
     const clock = new HybridClock();
     clock.observe(clockAtMs(nowMs) | 0xffffn, nowMs);
     assert.equal(clock.next(nowMs), clockAtMs(nowMs + 1));
   });
 
-  it('makes nothing when the next would pass the limit, and goes on when time has', () => {
+  it('stops at the drift limit and resumes when time advances', () => {
     const clock = new HybridClock();
     const last = clockAtMs(nowMs + 500) | 0xffffn;
     clock.observe(last, nowMs);
@@ -78,7 +78,7 @@ describe('HybridClock', () => {
     assert.equal(clock.next(nowMs + 1), last + 1n);
   });
 
-  it('follows the time of day when that is ahead', () => {
+  it('follows the wall time when that is ahead', () => {
     const clock = new HybridClock();
     clock.next(nowMs);
     assert.equal(clock.next(nowMs + 10.7), clockAtMs(nowMs + 10));

@@ -30,7 +30,7 @@ describe('QuorumTally', () => {
     );
   });
 
-  it('needs enough of each quorum, and counts a node in all of them that it is in', () => {
+  it('requires every quorum, and counts a node in each one that contains it', () => {
     const quorums = [
       { nodes: ['a', 'b', 'c'], required: 2 },
       { nodes: ['c', 'd', 'e'], required: 2 },
@@ -47,7 +47,7 @@ describe('QuorumTally', () => {
     assert.equal(other.outcome(), 'unreachable');
   });
 
-  it('counts a node once, by the first thing it said, in any order and repetition', () => {
+  it('counts only the first reply of each node, in any order', () => {
     const answers = fc.array(fc.tuple(fc.constantFrom(...nodes), fc.boolean()), {
       maxLength: 30,
     });

@@ -4,7 +4,7 @@ import { AdvisoryLeaseTable } from '../../../src/server/replica/advisory-lease-t
 import { numberKey } from '../../model/samples.ts';
 import { SimulatedHost, SimulatedTime, settlePromises } from '../../support/simulated-time.ts';
 
-describe('turns', () => {
+describe('advisory leases', () => {
   let time: SimulatedTime;
   let turns: AdvisoryLeaseTable;
   let log: string[];
@@ -25,7 +25,7 @@ describe('turns', () => {
     return settlePromises();
   };
 
-  it('come one after the other for a key, in the order in which they were asked for', async () => {
+  it('are granted one at a time per key, in request order', async () => {
     for (const round of [1n, 2n, 3n]) take(round);
     take(4n, numberKey(2));
     await settlePromises();
@@ -35,7 +35,7 @@ describe('turns', () => {
     assert.deepEqual(log.slice(2), ['2 ok', '3 ok']);
   });
 
-  it('pass over who does not want one any more', async () => {
+  it('skip a cancelled waiter', async () => {
     for (const round of [1n, 2n, 3n]) take(round);
     await end(2n);
     await end(2n);
@@ -43,7 +43,7 @@ describe('turns', () => {
     assert.deepEqual(log, ['1 ok', '2 refused', '3 ok']);
   });
 
-  it('end by themselves when their holder is gone', async () => {
+  it('expire if the holder never releases them', async () => {
     take(1n);
     take(2n);
     await time.advance(999);

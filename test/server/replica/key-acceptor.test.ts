@@ -21,7 +21,7 @@ import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
 const key = numberKey(7);
 
-describe('a replica that votes', () => {
+describe('KeyAcceptor', () => {
   let time: SimulatedTime;
   let replica: Replica;
   let storage: DurableStorage;
@@ -83,7 +83,7 @@ describe('a replica that votes', () => {
       },
     });
 
-  it('promises nothing where the condition does not hold, and says what it holds', async () => {
+  it('returns its record without a promise if the condition fails', async () => {
     const reply = await prepare(at(20), { kind: 'absent' });
     assert.ok(reply.outcome === 'prepared');
     assert.deepEqual([reply.isPromised, reply.version], [false, at(1)]);
@@ -91,7 +91,7 @@ describe('a replica that votes', () => {
     assert.ok(lower.outcome === 'prepared' && lower.isPromised);
   });
 
-  it('says nothing of a key of which it may have shown more before a restart, but votes', async () => {
+  it('votes on but refuses to read a key that may be stale after a restart', async () => {
     storage.isDoubted = () => true;
     storage.doubtedKeys = () => [key];
     const range = { start: new Uint8Array(), end: undefined };
@@ -115,10 +115,14 @@ describe('a replica that votes', () => {
     const others = await readSlice(8);
     assert.equal(others.outcome, 'slice');
     const healing = await ask({ operation: 'read-value', key });
-    assert.equal(healing.outcome, 'ok', 'whoever heals asks for what is there');
+    assert.equal(
+      healing.outcome,
+      'repair can still read the stored record',
+      'whoever heals asks for what is there',
+    );
   });
 
-  it('stores what it is accepting with the same flush', async () => {
+  it('commits a proposal with the same flush that accepts it', async () => {
     const record = {
       ...textRecord(versionAfter(at(1))),
       origin: { madeAt: at(20).clock, requestId: 'r', restsOn: undefined },
@@ -131,10 +135,10 @@ describe('a replica that votes', () => {
     await time.advance(50);
     assert.deepEqual(outcomes, ['ok', 'ok']);
     assert.deepEqual(storage.versionOf(key), record.version);
-    assert.equal(storage.proposalCount(), 1, 'it moves later');
+    assert.equal(storage.proposalCount(), 1, 'the proposal is applied later');
   });
 
-  it('stores at once what its vote decides, but not if it was asked too late to', async () => {
+  it('stores the record on a decisive vote, unless the request is too old', async () => {
     const next = versionAfter(at(1));
     const decide = (madeAtMs: number, version: Version) =>
       ask({
@@ -155,7 +159,7 @@ describe('a replica that votes', () => {
     assert.deepEqual([late.version, storage.versionOf(key)], [undefined, next]);
   });
 
-  it('accepts nothing below its promise, and names it', async () => {
+  it('rejects a ballot below its promise and reports the promise', async () => {
     await prepare(at(20));
     const next = versionAfter(at(1));
     assert.deepEqual(await accept(at(10), next), { outcome: 'outvoted', promised: at(20) });
@@ -163,15 +167,15 @@ describe('a replica that votes', () => {
     const reply = await prepare(at(30));
     assert.ok(reply.outcome === 'prepared');
     assert.deepEqual(reply.proposal?.ballot, at(20));
-    assert.deepEqual(reply.version, at(1), 'no read sees what is only accepted');
+    assert.deepEqual(reply.version, at(1), 'reads do not see uncommitted proposals');
   });
 
-  it('acknowledges what it accepts only when that is on the disk', async () => {
+  it('acknowledges a proposal only when it is durable', async () => {
     storage.propose = () => new Promise(() => {});
     await assert.rejects(accept(at(20), versionAfter(at(1))), /never settles/);
   });
 
-  it('accepts nothing where it holds the version already, or a newer one', async () => {
+  it('rejects a proposal if it holds that version or a newer one', async () => {
     assert.deepEqual(await accept(at(20), at(1)), { outcome: 'refused', reason: 'superseded' });
     assert.equal(storage.proposalCount(), 0);
   });

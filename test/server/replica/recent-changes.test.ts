@@ -43,7 +43,7 @@ describe('RecentChanges', () => {
   const told = ({ changes: keyed }: ChangesReply) =>
     keyed.map(({ key }) => Buffer.from(key).toString());
 
-  it('tells what was stored in a range since a position, each key once', async () => {
+  it('reports each key of a range that changed since a position, once', async () => {
     store('a:1', 1);
     store('b:1', 2);
     store('a:1', 3);
@@ -52,14 +52,14 @@ describe('RecentChanges', () => {
     assert.deepEqual(told(await ask('a:', reply.position)), []);
   });
 
-  it('does not tell of a key of which readers may have seen more', async () => {
+  it('omits a key that may be stale after a restart', async () => {
     store('a', 1);
     store('b', 2);
     doubted = 'a';
     assert.deepEqual(told(await ask('', start, true)), ['b']);
   });
 
-  it('holds a question until something is stored there', async () => {
+  it('holds a long poll until a key in its range changes', async () => {
     const question = ask('a:', start, true);
     let isAnswered = false;
     void question.then(() => {
@@ -73,7 +73,7 @@ describe('RecentChanges', () => {
     assert.deepEqual(told(await time.settle(question, 1)), ['a:2']);
   });
 
-  it('holds a question about one key until that is stored', async () => {
+  it('holds a long poll for one key until that key changes', async () => {
     const { start: key, end } = rangeOfKey(encodeText('a'));
     const question = { operation: 'watch', key, end, since: start, isPatient: true } as const;
     const answer = Promise.resolve(changes.answer(question));
@@ -82,21 +82,21 @@ describe('RecentChanges', () => {
     assert.deepEqual(told(await time.settle(answer, 1)), ['a']);
   });
 
-  it('answers after a while though nothing has changed, with the position of that moment', async () => {
+  it('completes an idle long poll with the current position', async () => {
     const question = ask('a:', start, true);
     store('b:1', 1);
     const reply = await time.settle(question, 20_000);
     assert.deepEqual([told(reply), reply.position.number], [[], start.number + 1]);
   });
 
-  it('leaves out what has been replaced, which comes by itself, but not for who catches up', async () => {
+  it('omits overwritten versions, except in a catch-up poll', async () => {
     changes.note(encodeText('a:1'), versionAt(1));
     held.set('a:1', versionAt(2));
     assert.deepEqual(told(await time.settle(ask('a:', start, true), 20_000)), []);
     assert.deepEqual(told(await ask('a:', start)), ['a:1']);
   });
 
-  it('says when it has forgotten what came after a position', async () => {
+  it('reports a position that is no longer in the log', async () => {
     const { position } = await ask('', start);
     assert.equal((await ask('', { ...position, memory: 6n })).isComplete, false);
     assert.equal((await ask('', { ...position, number: position.number + 1 })).isComplete, false);
@@ -108,7 +108,7 @@ describe('RecentChanges', () => {
     assert.equal((await time.settle(question)).isComplete, false);
   });
 
-  it('tells much in parts', async () => {
+  it('paginates a large result', async () => {
     for (let number = 0; number < 3_000; number++) store(`a:${number}`, number);
     const seen: string[] = [];
     for (let since = start, hasMore = true; hasMore; ) {

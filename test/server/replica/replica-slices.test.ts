@@ -23,8 +23,8 @@ class CountedStorage extends DurableStorage {
   }
 }
 
-describe('a list of one token on a ring that hashes', () => {
-  it('finds all its keys among those of others, whose records it does not read', async () => {
+describe('listing one token with a hash partitioner', () => {
+  it('finds all its keys without reading the records of other tokens', async () => {
     const clock = new SimulatedHost(new SimulatedTime());
     const storage = new CountedStorage(new MemoryTables({ clock: new SystemClock() }));
     const floors = new GcThresholdStore(new MemoryTables({ clock }));

@@ -41,7 +41,7 @@ class SlowStorage extends DurableStorage {
   failure: Error | undefined;
   damaged: Uint8Array | undefined;
   isClockKnown = true;
-  /** What is remembered and not durable yet. */
+  /** The version that is written but not yet durable. */
   onTheWay: Version | undefined;
 
   override get(key: Uint8Array): VersionedValue | undefined {
@@ -79,7 +79,7 @@ class SlowStorage extends DurableStorage {
   /** Ends all flushes. */
   async flush(): Promise<void> {
     for (const flush of this.flushes.splice(0)) flush();
-    // The tables gather the writes of a turn, and what was stored may lead to another store.
+    // Tables batch writes per event loop iteration, and one store may trigger another.
     for (let turn = 0; turn < 4; turn++) await settlePromises();
   }
 }
@@ -188,7 +188,7 @@ describe('Replica', () => {
     assert.deepEqual(replies, [[0, answered(version)]]);
   });
 
-  it('answers reads from what is durable, before it returns', async () => {
+  it('serves reads synchronously from durable state', async () => {
     const version = aheadBy(0);
     handle(storing('store', version), { operation: 'read-value', key: numberKey(7) });
     const nothing = { ...answered(version), version: undefined };
@@ -207,7 +207,7 @@ describe('Replica', () => {
     ]);
   });
 
-  it('refuses a request that makes no sense, answers the others, and says so once a minute', async () => {
+  it('refuses a malformed request, serves the others, and warns once a minute', async () => {
     const bad = { operation: 'unreadable', reason: 'a key of a wrong length' } as const;
     handle(bad, { operation: 'read-value', key: numberKey(7) }, bad);
     const refusal = { outcome: 'refused', reason: 'unreadable' };
@@ -222,7 +222,7 @@ describe('Replica', () => {
     assert.equal(warnings.length, 2);
   });
 
-  it('names a clock that none of its versions is newer than', async () => {
+  it('reports an upper bound on the clocks of its versions', async () => {
     handle({ operation: 'query-clock' });
     assert.deepEqual(replies.splice(0), [[0, { ...answered(aheadBy(0)), version: undefined }]]);
     handle(storing('store', aheadBy(200), 7), storing('store', aheadBy(0), 8));
@@ -233,7 +233,7 @@ describe('Replica', () => {
     assert.deepEqual(replies, [[0, { ...answered(aheadBy(0)), version }]]);
   });
 
-  it('names no clock that is over 200 ms ahead of its own, or that it does not know', async () => {
+  it('reports no bound that is unknown or over 200 ms ahead', async () => {
     handle(storing('store', aheadBy(201)));
     await storage.flush();
     replies = [];
@@ -275,7 +275,7 @@ describe('Replica', () => {
     assert.equal(storage.get(numberKey(7)), undefined);
   });
 
-  it('takes a version that exists already up to a day ahead of its clock', async () => {
+  it('accepts an existing version up to a day ahead of its clock', async () => {
     const version = aheadBy(dayMs);
     handle(storing('spread', version));
     await storage.flush();
@@ -283,7 +283,7 @@ describe('Replica', () => {
     assert.equal(fetches, 0);
   });
 
-  it('takes one from the future only if another replica holds it', async () => {
+  it('accepts a version further ahead only if another replica holds it', async () => {
     const version = aheadBy(dayMs + 1);
     const spread = storing('spread', version);
     handle(spread);
@@ -303,7 +303,7 @@ describe('Replica', () => {
     assert.equal(fetches, 2);
   });
 
-  it('refuses everything of a token that it does not hold', async () => {
+  it('refuses all requests for a token that it does not own', async () => {
     const key = numberKey(64);
     handle({ operation: 'read-value', key }, { operation: 'query-version', key });
     handle(storing('spread', aheadBy(0), 64));
@@ -316,7 +316,7 @@ describe('Replica', () => {
     assert.equal(storage.batches.length, 0);
   });
 
-  it('says that it does not know when the storage fails', async () => {
+  it('reports an unknown outcome when storage fails', async () => {
     storage.failure = new Error('no disk');
     handle(storing('store', aheadBy(0), 1), storing('store', aheadBy(0), 2));
     await storage.flush();
@@ -327,14 +327,14 @@ describe('Replica', () => {
     ]);
   });
 
-  it('lets its clock follow what it stores, but not one that is too far ahead', () => {
+  it('advances its clock to stored versions, unless they are too far ahead', () => {
     handle(storing('spread', aheadBy(400)));
     assert.equal(hybridClock.next(clock.realtimeMs()), aheadBy(400).clock + 1n);
     handle(storing('spread', aheadBy(3_600_000)));
     assert.equal(hybridClock.next(clock.realtimeMs()), aheadBy(400).clock + 2n);
   });
 
-  it('answers no question while it rebuilds, and takes stores', async () => {
+  it('refuses reads but accepts writes while rebuilding', async () => {
     replica.setStatus({ servesReads: false });
     const version = aheadBy(0);
     const key = numberKey(7);
@@ -356,7 +356,7 @@ describe('Replica', () => {
     assert.deepEqual(replies[6], [6, answered(version)]);
   });
 
-  it('takes no store while its disk is full, found before or during the store', async () => {
+  it('refuses writes on a full disk, detected before or during the write', async () => {
     replica.setStatus({ takesWrites: false });
     const refused = { outcome: 'refused', reason: 'read-only' };
     handle(storing('store', aheadBy(0)), { operation: 'read-version', key: numberKey(7) });
@@ -372,7 +372,7 @@ describe('Replica', () => {
     assert.deepEqual(replies, [[0, refused]]);
   });
 
-  it('says nothing of a damaged record, least of all that there is none', () => {
+  it('never reports a corrupt record as absent', () => {
     storage.damaged = numberKey(7);
     for (const operation of ['read-value', 'read-version', 'query-version'] as const) {
       handle({ operation, key: numberKey(7) }, { operation, key: numberKey(8) });
@@ -391,7 +391,7 @@ describe('Replica', () => {
     ]);
   });
 
-  it('takes no hint while it rebuilds and does not know the floors of the others', async () => {
+  it('refuses hints during a rebuild until the GC thresholds are known', async () => {
     replica.setStatus({ servesReads: false });
     isFloorKnown = false;
     handle(storing('spread', aheadBy(0), 1), storing('store', aheadBy(0), 2));
@@ -402,7 +402,7 @@ describe('Replica', () => {
     ]);
   });
 
-  describe('with a floor', () => {
+  describe('with a GC threshold', () => {
     const floor = () => ({ clock: aheadBy(-10_000).clock, node: '!' });
     const hold = async (key: number, record: VersionedValue) => {
       const stored = storage.applyBatch([{ key: numberKey(key), record }]);
@@ -424,13 +424,13 @@ describe('Replica', () => {
       await time.settle(floors.raise([7], () => floor().clock));
     });
 
-    it('answers an absent key with the floor of its token, and only of its token', () => {
+    it('reports an absent key with the threshold of its own token', () => {
       assert.deepEqual(ask(7), [answered(floor()), answered(floor()), answered(floor())]);
       const nothing = { ...answered(floor()), version: undefined };
       assert.deepEqual(ask(8), [nothing, nothing, nothing]);
     });
 
-    it('answers a tombstone below it as if it were gone, and names it to nobody', async () => {
+    it('hides a tombstone below the threshold', async () => {
       await hold(7, { version: below(), value: undefined });
       assert.deepEqual(ask(7), [answered(floor()), answered(floor()), answered(floor())]);
       handle({ operation: 'list', key: numberKey(0), tokens: TokenSet.of([7]).toBytes() });
@@ -439,7 +439,7 @@ describe('Replica', () => {
       ]);
     });
 
-    it('answers a tombstone above it, and a value below it, as they are', async () => {
+    it('returns a tombstone above the threshold and a value below it', async () => {
       await hold(7, { version: above(), value: undefined });
       const tombstone = { version: above(), value: undefined };
       const answer = answered(above());
@@ -455,13 +455,13 @@ describe('Replica', () => {
         [
           { ...answered(below()), record: textRecord(below()) },
           answered(below()),
-          // A greater one is to be chosen, or it would be refused.
+          // The next write must pick a greater version, or it would be refused.
           answered(floor()),
         ],
       );
     });
 
-    it('refuses what is older and not held, whoever sends it, and takes what is newer', async () => {
+    it('refuses unknown records below the threshold from any source, and accepts newer ones', async () => {
       await hold(7, { version: aheadBy(-20_000), value: undefined });
       handle(storing('store', below()), storing('spread', below()), storing('spread', above()));
       await storage.flush();
@@ -472,7 +472,7 @@ describe('Replica', () => {
       ]);
     });
 
-    it('acknowledges what it holds already, also below it', async () => {
+    it('acknowledges a record that it already holds, even below the threshold', async () => {
       await hold(7, textRecord(below()));
       handle(storing('spread', below()), storing('spread', aheadBy(-20_000)));
       await storage.flush();
@@ -482,7 +482,7 @@ describe('Replica', () => {
       ]);
     });
 
-    it('keeps a copy below it only from a source that has agreed on it', async () => {
+    it('stores a streamed record below the threshold only from a trusted source', async () => {
       const copied = async (isTrusted: boolean) => {
         const kept = replica.keepCopy(numberKey(7), textRecord(below()), isTrusted);
         await storage.flush();
@@ -492,7 +492,7 @@ describe('Replica', () => {
       assert.deepEqual(await copied(true), [true, true]);
     });
 
-    it('takes a floor of another replica as its own, if it has sealed it', async () => {
+    it('adopts the threshold of another replica if it has closed that timestamp', async () => {
       const gcThresholdOf = (ms: number) => ({ clock: aheadBy(ms).clock, node: '!' });
       const spread = async (ms: number) => {
         const record = { version: gcThresholdOf(ms), value: undefined };
@@ -512,7 +512,7 @@ describe('Replica', () => {
       assert.notEqual(storage.get(numberKey(7))?.value, undefined);
     });
 
-    it('lets a floor take the place of a value that has expired', async () => {
+    it('replaces an expired value with a threshold version', async () => {
       const { version, value } = textRecord(below());
       assert.ok(value !== undefined);
       const expireTimeMs = clock.realtimeMs() - 1;
@@ -528,7 +528,7 @@ describe('Replica', () => {
       assert.deepEqual(storage.get(numberKey(7)), { version: floor(), value: undefined });
     });
 
-    it('answers as absent what expired below it, whatever its own clock says', async () => {
+    it('reports a value that expired below the threshold as absent, regardless of its clock', async () => {
       const { version, value } = textRecord(below());
       assert.ok(value !== undefined);
       const floorMs = clockToMs(floor().clock);
@@ -550,18 +550,18 @@ describe('Replica', () => {
       ]);
     });
 
-    it('notes what is stored below a floor that is to come', async () => {
+    it('tracks writes below the target of a GC round', async () => {
       watched = aheadBy(-1_000).clock;
       handle(storing('spread', above()), storing('spread', aheadBy(-1_000), 8));
       await storage.flush();
       assert.deepEqual(noted, [7]);
       handle(storing('spread', above()));
       await storage.flush();
-      assert.deepEqual(noted, [7], 'what is held already is nothing new');
+      assert.deepEqual(noted, [7], 'a record that is already held is not tracked');
     });
   });
 
-  it('says where it holds another version than was read, and nothing where it holds the same', async () => {
+  it('reports only the versions that differ from those read', async () => {
     const [older, same, newer] = [aheadBy(1), aheadBy(2), aheadBy(3)];
     for (const [key, version] of [
       [1, older],
@@ -597,7 +597,7 @@ describe('Replica', () => {
     ]);
   });
 
-  it('does not count as behind while the version that was read is on its way to the disk', async () => {
+  it('is not stale while the version that was read is being flushed', async () => {
     const [older, newer] = [aheadBy(1), aheadBy(2)];
     handle(storing('spread', older));
     await storage.flush();
@@ -640,7 +640,7 @@ describe('Replica', () => {
     assert.deepEqual(found.map(formatHex), ['0201', '0202', 'c804']);
   });
 
-  it('hands wishes for a copy on, with their tokens', () => {
+  it('forwards copy requests with their tokens', () => {
     const tokens = TokenSet.of([0, 9, 255]);
     handle({ operation: 'copy', round: 5n, tokens: tokens.toBytes() });
     handle({ operation: 'copy', round: 6n, tokens: tokens.toBytes() });
@@ -654,13 +654,13 @@ describe('Replica', () => {
     ]);
   });
 
-  it('keeps what it accepted under the greater of two ballots, wherever it came from', async () => {
+  it('keeps the proposal with the greater ballot, whatever its source', async () => {
     const nowMs = clock.realtimeMs();
     const root = { clock: clockAtMs(nowMs - 100), node: 'replica1' };
     const origin = { madeAt: clockAtMs(nowMs - 90), requestId: 'a', restsOn: undefined };
     const proposal = { ...textRecord({ ...root, number: 1 }), origin };
     const ballotAt = (ms: number) => ({ clock: clockAtMs(nowMs + ms), node: 'replica1' });
-    // As healing brings it.
+    // Store the proposal directly, as repair does.
     await storage.propose(numberKey(7), { ballot: ballotAt(0), record: proposal });
     const accept = { operation: 'accept', key: numberKey(7), proposal } as const;
     handle({ ...accept, ballot: ballotAt(-50) });
@@ -668,7 +668,7 @@ describe('Replica', () => {
     assert.deepEqual(storage.proposalOf(numberKey(7))?.ballot, ballotAt(0));
   });
 
-  it('names no version for a put that would be made before what it replaces', async () => {
+  it('reports a version that orders a put after the write time of the record it replaces', async () => {
     const nowMs = clock.realtimeMs();
     const version = { clock: clockAtMs(nowMs - 9_000), node: 'replica1', number: 3 };
     const origin = { madeAt: clockAtMs(nowMs + 300), requestId: 'a', restsOn: undefined };

@@ -15,12 +15,12 @@ describe('a replica whose ring has changed', () => {
   const ring = moveOn(begun, 8, () => false) ?? begun;
   const record = { version: { clock: 1n, node: 'a' }, value: undefined };
 
-  it('refuses what was planned before a token changed, and nothing else', () => {
+  it('refuses only requests planned before their token changed', () => {
     const reading = (key: number, epoch?: number) =>
       isFencedOff(ring, { operation: 'read-value', epoch, key: numberKey(key) });
     assert.deepEqual([reading(7, 2), reading(7, 3), reading(7, 4)], [true, false, false]);
     assert.equal(reading(8, 2), false, 'the epochs of other tokens do not matter');
-    assert.equal(reading(7), false, 'nobody counts the answer');
+    assert.equal(reading(7), false, 'a request without an epoch is not fenced');
   });
 
   it('rejects a proposal that was planned under the previous version baseline', () => {
@@ -35,13 +35,13 @@ describe('a replica whose ring has changed', () => {
     assert.equal(isFencedOff(restored, { ...accept, epoch: restored.epoch }), false);
   });
 
-  it('refuses stores like questions, for a late store would count like any other', () => {
+  it('fences writes as well as reads', () => {
     const store = { operation: 'store', key: numberKey(7), record } as const;
     assert.equal(isFencedOff(ring, { ...store, epoch: 2 }), true);
     assert.equal(isFencedOff(ring, { ...store, epoch: 3 }), false);
   });
 
-  it('refuses what is about many tokens if one of them has changed', () => {
+  it('refuses a multi-token request if any token has changed', () => {
     const listing = (tokens: TokenSet, epoch: number) =>
       isFencedOff(ring, {
         operation: 'list',

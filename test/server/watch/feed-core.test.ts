@@ -29,7 +29,7 @@ describe('FeedCore', () => {
   const settle = (reading: Reading, version: Version, isPresent = true) =>
     core.settle(reading, { version, isPresent }, nowMs);
 
-  it('has the value fetched as soon as a majority names the same version', () => {
+  it('fetches the value as soon as a majority reports the same version', () => {
     hear('a', v1);
     assert.deepEqual(take(), []);
     hear('b', v1);
@@ -37,17 +37,17 @@ describe('FeedCore', () => {
     assert.deepEqual([reading.isAgreed, reading.holders], [true, ['a', 'b']]);
     assert.deepEqual(settle(reading, v1), { after: 0, upTo: watcher });
     hear('c', v1);
-    assert.deepEqual(take(), [], 'the third says nothing new');
+    assert.deepEqual(take(), [], 'the third report triggers no read');
   });
 
-  it('has a key read at QUORUM that one replica alone has named for a while', () => {
+  it('reads at QUORUM, after a delay, a key that only one replica reported', () => {
     hear('a', v1);
     hear('b', v2);
     nowMs = waitMs;
     assert.deepEqual([takeOne().isAgreed, core.isSettled('a')], [false, false]);
   });
 
-  it('reads again until it finds what was named, and takes the replica for unsettled', () => {
+  it('keeps a key pending until a read finds the reported version', () => {
     hear('a', v2);
     nowMs = waitMs;
     assert.deepEqual(settle(takeOne(), v1), { after: 0, upTo: watcher });
@@ -57,7 +57,7 @@ describe('FeedCore', () => {
     assert.equal(core.isSettled('a'), true);
   });
 
-  it('knows where the changes of a replica begin that are not settled', () => {
+  it('tracks the position of the oldest pending change of a replica', () => {
     const [first, second] = [1, 2].map((number) => ({ memory: 1n, number }));
     const hearFrom = (mapKey: string, version: Version, since = first) =>
       core.hear('a', { mapKey, version, since }, core.generation, nowMs);
@@ -65,13 +65,17 @@ describe('FeedCore', () => {
     hearFrom('other', v1, second);
     assert.equal(core.settledUpTo('a'), first);
     hearFrom('k', v2, second);
-    assert.equal(core.settledUpTo('a'), second, 'who goes on from there is told of the newer one');
+    assert.equal(
+      core.settledUpTo('a watch that resumes here sees the newer version'),
+      second,
+      'who goes on from there is told of the newer one',
+    );
     nowMs = waitMs;
     for (const reading of take()) settle(reading, v2);
     assert.equal(core.settledUpTo('a'), undefined);
   });
 
-  it('tells nobody what is older than what was told, or the same', () => {
+  it('emits no duplicate or older version', () => {
     hear('a', v2);
     hear('b', v2);
     settle(takeOne(), v2);
@@ -81,7 +85,7 @@ describe('FeedCore', () => {
     assert.equal(settle(takeOne(), v2), undefined);
   });
 
-  it('tells that a value has expired, though its version is the same, and that only once', () => {
+  it('emits an expiry once, although the version is unchanged', () => {
     hear('a', v1);
     hear('b', v1);
     settle(takeOne(), v1);
@@ -101,7 +105,7 @@ describe('FeedCore', () => {
     assert.equal(core.isIdle, true);
   });
 
-  it('trusts no names that were asked for before a watcher joined', () => {
+  it('does not rely on reports requested before a watcher joined', () => {
     const { generation } = core;
     core.join();
     hear('a', v1, generation);
@@ -109,7 +113,7 @@ describe('FeedCore', () => {
     assert.equal(takeOne().isAgreed, false);
   });
 
-  it('looks for what a replica does not list any more, or lists in an older version', () => {
+  it('rereads keys that a listing omits or reports with an older version', () => {
     for (const version of [v1, v3]) {
       hear('a', version);
       hear('b', version);

@@ -8,7 +8,7 @@ const nowhere = { places: new Map(), timeMs: 0 };
 const range = rangeOfPrefix(encodeText('config:'));
 
 describe('the position of a watch', () => {
-  it('comes back as it was', () => {
+  it('survives an encoding round trip', () => {
     const places = new Map([
       ['replica0', { memory: (1n << 64n) - 1n, number: 0 }],
       ['eu-west_1.example', { memory: 0n, number: 123_456_789_012 }],
@@ -18,7 +18,7 @@ describe('the position of a watch', () => {
     }
   });
 
-  it('is refused for other keys, and if a client has made it up', () => {
+  it('is rejected if it is malformed or belongs to another range', () => {
     const position = encodePosition(range, nowhere);
     const others = rangeOfKey(encodeText('config:'));
     const refused = {

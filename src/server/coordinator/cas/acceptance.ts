@@ -8,53 +8,55 @@ import type { ReplicaPlan } from '../plan/replica-plan.ts';
 import type { AcceptorGroup } from './acceptor-group.ts';
 import type { OwnBallots } from './own-ballots.ts';
 
-/**
- * Has the replicas accept a record under a ballot.
- *
- * Where the ballot of the last write still stands, this node's own replica goes first. If one more makes a
- * majority then, only the nearest other one is asked next, and told that its vote decides: once it has accepted
- * the record, the record is chosen, so it stores it at once. Nobody has to tell it to, and the other replicas
- * only have to store the record. All are asked where that is not possible, fails, or takes long.
- */
+/** The inputs and callbacks of an {@link Acceptance}. */
 export interface AcceptanceOptions {
-  /** This node. */
+  /** The local node's name. */
   readonly own: string;
   readonly plan: ReplicaPlan;
   readonly voters: AcceptorGroup;
-  /** How long one replica may take before all are asked. */
+  /** How long to wait for a single replica before asking all of them. */
   readonly patienceMs: number;
   readonly proposer: Proposer<Proposal>;
-  /** Whether nobody else has written the key since this node did: else something may soon overtake the record. */
+  /** Whether the key appears uncontended. Otherwise another write may soon supersede the record. */
   readonly isAlone: boolean;
-  /** Under which the same record was proposed before. */
+  /** The earlier ballots under which this record was proposed. */
   readonly ballots: OwnBallots;
-  /** @returns whether the reply is the end of this: the key has other replicas by now. */
+  /** Whether the reply aborts this phase because the key's replicas have changed. */
   readonly isOver: (reply: ReplicaReply) => boolean;
-  /** Whether it still matters that a majority has accepted, when another question has begun. */
+  /** Whether a majority that completes after the next phase has started still matters. */
   readonly isLateOfUse: () => boolean;
-  /** A replica is asked that may store the record at once, or (`false`) has refused to. */
+  /** Called with `true` when a decisive request is sent, and with `false` when one is refused. */
   readonly onDecisive: (mayStore: boolean) => void;
   /**
-   * Tells what came of it; `pending` if all have been asked, and more answers may change that.
+   * Reports the outcome; `pending` means that all replicas were asked and replies are outstanding.
    *
-   * @param stored by node what was said by those that have stored the record.
+   * @param stored the replies of the replicas that have already stored the record.
    */
   readonly onOutcome: (outcome: QuorumOutcome, stored: NodeMap<ReplicaReply>) => void;
 }
 
 type AcceptRequest = Extract<VoteRequest, { readonly operation: 'accept' }>;
 
+/**
+ * The Paxos accept phase for one record and ballot.
+ *
+ * With a cached ballot and no contention, the local replica accepts first. If one more vote then
+ * makes a majority, only the nearest other replica is asked, and its request is marked decisive:
+ * its acceptance chooses the record, so it stores the record without waiting for a commit. The
+ * remaining replicas receive only the commit. If this fast path is unavailable, fails or is slow,
+ * all replicas are asked.
+ */
 export class Acceptance {
   readonly #request: AcceptRequest;
   readonly #options: AcceptanceOptions;
   readonly #acceptances: QuorumTally;
   readonly #stored: NodeMap<ReplicaReply>;
-  /** Those that have not been asked yet, this node first, the others by their distance. */
-  #left: readonly string[];
-  /** Those that were told that their votes decide. */
+  /** The local node first, then the others by distance. */
+  #unasked: readonly string[];
+  /** The replicas that were sent a decisive request. */
   readonly #decisive: NodeSet;
   #hasOwn = false;
-  #isAnswered = false;
+  #hasReply = false;
 
   constructor(request: AcceptRequest, options: AcceptanceOptions) {
     this.#request = request;
@@ -62,7 +64,7 @@ export class Acceptance {
     this.#acceptances = options.proposer.propose();
     this.#stored = new NodeMap(options.plan.replicas);
     this.#decisive = new NodeSet(options.plan.replicas);
-    this.#left = options.voters.nodes;
+    this.#unasked = options.voters.nodes;
   }
 
   start(): void {
@@ -73,15 +75,15 @@ export class Acceptance {
     this.#ask(isAlone && mayDecide ? [own] : voters.nodes);
   }
 
-  /** Whether a replica makes a majority together with this node's own. */
+  /** Whether `node` and the local replica form a majority. */
   #decides(node: string): boolean {
     const { own, plan } = this.#options;
     return node !== own && isMet(plan.quorums, (each) => each === node || each === own);
   }
 
   #ask(nodes: readonly string[]): void {
-    this.#left = this.#left.filter((node) => !nodes.includes(node));
-    this.#isAnswered = false;
+    this.#unasked = this.#unasked.filter((node) => !nodes.includes(node));
+    this.#hasReply = false;
     const isDecisive = (node: string) => this.#hasOwn && this.#decides(node);
     this.#options.voters.ask(
       nodes,
@@ -91,27 +93,27 @@ export class Acceptance {
         this.#options.onDecisive(true);
         return { isDecisive: true, ...this.#request };
       },
-      (node, reply) => this.#take(node, reply),
+      (node, reply) => this.#onReply(node, reply),
       () => this.#decide(),
-      (node, reply) => this.#takeLate(node, reply),
+      (node, reply) => this.#onLateReply(node, reply),
     );
   }
 
-  #take(node: string, reply: ReplicaReply): void {
+  #onReply(node: string, reply: ReplicaReply): void {
     const { proposer, isOver } = this.#options;
     this.#count(node, reply);
-    this.#isAnswered = true;
+    this.#hasReply = true;
     if (reply.outcome !== 'ok') proposer.addRejection(node, promisedIn(reply));
-    // Nobody else will be asked under this ballot.
-    if (isOver(reply)) for (const other of this.#left) this.#acceptances.fail(other);
+    // The remaining replicas will never be asked under this ballot.
+    if (isOver(reply)) for (const other of this.#unasked) this.#acceptances.fail(other);
   }
 
-  #takeLate(node: string, reply: ReplicaReply): void {
+  #onLateReply(node: string, reply: ReplicaReply): void {
     const { ballots, isLateOfUse, onOutcome } = this.#options;
     const isDecided = !isLateOfUse() || ballots.fate() === 'chosen';
     this.#count(node, reply);
     if (!isDecided && ballots.fate() === 'chosen') {
-      // What they stored for a former question may not count for the ring of this one.
+      // The ring may have changed since that phase, so its store acknowledgements are not reused.
       onOutcome('reached', new NodeMap(this.#options.plan.replicas));
     }
   }
@@ -129,14 +131,14 @@ export class Acceptance {
   #decide(): void {
     const { patienceMs, proposer, voters, onOutcome } = this.#options;
     const outcome = proposer.acceptanceOutcome();
-    const next = this.#hasOwn ? this.#left.find((node) => this.#decides(node)) : undefined;
-    if (outcome !== 'pending' || this.#left.length === 0) onOutcome(outcome, this.#stored);
-    else if (!this.#isAnswered) voters.wakeIn(patienceMs, () => this.#ask(this.#left));
-    else this.#ask(next === undefined ? this.#left : [next]);
+    const next = this.#hasOwn ? this.#unasked.find((node) => this.#decides(node)) : undefined;
+    if (outcome !== 'pending' || this.#unasked.length === 0) onOutcome(outcome, this.#stored);
+    else if (!this.#hasReply) voters.wakeIn(patienceMs, () => this.#ask(this.#unasked));
+    else this.#ask(next === undefined ? this.#unasked : [next]);
   }
 }
 
-/** The greater ballot that a replica has promised, if that is why it refuses. */
+/** The ballot that preempted the request, if any. */
 export function promisedIn(reply: ReplicaReply): Version | undefined {
   return reply.outcome === 'outvoted' ? reply.promised : undefined;
 }

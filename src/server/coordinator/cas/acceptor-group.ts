@@ -8,20 +8,21 @@ import type { Operation, OperationContext } from '../plan/context.ts';
 import type { ReplicaPlan } from '../plan/replica-plan.ts';
 
 /**
- * The replicas that vote about one conditional write, and its time. There is one question at a time: when the
- * next begins, answers to the last do not count any more, nor does its alarm.
+ * Sends the requests of one conditional write to its acceptors and enforces its deadline. One phase
+ * is current at a time: starting the next one invalidates the replies and the timer of the previous
+ * one.
  */
 export class AcceptorGroup implements Operation {
   #nodes: readonly string[];
   readonly #context: OperationContext;
   readonly #deadlineMs: number;
   readonly #onOverdue: () => void;
-  #question = 0;
+  #phase = 0;
   #isEnded = false;
   #deadline: Deadline<Operation> | undefined;
   #onWake: (() => void) | undefined;
 
-  /** @param onOverdue called when the deadline has passed, unless it has ended before. */
+  /** @param onOverdue called at the deadline, unless {@link end} was called first. */
   constructor(
     context: OperationContext,
     plan: ReplicaPlan,
@@ -38,32 +39,33 @@ export class AcceptorGroup implements Operation {
     return this.#nodes;
   }
 
-  /** Asks those of another plan from the next question on. */
+  /** Uses the acceptors of a new plan for later phases. */
   follow(plan: ReplicaPlan): void {
     this.#nodes = acceptorsOf(plan);
   }
 
-  /** How much time is left. */
+  /** Time until the deadline. */
   get leftMs(): number {
     return this.#deadlineMs - this.#context.clock.monotonicMs();
   }
 
-  /** Begins a question. @returns what tells whether it is still the present one. */
+  /** Starts a phase. @returns a check for whether that phase is still current. */
   begin(): () => boolean {
-    this.#question++;
+    this.#phase++;
     this.wakeIn(Number.POSITIVE_INFINITY, undefined);
-    return this.#present();
+    return this.#currentPhaseCheck();
   }
 
-  #present(): () => boolean {
-    const question = this.#question;
-    return () => !this.#isEnded && question === this.#question;
+  #currentPhaseCheck(): () => boolean {
+    const phase = this.#phase;
+    return () => !this.#isEnded && phase === this.#phase;
   }
 
   /**
-   * Asks some of them the present question, and decides once that is done and after each answer that comes later.
+   * Sends requests for the current phase. Calls `decide` once all are sent, and after each later
+   * reply.
    *
-   * @param onLate gets what is answered when another question has begun.
+   * @param onLate receives replies that arrive after another phase has started.
    */
   ask(
     nodes: readonly string[],
@@ -72,8 +74,8 @@ export class AcceptorGroup implements Operation {
     decide: () => void,
     onLate?: (node: string, reply: ReplicaReply) => void,
   ): void {
-    const isOpen = this.#present();
-    // This node's own replica may answer while the others are still being asked.
+    const isOpen = this.#currentPhaseCheck();
+    // The local replica may reply synchronously, before the other requests are sent.
     let isAsking = true;
     for (const node of nodes) {
       const client = this.#context.replicas.clientOf(node);
@@ -89,7 +91,7 @@ export class AcceptorGroup implements Operation {
     if (isOpen()) decide();
   }
 
-  /** Calls back later, unless another question begins before. */
+  /** Replaces the timer of the current phase. */
   wakeIn(delayMs: number, onWake: (() => void) | undefined): void {
     const { clock, deadlines } = this.#context;
     deadlines.remove(this.#deadline);
@@ -104,14 +106,14 @@ export class AcceptorGroup implements Operation {
     else this.#onWake?.();
   }
 
-  /** Nothing is asked any more, and nobody is called back. */
+  /** Cancels the timer and ignores all further replies. */
   end(): void {
     this.#isEnded = true;
     this.#context.deadlines.remove(this.#deadline);
   }
 }
 
-/** The replicas that can promise and accept: they answer reads and take writes. */
+/** The replicas that can vote, which requires serving both reads and writes. */
 export function acceptorsOf({ readable, writable }: ReplicaPlan): readonly string[] {
   return readable.filter((node) => writable.includes(node));
 }

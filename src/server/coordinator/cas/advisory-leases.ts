@@ -5,17 +5,17 @@ import type { ReplicaClient } from '../../protocol/ports.ts';
 import type { OperationContext } from '../plan/context.ts';
 
 /**
- * Asks the first live replica of a key for a turn before a conditional write, if writes of that key through
- * other nodes were met lately. While nobody else writes the key, this costs nothing.
+ * Acquires an advisory lease (a "turn" on the wire) from a key's first live replica before a
+ * conditional write, if other coordinators recently competed for the key. Uncontended keys skip
+ * this step.
  *
- * Safety never depends on it. A replica that is gone or slow is not waited for longer than half of the time
- * that the write has.
+ * Safety never depends on the lease. A write waits for it for at most half of its remaining time.
  */
 export class AdvisoryLeases {
   readonly #context: OperationContext;
-  /** By key until when it counts as written through several nodes. */
+  /** Per key, the monotonic time until which it counts as contended. */
   readonly #contended = new RecentMap<number>(contendedMax);
-  /** The turns that this node has, by key. */
+  /** The leases that this node holds, by key. */
   readonly #held = new Map<string, HeldLease>();
 
   constructor(context: OperationContext) {
@@ -29,38 +29,40 @@ export class AdvisoryLeases {
     this.#contended.set(bytesToMapKey(key), clock.monotonicMs() + contendedMs);
   }
 
-  /** Whether writes through other nodes were in the way lately. */
+  /** Whether another coordinator recently preempted a write of the key. */
   isContended(key: Uint8Array): boolean {
     return this.#context.clock.monotonicMs() < (this.#contended.get(bytesToMapKey(key)) ?? 0);
   }
 
-  /** @param onTurn called once, perhaps before this returns, with what to call when the write has ended. */
-  take(key: Uint8Array, deadlineMs: number, onTurn: (end: () => void) => void): void {
+  /**
+   * @param onAcquired called once, possibly synchronously, with a function that releases the lease.
+   */
+  take(key: Uint8Array, deadlineMs: number, onAcquired: (end: () => void) => void): void {
     const { clock, replicas, ring } = this.#context;
     const mapKey = bytesToMapKey(key);
     const nowMs = clock.monotonicMs();
     const held = this.#held.get(mapKey);
     if (held !== undefined && nowMs < held.untilMs) {
       held.writes++;
-      return onTurn(() => this.#end(mapKey, held));
+      return onAcquired(() => this.#release(mapKey, held));
     }
-    if (!this.isContended(key)) return onTurn(() => undefined);
+    if (!this.isContended(key)) return onAcquired(() => undefined);
     const list = ring.current.preferenceList(ring.current.partitioner.tokenOf(key));
-    const keeper = list.find((node) => replicas.servesReads(node) && replicas.takesWrites(node));
-    if (keeper === undefined) return onTurn(() => undefined);
-    this.#ask(replicas.clientOf(keeper), key, (nowMs + deadlineMs) / 2, (giveBack) => {
-      const taken = { giveBack, untilMs: clock.monotonicMs() + sharedMsMax, writes: 1 };
+    const grantor = list.find((node) => replicas.servesReads(node) && replicas.takesWrites(node));
+    if (grantor === undefined) return onAcquired(() => undefined);
+    this.#acquire(replicas.clientOf(grantor), key, (nowMs + deadlineMs) / 2, (release) => {
+      const taken = { release, untilMs: clock.monotonicMs() + sharedMsMax, writes: 1 };
       this.#held.set(mapKey, taken);
-      onTurn(() => this.#end(mapKey, taken));
+      onAcquired(() => this.#release(mapKey, taken));
     });
   }
 
-  /** Calls back when it is this node's turn, or at the latest when its time is over. */
-  #ask(
-    keeper: ReplicaClient,
+  /** Calls `onAcquired` when the grantor replies, or at `untilMs` at the latest. */
+  #acquire(
+    grantor: ReplicaClient,
     key: Uint8Array,
     untilMs: number,
-    onTurn: (giveBack: () => void) => void,
+    onAcquired: (release: () => void) => void,
   ): void {
     const { clock, deadlines, random } = this.#context;
     const turn = { key, round: random.uint64() };
@@ -69,34 +71,34 @@ export class AdvisoryLeases {
       if (!isWaiting) return;
       isWaiting = false;
       deadlines.remove(deadline);
-      onTurn(() => {
+      onAcquired(() => {
         const request = { operation: 'end-turn', ...turn } as const;
-        keeper.send(request, clock.monotonicMs() + endMsMax, () => undefined);
+        grantor.send(request, clock.monotonicMs() + releaseTimeoutMs, () => undefined);
       });
     };
-    // This node's own replica knows no deadlines.
+    // The local replica does not enforce deadlines.
     const deadline = deadlines.add({ onDeadline: begin }, untilMs);
-    keeper.send({ operation: 'take-turn', ...turn }, untilMs, begin);
+    grantor.send({ operation: 'take-turn', ...turn }, untilMs, begin);
   }
 
-  /** A write has ended; the turn too, unless the next one of this node goes on with it. */
-  #end(mapKey: string, held: HeldLease): void {
+  /** Releases the lease, unless the next local write has inherited it. */
+  #release(mapKey: string, held: HeldLease): void {
     held.writes--;
     if (held.writes > 0) return;
     if (this.#held.get(mapKey) === held) this.#held.delete(mapKey);
-    held.giveBack();
+    held.release();
   }
 }
 
 interface HeldLease {
-  readonly giveBack: () => void;
+  readonly release: () => void;
   readonly untilMs: number;
-  /** How many writes have it: two while one hands it on to the next. */
+  /** Reference count: two while one write passes the lease to the next. */
   writes: number;
 }
 
-/** How long the writes that wait at one node may hand on a turn. */
+/** How long queued local writes may keep inheriting one lease. */
 const sharedMsMax = 50;
 const contendedMax = 4_096;
 const contendedMs = 5_000;
-const endMsMax = 1_000;
+const releaseTimeoutMs = 1_000;

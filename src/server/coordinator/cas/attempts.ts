@@ -3,7 +3,7 @@ import type { ConditionalChange } from '../../../model/request.ts';
 import { expiringValue, type VersionedValue } from '../../../model/versioned-value.ts';
 import { numberIn, numberValue } from './change.ts';
 
-/** The record that an earlier try of a request has had replicas accept. */
+/** Reconstructs the record that an earlier attempt of the request proposed. */
 export function recordOfAttempt(
   { version, requestId, restsOn, sum, ...made }: Attempt,
   change: ConditionalChange,
@@ -20,7 +20,7 @@ export function recordOfAttempt(
   };
 }
 
-/** With what a client can repeat a request whose record may take effect. */
+/** Encodes a proposed record as the `attempt` with which a client can retry safely. */
 export function attemptOf(
   { version, value, origin }: VersionedValue,
   change: ConditionalChange,

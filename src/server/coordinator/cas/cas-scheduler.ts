@@ -17,7 +17,7 @@ import { KeyLatches } from './key-latches.ts';
 import { type LastWrite, rejectFromLastWrite } from './reject-from-last-write.ts';
 
 /** Each entry holds a value of at most 1 KiB. */
-const keptBallotsMax = 4_096;
+const cachedBallotsMax = 4_096;
 
 /** The parts of the coordinator that the scheduler uses. */
 interface CasHost {
@@ -33,10 +33,10 @@ interface CasHost {
 export class CasScheduler {
   readonly #context: OperationContext;
   readonly #host: CasHost;
-  readonly #lines: KeyLatches;
-  readonly #turns: AdvisoryLeases;
+  readonly #latches: KeyLatches;
+  readonly #leases: AdvisoryLeases;
   /** The ballot of each key's last conditional write. */
-  readonly #kept = new RecentMap<LastWrite>(keptBallotsMax);
+  readonly #lastWrites = new RecentMap<LastWrite>(cachedBallotsMax);
   /** The last entry of each key's queue, until it starts. */
   readonly #openBatches = new Map<string, IncrementBatch>();
   /** Sequence number of the latest queued write. */
@@ -45,8 +45,8 @@ export class CasScheduler {
   constructor(context: OperationContext, host: CasHost) {
     this.#context = context;
     this.#host = host;
-    this.#lines = new KeyLatches(context.clock, context.deadlines);
-    this.#turns = new AdvisoryLeases(context);
+    this.#latches = new KeyLatches(context.clock, context.deadlines);
+    this.#leases = new AdvisoryLeases(context);
   }
 
   /** Queues a write. It is resolved or rejected by its deadline. */
@@ -68,16 +68,16 @@ export class CasScheduler {
       if (this.#openBatches.get(mapKey) === batch) this.#openBatches.delete(mapKey);
       return batch.combine((member) => this.#enqueue(member));
     };
-    const onTurn = (leave: () => void) => {
-      this.#turns.take(key, deadlineMs, (endTurn) => {
+    const onLatched = (releaseLatch: () => void) => {
+      this.#leases.take(key, deadlineMs, (releaseLease) => {
         const { request, resolve, reject } = closeBatch();
         let isReleased = false;
         const release = () => {
           if (isReleased) return;
           isReleased = true;
           // In this order, the next local write can inherit the advisory lease.
-          leave();
-          endTurn();
+          releaseLatch();
+          releaseLease();
         };
         const end = <Outcome>(settle: (outcome: Outcome) => void) => {
           return (outcome: Outcome) => {
@@ -91,7 +91,7 @@ export class CasScheduler {
     };
     const onOverdue = () =>
       closeBatch().reject(new QuorateError('WRITE_TIMEOUT', { mayHaveApplied: false }));
-    if (this.#lines.enter(key, deadlineMs, onTurn, onOverdue)) return;
+    if (this.#latches.enter(key, deadlineMs, onLatched, onOverdue)) return;
     const message = 'Too many conditional writes are queued for this key';
     closeBatch().reject(QuorateError.overloaded({ inFlight: this.#host.inFlight() }, message));
   }
@@ -111,17 +111,18 @@ export class CasScheduler {
       const plan = this.#host.plan(request);
       const requestId =
         request.requestId ?? request.attempt?.requestId ?? random.uint64().toString(36);
-      const kept = this.#kept.get(mapKey);
+      const lastWrite = this.#lastWrites.get(mapKey);
       const current =
-        kept && rejectFromLastWrite(kept, request, request.arrival, trustedTimeMs(this.#context));
+        lastWrite &&
+        rejectFromLastWrite(lastWrite, request, request.arrival, trustedTimeMs(this.#context));
       if (current !== undefined) return onResult({ isApplied: false, current });
-      this.#kept.delete(mapKey);
+      this.#lastWrites.delete(mapKey);
       let shownAt = 0;
       let doubts = 0;
-      const end = <Outcome>(tell: (outcome: Outcome) => void) => {
+      const end = <Outcome>(settle: (outcome: Outcome) => void) => {
         return (outcome: Outcome) => {
-          if (doubts > 0) this.#markLater(plan);
-          tell(outcome);
+          if (doubts > 0) this.#markDirtyLater(plan);
+          settle(outcome);
         };
       };
       const operation = new ConditionalOperation(
@@ -142,28 +143,29 @@ export class CasScheduler {
             if (!isStored) shownAt = this.#arrivals;
           },
           onStored: this.#host.onWriteEnd,
-          onKept: (ballot) => this.#kept.set(mapKey, { shownAt, ...ballot }),
-          onPreempted: (ballot) => this.#turns.noteOther(request.key, ballot),
+          onKept: (ballot) => this.#lastWrites.set(mapKey, { shownAt, ...ballot }),
+          onPreempted: (ballot) => this.#leases.noteOther(request.key, ballot),
           onBlocked,
         },
       );
-      operation.start(kept, !this.#turns.isContended(request.key));
+      operation.start(lastWrite, !this.#leases.isContended(request.key));
     } catch (error: unknown) {
       onError(QuorateError.from(error));
     }
   }
 
   /**
-   * A replica may have stored a record on its own vote without anybody hearing of it, so there are no hints.
-   * Once it can do that no more, each replica of the token counts as lacking something.
+   * A decisive acceptor may have stored a record although its reply was lost, in which case no
+   * hints exist. Once that store can no longer happen, this marks the token dirty for all its
+   * replicas.
    */
-  #markLater({ token, replicas }: ReplicaPlan): void {
+  #markDirtyLater({ token, replicas }: ReplicaPlan): void {
     const { clock, hints, mode } = this.#context;
     if (!keepsHints(mode)) return;
     this.#host.onWriteStart();
     clock.schedule(decisiveMsMax + 2 * clockDriftMsMax, () => {
       const tokens = TokenSet.of([token]);
-      // If the disk does not take them, the next run finds an unclean stop.
+      // If the marks cannot be persisted, the next start detects an unclean shutdown.
       Promise.all(replicas.map((node) => hints.mark(node, tokens)))
         .catch(() => undefined)
         .finally(this.#host.onWriteEnd);

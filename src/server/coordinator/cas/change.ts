@@ -4,25 +4,25 @@ import type { ConditionalChange } from '../../../model/request.ts';
 import { absentSince, expiringValue, type Value } from '../../../model/versioned-value.ts';
 import type { Base } from './prepare-core.ts';
 
-/** What a conditional write makes of what is there. Pure. */
+/** The result of evaluating a conditional write against the current record. */
 export type Outcome =
   | {
       readonly kind: 'write';
       readonly value: Value | undefined;
-      /** See Origin. */
+      /** The clock of the absence that the write relies on, if any; see Origin. */
       readonly restsOn: bigint | undefined;
-      /** Of an addition. */
+      /** The result of an increment. */
       readonly sum: bigint | undefined;
     }
   /** The condition does not hold, or there is no number to add to. */
   | { readonly kind: 'unmet' }
-  /** That depends on whether a value has expired, and this node's clock cannot tell. */
+  /** The result depends on an expiry, and the local clock is not trusted. */
   | { readonly kind: 'unjudged' };
 
 /**
- * Applies a change to its base.
+ * Evaluates a change against its base, the record that it would replace. Pure.
  *
- * @param judgedAtMs the time of day that decides what has expired, if this node's clock can tell.
+ * @param judgedAtMs wall time for evaluating expiry; `undefined` if the clock is not trusted.
  * @param expireTimeMs when the new value expires.
  */
 export function applyChange(
@@ -53,9 +53,9 @@ function add(
   expireTimeMs: number | undefined,
 ): Outcome {
   const { record } = base;
-  const isThere = isPresent(record, judgedAtMs);
-  if (isThere === undefined) return { kind: 'unjudged' };
-  const found = isThere ? record?.value : undefined;
+  const exists = isPresent(record, judgedAtMs);
+  if (exists === undefined) return { kind: 'unjudged' };
+  const found = exists ? record?.value : undefined;
   if (found === undefined) {
     const value = expiringValue(numberValue(by, 'text'), expireTimeMs);
     return { kind: 'write', value, restsOn: absenceOf(base), sum: by };
@@ -68,7 +68,7 @@ function add(
   return { kind: 'write', value, restsOn: undefined, sum };
 }
 
-/** The whole number that a value is; `undefined` if it is none that fits into 64 bits. */
+/** Parses a value as a signed 64-bit decimal integer; `undefined` if it is not one. */
 export function numberIn({ bytes }: Value): bigint | undefined {
   if (bytes.length > numberLengthMax) return undefined;
   const text = decodeText(bytes) ?? '';
@@ -85,17 +85,17 @@ function fitsInt64(number: bigint): boolean {
 export function incrementProblem(value: Value | undefined): string {
   return value !== undefined && numberIn(value) !== undefined
     ? 'the sum would not fit into 64 bits'
-    : 'the key holds something else than a whole number of 64 bits';
+    : 'the value of the key is not a 64-bit integer';
 }
 
 const numberLengthMax = 20;
 
-/** A number as a value of text, or of the kind that it had. */
+/** Encodes an integer as a decimal value of the given kind. */
 export function numberValue(number: bigint, kind: Value['kind']): Value {
   return { kind, bytes: encodeText(String(number)) };
 }
 
-/** Since when a base says that its key is absent. */
+/** The clock since which the key has been absent, according to `base`. */
 function absenceOf({ version, record }: Base): bigint {
   return (record && absentSince(record)) ?? version?.clock ?? 0n;
 }

@@ -7,19 +7,20 @@ import type { CachedBallot } from './prepare-core.ts';
 export interface ConditionalListener {
   readonly onResult: (result: ConditionalResult) => void;
   readonly onError: (error: QuorateError) => void;
-  /** As in {@link AcceptanceOptions}. */
+  /** Called with `true` when a decisive accept is sent, and with `false` when one is refused. */
   readonly onDecisive: (mayStore: boolean) => void;
   /**
-   * A write that others have to know of begins, and ends when all that replicas missed is kept.
+   * The commit of a chosen record starts. `onStored` follows once every replica has acknowledged it
+   * or has a hint.
    *
-   * @param isStored whether a replica has stored it already.
+   * @param isStored whether a decisive acceptor has already stored the record.
    */
   readonly onStore: (isStored: boolean) => void;
   readonly onStored: () => void;
   /** The next write of the key may use this ballot. */
-  readonly onKept: (kept: CachedBallot) => void;
-  /** A replica has promised a greater ballot: the key is also written through another node. */
+  readonly onKept: (cached: CachedBallot) => void;
+  /** A replica has promised a greater ballot, so another coordinator is writing the key. */
   readonly onPreempted: (ballot: Version) => void;
-  /** Only a replica that is silent can tell what became of it: the next write of the key need not wait. */
+  /** The outcome depends on an unresponsive replica, so the next queued write may start. */
   readonly onBlocked: () => void;
 }

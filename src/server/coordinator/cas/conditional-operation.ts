@@ -35,53 +35,54 @@ import { OwnBallots } from './own-ballots.ts';
 import { nextPaxosClock } from './paxos-clock.ts';
 import { type Base, type CachedBallot, PrepareCore } from './prepare-core.ts';
 
-/** How much longer than for a read a replica may take to accept: it has to flush. */
-const flushedTimes = 2;
+/** Multiplies the hedging delay of reads, because an accept includes an fsync. */
+const acceptDelayFactor = 2;
 
 type WriteOutcome = Extract<Outcome, { readonly kind: 'write' }>;
 
 type Phase = 'new' | 'prepare' | 'accept' | 'commit' | 'read' | 'backoff' | 'done';
 
 /**
- * The shell of one conditional write. What it does for a key that nobody else is writing:
+ * Runs one conditional write as a Paxos proposer.
  *
- * 1. **prepare** a ballot at a majority, which names the newest record: the base. PrepareCore says what
- *    is in the way.
- * 2. If the condition holds for the base, have a majority **accept** the new record under the version
- *    directly after it. From then on it is chosen, whoever fails.
- * 3. **Store** it as any existing version is stored, hints included, and only then answer.
+ * 1. **prepare**: a majority promises a ballot and reports its newest record, the base. PrepareCore
+ *    selects the next step. The cached ballot of the key's last write skips this phase.
+ * 2. **accept**: if the condition holds, propose the new record with the version directly after the
+ *    base. Once a majority accepts it, the record is chosen, whichever nodes fail.
+ * 3. **commit**: replicate the record like any existing version, hints included, and only then
+ *    respond.
  *
- * If the condition does not hold, the answers of step 1 become those of a read. The ballot of the last write
- * spares step 1.
+ * If the condition fails, a **read** that reuses the prepare replies confirms the result. A failed
+ * ballot is retried after a **backoff**.
  *
- * Once a replica was asked to accept, the request is bound to that version, until it is certain that it can
- * never take effect there.
+ * A write applies at most once: after its first accept request it is bound to that version until it
+ * is certain never to take effect there.
  */
 export class ConditionalOperation {
   readonly #context: OperationContext;
   readonly #request: ConditionalRequest & { readonly requestId: string };
   #plan: ReplicaPlan;
-  readonly #voters: AcceptorGroup;
+  readonly #acceptors: AcceptorGroup;
   readonly #listener: ConditionalListener;
   #phase: Phase = 'new';
   #expireTimeMs: number | undefined;
-  /** The time that decides what has expired: when replicas were last asked. */
+  /** Wall time at which the replicas were last queried; expiry is evaluated against it. */
   #judgedAtMs: number | undefined;
-  /** The same moment, monotonic. */
+  /** Monotonic time of the last prepare. */
   #askedAtMs = 0;
-  /** What replicas were asked to accept for this request, and may take effect. */
+  /** The record that this request has proposed and that may still take effect. */
   #own: VersionedValue | undefined;
   #ownBallots = new OwnBallots(true);
   #prepared: PrepareCore | undefined;
   #proposer: Proposer<Proposal> | undefined;
   #greaterBallot: Version | undefined;
-  /** That of the ring whose replicas have promised the present ballot. */
+  /** Ring epoch in which the current ballot was promised. */
   #epoch = 0;
   #isInsisting: boolean;
   readonly #backoff: CasBackoff;
   #isAlone = false;
 
-  /** @param deadlineMs monotonic; the request may have waited in line. */
+  /** @param deadlineMs monotonic; queueing may have used part of the timeout. */
   constructor(
     context: OperationContext,
     request: ConditionalRequest & { readonly requestId: string },
@@ -92,52 +93,55 @@ export class ConditionalOperation {
     this.#context = context;
     this.#request = request;
     this.#plan = plan;
-    this.#voters = new AcceptorGroup(context, plan, deadlineMs, () => this.#fail('WRITE_TIMEOUT'));
+    this.#acceptors = new AcceptorGroup(context, plan, deadlineMs, () =>
+      this.#fail('WRITE_TIMEOUT'),
+    );
     this.#isInsisting = request.isInsisting ?? false;
     this.#listener = listener;
     this.#backoff = new CasBackoff(context);
   }
 
   /**
-   * @param kept the ballot of the last write of the key, if it is still of use.
-   * @param isAlone whether nobody else seems to write the key.
+   * @param cached the ballot of the key's last write, if it is reusable.
+   * @param isAlone whether the key appears uncontended.
    */
-  start(kept: CachedBallot | undefined, isAlone: boolean): void {
+  start(cached: CachedBallot | undefined, isAlone: boolean): void {
     assert(this.#phase === 'new', 'a conditional write starts only once');
     this.#isAlone = isAlone;
     const { attempt, change } = this.#request;
     if (change.ttlMs !== undefined) {
-      // A number that was added to had an expiry of its own, which means nothing for a new one.
+      // An increment's attempt carries the old counter's expiry, which a new counter must not
+      // inherit.
       const earlier = change.kind === 'write' ? attempt?.expireTimeMs : undefined;
       this.#expireTimeMs = earlier ?? expireTimeAfter(this.#context, change.ttlMs);
-      if (this.#expireTimeMs === undefined) return this.#failToJudge();
+      if (this.#expireTimeMs === undefined) return this.#failUntrustedClock();
     }
     if (attempt !== undefined) this.#own = recordOfAttempt(attempt, change, this.#expireTimeMs);
-    if (kept === undefined || attempt !== undefined || this.#isInsisting) this.#prepare();
-    else this.#proposeWithCachedBallot(kept);
+    if (cached === undefined || attempt !== undefined || this.#isInsisting) this.#prepare();
+    else this.#proposeWithCachedBallot(cached);
   }
 
   /** Abandons the previous phase. @returns a check for whether the new phase is still current. */
   #enter(phase: Phase): () => boolean {
     assert(this.#phase !== 'done', 'a finished conditional write stays finished');
     this.#phase = phase;
-    return this.#voters.begin();
+    return this.#acceptors.begin();
   }
 
   #finish(): void {
     assert(this.#phase !== 'done', 'a conditional write reports one outcome');
     this.#phase = 'done';
-    this.#voters.end();
+    this.#acceptors.end();
   }
 
-  /** Proposes at once under the ballot of the last write: its promises still stand. */
+  /** Skips the prepare phase by reusing the promises given to the key's last write. */
   #proposeWithCachedBallot({ ballot, base, epoch }: CachedBallot): void {
     const { node, replicas } = this.#context;
-    const { nodes } = this.#voters;
+    const { nodes } = this.#acceptors;
     this.#judgedAtMs = trustedTimeMs(this.#context);
     let newest = base;
     if (nodes.includes(node)) {
-      // This node's own replica answers before `send` returns.
+      // The local replica replies synchronously.
       const request = { operation: 'read-value', key: this.#plan.key } as const;
       replicas.clientOf(node).send(request, Number.POSITIVE_INFINITY, (reply) => {
         if (reply.outcome !== 'ok' || compareVersions(reply.version, base.version) <= 0) return;
@@ -151,47 +155,46 @@ export class ConditionalOperation {
     this.#write(newest, outcome);
   }
 
-  /** Asks for promises of a new ballot. */
   #prepare(): void {
     const plan = planAgain(this.#context, this.#plan);
     if (plan !== undefined) {
       this.#plan = plan;
-      this.#voters.follow(plan);
+      this.#acceptors.follow(plan);
     }
     this.#epoch = this.#plan.ringEpoch;
     this.#greaterBallot = this.#proposer?.greaterBallot ?? this.#greaterBallot;
     if (this.#greaterBallot !== undefined) this.#listener.onPreempted(this.#greaterBallot);
     const clock = nextPaxosClock(this.#context, this.#greaterBallot?.clock);
-    if (clock === undefined) return this.#again();
+    if (clock === undefined) return this.#retry();
     const ballot = { clock, node: this.#context.node };
     this.#judgedAtMs = trustedTimeMs(this.#context);
     this.#askedAtMs = this.#context.clock.monotonicMs();
     const { change } = this.#request;
     const own = this.#own;
-    const isJudged = own === undefined && !this.#isInsisting && change.kind === 'write';
+    const sendsCondition = own === undefined && !this.#isInsisting && change.kind === 'write';
     const request = {
       operation: 'prepare',
       epoch: this.#epoch,
       key: this.#plan.key,
       ballot,
-      condition: isJudged ? change.condition : undefined,
+      condition: sendsCondition ? change.condition : undefined,
       judgedAtMs: this.#judgedAtMs,
       attempt: own?.origin && {
         ...own.origin,
         version: own.version,
-        madeAt: this.#triedSince(own),
+        madeAt: this.#firstAttemptClock(own),
       },
     } as const;
-    const [nearest] = this.#voters.nodes;
-    const core = new PrepareCore(this.#plan, this.#voters.nodes, ballot);
+    const [nearest] = this.#acceptors.nodes;
+    const core = new PrepareCore(this.#plan, this.#acceptors.nodes, ballot);
     this.#prepared = core;
     this.#proposer = core.proposer;
     this.#enter('prepare');
-    this.#voters.ask(
-      this.#voters.nodes,
+    this.#acceptors.ask(
+      this.#acceptors.nodes,
       (node) => ({ isValueWanted: node === nearest, ...request }),
       (node, reply) => {
-        if (this.#goOnElsewhere(reply)) return;
+        if (this.#restartIfRingChanged(reply)) return;
         if (reply.outcome === 'prepared') core.add(node, reply);
         else core.addFailure(node, promisedIn(reply));
       },
@@ -200,13 +203,14 @@ export class ConditionalOperation {
   }
 
   /**
-   * Begins again if the key has other replicas by now. They have promised nothing, so the next ballot has to
-   * begin with them; a record that some were asked to accept keeps its version.
+   * Prepares again if the key's replicas have changed, because the new ones have promised nothing.
+   * A record that was already proposed keeps its version.
    */
-  #goOnElsewhere(reply: ReplicaReply): boolean {
-    const isElsewhere = isStale(reply) && this.#context.ring.current.epoch > this.#plan.ringEpoch;
-    if (isElsewhere) this.#prepare();
-    return isElsewhere;
+  #restartIfRingChanged(reply: ReplicaReply): boolean {
+    const hasRingChanged =
+      isStale(reply) && this.#context.ring.current.epoch > this.#plan.ringEpoch;
+    if (hasRingChanged) this.#prepare();
+    return hasRingChanged;
   }
 
   #advance(core: PrepareCore): void {
@@ -214,37 +218,37 @@ export class ConditionalOperation {
     const step = core.step(this.#own?.version, this.#ownBallots.fate());
     switch (step.kind) {
       case 'wait':
-        return this.#watch(core.proposer);
+        return this.#awaitReplies(core.proposer);
       case 'again':
-        return this.#again();
+        return this.#retry();
       case 'unpromised':
         return this.#onUnpromised(step.base);
       case 'finish':
         return this.#propose(step.record);
       case 'repeat':
-        return this.#repeat(step.base);
+        return this.#repropose(step.base);
       case 'applied':
         return this.#confirm(this.#own);
       case 'forgotten':
         return this.#failForgotten();
       case 'judge':
-        return this.#judge(step.base);
+        return this.#evaluate(step.base);
     }
   }
 
-  /** The condition does not hold for what some replicas hold; they may be behind. */
+  /** The condition failed at some replicas, but they may be stale. */
   #onUnpromised(base: Base): void {
     if (this.#outcomeOn(base).kind === 'unmet') return this.#read((result) => this.#onRead(result));
     this.#isInsisting = true;
     this.#prepare();
   }
 
-  #judge(base: Base): void {
+  #evaluate(base: Base): void {
     this.#own = undefined;
     if (this.#isOwn(base.record)) return this.#confirm(base.record);
     const outcome = this.#outcomeOn(base);
     if (outcome.kind === 'write') this.#write(base, outcome);
-    else if (outcome.kind === 'unjudged') this.#failToJudge();
+    else if (outcome.kind === 'unjudged') this.#failUntrustedClock();
     else this.#read((result) => this.#onRead(result));
   }
 
@@ -264,10 +268,10 @@ export class ConditionalOperation {
     return applyChange(change, base, atMs, expireTimeMs);
   }
 
-  /** Proposes the new record as the next after its base. */
+  /** Proposes the new record as the successor of `base`. */
   #write(base: Base, { value, restsOn }: WriteOutcome): void {
     const made = nextPaxosClock(this.#context, base.record && madeAt(base.record));
-    if (made === undefined) return this.#again();
+    if (made === undefined) return this.#retry();
     const origin = { madeAt: made, requestId: this.#request.requestId, restsOn };
     const record = { version: versionAfter(base.version), value, origin };
     this.#own = raiseRecord(record, this.#context.ring.current.versionBaseline);
@@ -275,34 +279,34 @@ export class ConditionalOperation {
     this.#propose(this.#own);
   }
 
-  /** Proposes the record of the earlier try once more. */
-  #repeat(base: Base): void {
-    if (expectsOlderVersion(this.#request.change, base.version)) return this.#judge(base);
+  /** Proposes the record of the earlier attempt again. */
+  #repropose(base: Base): void {
+    if (expectsOlderVersion(this.#request.change, base.version)) return this.#evaluate(base);
     const own = this.#own;
     if (own?.origin === undefined) return this.#prepare();
-    // A client that heard nothing does not know when it was made, and says "with the first of its chain".
-    // Stored like that it would pass for older than its base, and be refused below a floor.
+    // A client that got no response does not know the write time and sends the version's clock.
+    // With that time the record would seem older than its base, and a GC threshold could reject it.
     if (own.origin.madeAt <= own.version.clock) {
       const made = nextPaxosClock(this.#context, base.record && madeAt(base.record));
-      if (made === undefined) return this.#again();
+      if (made === undefined) return this.#retry();
       this.#own = { ...own, origin: { ...own.origin, madeAt: made } };
     }
     this.#propose(this.#own ?? own);
   }
 
-  /** Since when replicas may know of a record: since the first try, whatever is proposed now. */
-  #triedSince(own: VersionedValue): bigint {
+  /** The earliest clock at which a replica can have seen the record: that of its first attempt. */
+  #firstAttemptClock(own: VersionedValue): bigint {
     const { attempt } = this.#request;
     const isOfAttempt = compareVersions(attempt?.version, own.version) === 0;
     return attempt !== undefined && isOfAttempt ? attempt.madeAt : madeAt(own);
   }
 
-  /** Has the replicas accept a record under the present ballot. */
+  /** Starts the accept phase under the current ballot. */
   #propose(record: VersionedValue): void {
     const proposer = this.#proposer;
     assert(proposer !== undefined, 'a proposal has a ballot');
     const isOpen = this.#enter('accept');
-    // After a restart nothing else may be proposed under the same ballot.
+    // Persist the ballot's clock first, so that a restart cannot reuse it for another record.
     this.#context.writeGuard.cover(this.#plan.token, proposer.ballot.clock, (isCovered) => {
       if (!isOpen()) return;
       if (isCovered) this.#askToAccept(record, proposer);
@@ -318,26 +322,30 @@ export class ConditionalOperation {
     new Acceptance(request, {
       own: this.#context.node,
       plan: this.#plan,
-      voters: this.#voters,
-      patienceMs: this.#context.hedgingDelay.ms * flushedTimes,
+      voters: this.#acceptors,
+      patienceMs: this.#context.hedgingDelay.ms * acceptDelayFactor,
       proposer,
       isAlone: this.#isAlone && this.#prepared === undefined,
       ballots,
-      isOver: (reply) => this.#goOnElsewhere(reply),
+      isOver: (reply) => this.#restartIfRingChanged(reply),
       isLateOfUse: () => ballots === this.#ownBallots,
       onDecisive: this.#listener.onDecisive,
       onOutcome: (outcome, stored) => {
-        if (outcome === 'reached') this.#store(record, promised, stored);
-        else if (outcome === 'pending') this.#watch(proposer);
-        // A ballot that was kept has only been overtaken, and a new one may do at once.
+        if (outcome === 'reached') this.#commit(record, promised, stored);
+        else if (outcome === 'pending') this.#awaitReplies(proposer);
+        // A cached ballot was merely outdated, so no backoff is needed.
         else if (this.#prepared === undefined) this.#prepare();
-        else this.#again();
+        else this.#retry();
       },
     }).start();
   }
 
-  /** A record is chosen: stores it, whoever began it. @param stored what those said that have done so. */
-  #store(
+  /**
+   * Commits a chosen record, which may belong to another request.
+   *
+   * @param stored the replies of the replicas that have already stored it.
+   */
+  #commit(
     record: VersionedValue,
     promised: Omit<CachedBallot, 'base'>,
     stored: NodeMap<ReplicaReply>,
@@ -349,18 +357,18 @@ export class ConditionalOperation {
     this.#listener.onStore(stored.size > 0);
     const store = new WriteOperation(
       this.#context,
-      { key, level, isExplained, timeoutMs: this.#voters.leftMs, ...record },
+      { key, level, isExplained, timeoutMs: this.#acceptors.leftMs, ...record },
       this.#plan,
       {
         onResult: ({ explanation }, isNewest) => {
           if (!isOpen()) return;
-          if (!this.#isOwn(record)) return this.#onOtherStored(base);
+          if (!this.#isOwn(record)) return this.#onOtherCommitted(base);
           if (isNewest)
             this.#listener.onKept({ ...promised, base: { ...base, ...abridged(record) } });
           this.#succeed(record, explanation);
         },
         onError: () => {
-          if (isOpen()) this.#again();
+          if (isOpen()) this.#retry();
         },
         onEnd: this.#listener.onStored,
       },
@@ -368,30 +376,30 @@ export class ConditionalOperation {
     store.start(stored);
   }
 
-  /** What another request had begun is finished: its record is the base now. */
-  #onOtherStored(base: Base): void {
-    // Nothing else can ever be chosen for that version.
+  /** Another request's proposal is committed and becomes the base. */
+  #onOtherCommitted(base: Base): void {
+    // No other record can be chosen for that version.
     if (compareVersions(this.#own?.version, base.version) === 0) this.#own = undefined;
-    if (this.#own !== undefined) return this.#again();
+    if (this.#own !== undefined) return this.#retry();
     const outcome = this.#outcomeOn(base);
     if (outcome.kind === 'write') this.#write(base, outcome);
     else this.#prepare();
   }
 
-  /** Reads the key, with the answers that the replicas have given already. */
+  /** Reads the key, reusing the prepare replies. */
   #read(onResult: (result: ReadResult) => void): void {
     const isOpen = this.#enter('read');
     const { key, level } = this.#plan;
     const read = new ReadOperation(
       this.#context,
-      { key, level, isExplained: this.#request.isExplained, timeoutMs: this.#voters.leftMs },
+      { key, level, isExplained: this.#request.isExplained, timeoutMs: this.#acceptors.leftMs },
       this.#plan,
       (result) => {
         if (isOpen()) onResult(result);
       },
       ({ code, details, message }) => {
         if (!isOpen()) return;
-        if (code === 'REPLICA_FAILURE') return this.#again();
+        if (code === 'REPLICA_FAILURE') return this.#retry();
         this.#fail(code === 'READ_TIMEOUT' ? 'WRITE_TIMEOUT' : code, details, message);
       },
     );
@@ -406,47 +414,49 @@ export class ConditionalOperation {
     );
   }
 
-  /** The write has taken effect. Before that is said, everybody has to see it, or what came after it. */
+  /**
+   * Before reporting success, a read makes the record or a successor visible to all later reads.
+   */
   #confirm(record: VersionedValue | undefined): void {
     this.#own = record;
     this.#read(({ explanation }) => this.#succeed(record, explanation));
   }
 
-  /** The condition did not hold for what a majority had; now it is known what everybody sees. */
+  /** Evaluates a failed condition again, now against the result of a linearizable read. */
   #onRead(current: ReadResult): void {
     const { record, explanation } = current;
     const { change } = this.#request;
     if (this.#isOwn(record)) return this.#succeed(record, explanation);
-    // The read has decided what has expired.
+    // The read has already evaluated expiry.
     const base = { version: record?.version, record, isWhole: true };
     if (applyChange(change, base, 0, undefined).kind !== 'unmet') return this.#prepare();
     if (change.kind === 'write') return this.#end({ isApplied: false, current });
     this.#fail('NOT_A_NUMBER', {}, incrementProblem(record?.value));
   }
 
-  /** Waits for more answers, but not for long where a replica has refused. */
-  #watch(proposer: Proposer<Proposal>): void {
-    this.#voters.wakeIn(this.#backoff.patienceMs(this.#voters.nodes), () => {
-      // If nobody objects, the answers are only slow, and another ballot would not be faster.
-      if (proposer.isOpposed || this.#isHopeless()) this.#again();
-      else this.#watch(proposer);
+  /** Waits for more replies, but only briefly once an acceptor has refused. */
+  #awaitReplies(proposer: Proposer<Proposal>): void {
+    this.#acceptors.wakeIn(this.#backoff.patienceMs(this.#acceptors.nodes), () => {
+      // Without a refusal the replies are merely slow, and a new ballot would be no faster.
+      if (proposer.isOpposed || this.#shouldFailEarly()) this.#retry();
+      else this.#awaitReplies(proposer);
     });
   }
 
-  /** Tries again with a greater ballot, after a while: somebody else may be writing the key. */
-  #again(): void {
+  /** Backs off, since another coordinator may be writing the key, then tries a greater ballot. */
+  #retry(): void {
     const { isStuck } = this.#backoff;
     const isBlocked = isStuck && this.#ownBallots.fate() === 'open';
-    if (this.#isHopeless(isStuck && !isBlocked)) return this.#fail('REPLICA_FAILURE');
+    if (this.#shouldFailEarly(isStuck && !isBlocked)) return this.#fail('REPLICA_FAILURE');
     this.#enter('backoff');
     if (isBlocked) this.#listener.onBlocked();
-    this.#voters.wakeIn(this.#backoff.nextDelayMs(isBlocked), () => this.#prepare());
+    this.#acceptors.wakeIn(this.#backoff.nextDelayMs(isBlocked), () => this.#prepare());
   }
 
-  /** Whether the client may have more luck with another node, and just the time for it. */
-  #isHopeless(isStuck = false): boolean {
+  /** Whether to fail early, while the client still has time to try another node. */
+  #shouldFailEarly(isStuck = false): boolean {
     const isLost = isStuck || isCutOff(this.#plan, this.#context.replicas);
-    return isLost && this.#voters.leftMs < this.#request.timeoutMs / 2;
+    return isLost && this.#acceptors.leftMs < this.#request.timeoutMs / 2;
   }
 
   #succeed(record: VersionedValue | undefined, explanation: Explanation | undefined): void {
@@ -459,28 +469,28 @@ export class ConditionalOperation {
     this.#listener.onResult(result);
   }
 
-  #failToJudge(): void {
+  #failUntrustedClock(): void {
     this.#fail('CLOCK_SKEW', {}, unjudged(this.#context.node));
   }
 
   #failForgotten(): void {
-    const sentence =
-      'it is too long ago, or too much has happened since, to tell whether the write was applied';
-    // Another try would not learn more.
-    this.#fail('WRITE_TIMEOUT', { attempt: '' }, sentence);
+    const message =
+      'cannot determine whether the write was applied: the replicas no longer have its history';
+    // Omit the attempt, because a retry cannot learn more.
+    this.#fail('WRITE_TIMEOUT', { attempt: '' }, message);
   }
 
-  #fail(code: QuorateErrorCode, details: QuorateErrorDetails = {}, sentence?: string): void {
+  #fail(code: QuorateErrorCode, details: QuorateErrorDetails = {}, message?: string): void {
     const own = this.#own;
     const { change, requestId } = this.#request;
     const progress = {
       plan: this.#plan,
-      acceptors: this.#voters.nodes,
+      acceptors: this.#acceptors.nodes,
       responders: this.#prepared?.answers().map(([node]) => node) ?? [],
       mayHaveApplied: own !== undefined,
-      attempt: own && attemptOf(own, change, requestId, this.#triedSince(own)),
+      attempt: own && attemptOf(own, change, requestId, this.#firstAttemptClock(own)),
     };
     this.#finish();
-    this.#listener.onError(conditionalError(progress, code, details, sentence));
+    this.#listener.onError(conditionalError(progress, code, details, message));
   }
 }

@@ -4,19 +4,19 @@ import type { Deadline, Deadlines } from '../../../runtime/deadlines.ts';
 import type { Operation } from '../plan/context.ts';
 
 /**
- * Lets one conditional write of a key go at a time, in the order in which they came. Two at once would
- * outvote each other, and both would take longer.
+ * Per-key FIFO latches for conditional writes. Concurrent writes of one key would preempt each
+ * other's ballots, and both would take longer.
  *
- * A waiter with less time left than recent writes took is shed. Otherwise, under overload, every write would start
- * just before its deadline and none would finish.
+ * A waiter with less time left than recent writes took is shed. Otherwise, under overload, every
+ * write would start just before its deadline and none would finish.
  */
 export class KeyLatches {
   readonly #clock: Clock;
   readonly #deadlines: Deadlines<Operation>;
-  /** By key those who wait; an empty line means that somebody is being served. */
-  readonly #lines = new Map<string, KeyQueue>();
-  /** The keys of turns that are over, whose next ones are being called. */
-  readonly #over: string[] = [];
+  /** A key has an entry while its latch is held, even without waiters. */
+  readonly #queues = new Map<string, KeyQueue>();
+  /** Keys whose latches were released and are being passed on. */
+  readonly #released: string[] = [];
 
   constructor(clock: Clock, deadlines: Deadlines<Operation>) {
     this.#clock = clock;
@@ -24,56 +24,60 @@ export class KeyLatches {
   }
 
   /**
-   * Waits for the turn.
+   * Acquires the latch of a key.
    *
-   * @param onTurn called once, perhaps before this returns, with what to call when the turn is over.
+   * @param onAcquired called once, possibly synchronously, with a function that releases the latch.
    * @param onOverdue called instead if the deadline cannot be met.
-   * @returns whether there was room in the line.
+   * @returns `false` if the key's queue is full.
    */
   enter(
     key: Uint8Array,
     deadlineMs: number,
-    onTurn: (leave: () => void) => void,
+    onAcquired: (release: () => void) => void,
     onOverdue: () => void,
   ): boolean {
     const mapKey = bytesToMapKey(key);
-    const leave = () => this.#next(mapKey);
-    const line = this.#lines.get(mapKey)?.waiters;
-    if (line === undefined) {
-      this.#lines.set(mapKey, { waiters: [], startedMs: this.#clock.monotonicMs(), lastTookMs: 0 });
-      onTurn(leave);
+    const release = () => this.#release(mapKey);
+    const waiters = this.#queues.get(mapKey)?.waiters;
+    if (waiters === undefined) {
+      this.#queues.set(mapKey, {
+        waiters: [],
+        startedMs: this.#clock.monotonicMs(),
+        lastTookMs: 0,
+      });
+      onAcquired(release);
       return true;
     }
-    if (line.length >= lineLengthMax) return false;
-    const turn: Turn = {
-      take: () => onTurn(leave),
+    if (waiters.length >= waitersMax) return false;
+    const waiter: Waiter = {
+      take: () => onAcquired(release),
       shed: onOverdue,
       deadlineMs,
       deadline: undefined,
     };
     const onDeadline = () => {
-      line.splice(line.indexOf(turn), 1);
+      waiters.splice(waiters.indexOf(waiter), 1);
       onOverdue();
     };
-    turn.deadline = this.#deadlines.add({ onDeadline }, deadlineMs);
-    line.push(turn);
+    waiter.deadline = this.#deadlines.add({ onDeadline }, deadlineMs);
+    waiters.push(waiter);
     return true;
   }
 
-  #next(mapKey: string): void {
-    this.#over.push(mapKey);
-    if (this.#over.length > 1) return;
-    // Who is served at once leaves within `take`, and adds to this.
-    for (const each of this.#over) {
-      const queue = this.#lines.get(each);
+  #release(mapKey: string): void {
+    this.#released.push(mapKey);
+    if (this.#released.length > 1) return;
+    // A waiter may finish synchronously inside `take()` and append to this array.
+    for (const each of this.#released) {
+      const queue = this.#queues.get(each);
       const next = queue && this.#dequeue(queue);
-      if (next === undefined) this.#lines.delete(each);
+      if (next === undefined) this.#queues.delete(each);
       else next.take();
     }
-    this.#over.length = 0;
+    this.#released.length = 0;
   }
 
-  #dequeue(queue: KeyQueue): Turn | undefined {
+  #dequeue(queue: KeyQueue): Waiter | undefined {
     const nowMs = this.#clock.monotonicMs();
     const tookMs = nowMs - queue.startedMs;
     // The faster of the last two, so that a single stalled write sheds nothing.
@@ -92,20 +96,20 @@ export class KeyLatches {
 }
 
 interface KeyQueue {
-  readonly waiters: Turn[];
+  readonly waiters: Waiter[];
   /** When the running write started, and how long the one before it took. */
   startedMs: number;
   lastTookMs: number;
 }
 
-interface Turn {
+interface Waiter {
   readonly take: () => void;
   readonly shed: () => void;
   readonly deadlineMs: number;
   deadline: Deadline<Operation> | undefined;
 }
 
-const lineLengthMax = 1_024;
+const waitersMax = 1_024;
 /** Allowance for a write that is slower than the previous ones. */
 const marginFactor = 4;
 const marginMsMax = 50;

@@ -2,21 +2,21 @@ import type { QuorumTally } from '../../protocol/quorum-tally.ts';
 import type { ReplicaReply } from '../../protocol/replica-messages.ts';
 
 /**
- * What became of a record that a request has had replicas accept, as far as its own ballots go: it was chosen;
- * some have not answered yet; it was not chosen; or nobody here can tell.
+ * The outcome of a proposal under the request's own ballots: `chosen`, `open` (replies are
+ * outstanding), `lost` (certainly not chosen) or `unknown`.
  */
 export type Fate = 'chosen' | 'open' | 'lost' | 'unknown';
 
 /**
- * The ballots under which a request has had replicas accept its record. A request goes on to a greater ballot
- * before all have answered: where one refuses and another is slow, or the ring changes. What comes late still
- * counts, since a record that a majority has accepted under one ballot is chosen.
+ * Tracks every ballot under which a request has proposed its record. A request may move to a
+ * greater ballot before all replies arrive, after a refusal or a ring change. Late replies still
+ * count, because a majority under any one ballot chooses the record.
  */
 export class OwnBallots {
   readonly #acceptances: QuorumTally[] = [];
   #isUnsure: boolean;
 
-  /** @param isRepeated whether an earlier try had ballots of its own. */
+  /** @param isRepeated whether an earlier attempt used ballots that are not tracked here. */
   constructor(isRepeated: boolean) {
     this.#isUnsure = isRepeated;
   }
@@ -25,15 +25,14 @@ export class OwnBallots {
     this.#acceptances.push(acceptances);
   }
 
-  /** Counts the answer of a replica to one of them. */
+  /** Counts a replica's reply in the tally of one ballot. */
   count(acceptances: QuorumTally, node: string, reply: ReplicaReply): void {
     if (reply.outcome === 'ok') acceptances.succeed(node);
     else acceptances.fail(node);
-    // It may have accepted before it fell silent.
+    // The replica may have accepted even though its reply was lost.
     if (reply.outcome === 'unknown') this.#isUnsure = true;
   }
 
-  /** What is known by now. */
   fate(): Fate {
     const outcomes = this.#acceptances.map((acceptances) => acceptances.outcome());
     if (outcomes.includes('reached')) return 'chosen';

@@ -9,52 +9,55 @@ import type { ReplicaReply } from '../../protocol/replica-messages.ts';
 import type { ReplicaPlan } from '../plan/replica-plan.ts';
 import type { Fate } from './own-ballots.ts';
 
-/**
- * Decides how a conditional write goes on after it has asked the replicas to promise a ballot. Pure.
- *
- * The base of the write is the newest record in the answers of a majority. Three things can be in the
- * way. What another one has begun may be chosen already, and is finished first. A replica where the
- * condition did not hold has promised nothing. And if this request was tried before, it is bound to the
- * version of that try until it is certain that it can never take effect there: otherwise it could take
- * effect twice.
- */
+/** The next step of a conditional write, given the prepare replies so far. */
 export type PrepareStep =
-  /** More answers are needed. */
+  /** More replies are needed. */
   | { readonly kind: 'wait' }
-  /** Too many replicas refused or failed: another ballot may do better. */
+  /** This ballot cannot decide the write; retry with a new one. */
   | { readonly kind: 'again' }
-  /** Some have promised nothing, since the condition did not hold for what they hold. */
+  /** Some replicas withheld their promise because the condition failed on their record. */
   | { readonly kind: 'unpromised'; readonly base: Base }
-  /** This may be chosen, and comes first. */
+  /** This record may be chosen, so it must be completed first. */
   | { readonly kind: 'finish'; readonly record: VersionedValue }
-  /** Nothing is in the way of the version of the earlier try. */
+  /** The earlier attempt's version is still free; propose it again. */
   | { readonly kind: 'repeat'; readonly base: Base }
-  /** The earlier try has taken effect. */
+  /** The earlier attempt has taken effect. */
   | { readonly kind: 'applied' }
-  /** Nobody can tell any more what became of the earlier try. */
+  /** No replica remembers the outcome of the earlier attempt. */
   | { readonly kind: 'forgotten' }
   /** The write may take the version after this base, if its condition holds. */
   | { readonly kind: 'judge'; readonly base: Base };
 
-/** What a write would take the place of. */
+/** The state of the key that a write would replace. */
 export interface Base {
-  /** That of a floor for an absent key; `undefined` if it was never written. */
+  /** For an absent key, the GC threshold version, or `undefined` if there is none. */
   readonly version: Version | undefined;
   readonly record: VersionedValue | undefined;
-  /** Whether the record has its value. */
+  /** `false` if a large value was omitted from the record. */
   readonly isWhole: boolean;
 }
 
 /** The ballot under which the newest record of a key was chosen. */
 export interface CachedBallot {
   readonly ballot: Version;
-  /** That of the ring whose replicas have promised it. */
+  /** Ring epoch in which the ballot was promised. */
   readonly epoch: number;
   readonly base: Base;
 }
 
 type Prepared = Extract<ReplicaReply, { readonly outcome: 'prepared' }>;
 
+/**
+ * Evaluates the replies to one Paxos prepare. Pure.
+ *
+ * The base of the write is the newest record that a majority reports. Three cases prevent proposing
+ * on it directly:
+ *
+ * - An accepted proposal may already be chosen, and must be completed first.
+ * - A replica at which the condition failed has not promised the ballot.
+ * - A retried request is bound to the version of its earlier attempt until that attempt can no
+ *   longer take effect. Otherwise the write could apply twice.
+ */
 export class PrepareCore {
   readonly proposer: Proposer<Proposal>;
   readonly #plan: ReplicaPlan;
@@ -76,13 +79,13 @@ export class PrepareCore {
     if (reply.isPromised) this.proposer.addPromise(node, reply.proposal);
   }
 
-  /** A replica has not answered. @param promised the greater ballot that it has promised. */
+  /** Records a failure or refusal. @param promised the preempting ballot, if any. */
   addFailure(node: string, promised?: Version): void {
     this.#failed.add(node);
     this.proposer.addRefusal(node, promised);
   }
 
-  /** Who has answered what, which is as good as the answers to a read. */
+  /** The replies so far, which are also valid as read replies. */
   answers(): readonly (readonly [node: string, reply: Prepared])[] {
     return this.#asked.flatMap((node) => {
       const reply = this.#prepared.get(node);
@@ -91,8 +94,8 @@ export class PrepareCore {
   }
 
   /**
-   * @param own the version of the earlier try, if there was one.
-   * @param fate what became of it under the ballots of this request.
+   * @param own the version of the earlier attempt, if any.
+   * @param fate that attempt's outcome under this request's ballots.
    */
   step(own: Version | undefined, fate: Fate = 'unknown'): PrepareStep {
     const { quorums } = this.#plan;
@@ -115,9 +118,10 @@ export class PrepareCore {
   }
 
   /**
-   * Whether an earlier try has never been chosen, and never will be: a majority has not accepted it, but for
-   * ballots that are known to be lost, and a majority accepts it no more, for it holds its version or a newer
-   * one. Of a joint token only the old replicas know what was before.
+   * Whether an earlier attempt was never chosen and never will be. That takes a majority that never
+   * accepted it, except under ballots known to be lost, and a majority that can no longer accept it
+   * because it holds that version or a newer one. For a joint token, only the old replicas have
+   * this history.
    */
   #isExcluded(own: Version, isLost: boolean): boolean {
     const [{ nodes } = { nodes: [] }] = this.#plan.quorums;
@@ -133,9 +137,9 @@ export class PrepareCore {
     );
   }
 
-  /** What became of an earlier try whose version is taken; `undefined` if it never took effect. */
+  /** Resolves an earlier attempt whose version is taken; `undefined` if it never took effect. */
   #resolve(own: Version, fate: Fate, answers: readonly Prepared[]): PrepareStep | undefined {
-    // A floor that passes a record before it is stored takes it away, whoever has accepted it.
+    // A GC threshold that passes an uncommitted record discards it, even if it was chosen.
     const isCovered = answers.some(
       ({ version }) => isThresholdVersion(version) && compareVersions(version, own) > 0,
     );
@@ -143,11 +147,11 @@ export class PrepareCore {
     if (isChosen || answers.some(({ known }) => known === 'chosen')) return { kind: 'applied' };
     if (answers.some(({ known }) => known === 'other')) return undefined;
     if (this.#isExcluded(own, fate === 'lost')) return undefined;
-    // What has passed it here, a newer record or a floor, will soon have passed it everywhere.
+    // The newer record or GC threshold will soon reach the lagging replicas too.
     const isBehind = answers.some(({ version }) => compareVersions(version, own) < 0);
     if (isBehind || fate === 'open') return { kind: 'again' };
     if (answers.length === this.#plan.replicas.length) return { kind: 'forgotten' };
-    // The others may know.
+    // The replicas that have not replied may know the outcome.
     return answers.length + this.#failed.size === this.#asked.length
       ? { kind: 'again' }
       : { kind: 'wait' };

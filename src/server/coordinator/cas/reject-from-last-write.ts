@@ -3,18 +3,24 @@ import type { ConditionalRequest, ReadResult } from '../../../model/request.ts';
 import { applyChange } from './change.ts';
 import type { CachedBallot } from './prepare-core.ts';
 
-/** The last conditional write of a key, and how many requests this node had had before anybody could see it. */
+/**
+ * A key's last conditional write. Requests numbered up to `shownAt` arrived before it became
+ * visible.
+ */
 export interface LastWrite extends CachedBallot {
   readonly shownAt: number;
 }
 
 /**
- * What a conditional write finds that was in line before anybody could see the last one of its key. The moment
- * after that one lies within its own time, so if its condition did not hold then, that is a true answer, and nobody
- * has to be asked. A put that anybody had seen by then would have kept the last write from being the newest.
+ * Fails a queued conditional write locally if it arrived before the previous write became visible
+ * and that write violates its condition.
  *
- * @param arrival the number of the request.
- * @returns `undefined` if it has to ask.
+ * This is linearizable: the instant after the previous write lies within the queued request's
+ * lifetime. A put visible by then would have kept the previous write from being cached as the
+ * newest.
+ *
+ * @param arrival the request's sequence number.
+ * @returns the record to report, or `undefined` if the replicas must be consulted.
  */
 export function rejectFromLastWrite(
   { base, shownAt }: LastWrite,
@@ -26,10 +32,10 @@ export function rejectFromLastWrite(
   if (arrival > shownAt || record === undefined || !isWhole) return undefined;
   if (level !== 'QUORUM' || isExplained || change.kind !== 'write') return undefined;
   if (isInsisting === true) return undefined;
-  // Whoever repeats a request wants to know what became of it.
+  // A retry needs the outcome of its earlier attempt.
   if (attempt !== undefined) return undefined;
   if (record.origin?.requestId === requestId) return undefined;
-  // A value that has expired since was still there at that moment.
+  // A value that has expired by now may still have been live at that instant.
   if (record.value !== undefined && isPresent(record, judgedAtMs) !== true) return undefined;
   if (applyChange(change, base, judgedAtMs, undefined).kind !== 'unmet') return undefined;
   return { record, expireTimeMs: record.value?.expireTimeMs, explanation: undefined };

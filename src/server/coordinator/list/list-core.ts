@@ -6,8 +6,8 @@ import type { SliceReply } from '../../protocol/slice-messages.ts';
 import type { ListGroup, ListLane } from './list-plan.ts';
 
 /**
- * Decides what to ask for one stretch of a list, until all nodes have told of the same keys. Pure: the
- * shell asks.
+ * Collects the slices for one page of a list, narrowing the page until all replies cover the same
+ * key range. Pure: ListOperation sends the requests.
  */
 export class ListCore {
   readonly #isReverse: boolean;
@@ -22,27 +22,27 @@ export class ListCore {
     this.#isReverse = isReverse;
   }
 
-  /** What to ask for: everything in it has been told of once there is nothing {@link toAsk}. */
+  /** The range to request. Every node has covered it once {@link toAsk} is empty. */
   get range(): KeyRange {
     return this.#range;
   }
 
-  /** The key with which the stretch ends; `undefined` if it is the end of the list. */
+  /** The last key of the page; `undefined` for the final page. */
   get last(): Uint8Array | undefined {
     return this.#last;
   }
 
-  /** Whom to ask now. How far the first node gets decides how far the others have to. */
+  /** The nodes to query now. One goes first, because its slice bounds the range for the others. */
   toAsk(): readonly ListGroup[] {
     if (this.#slices.size === 0) return this.#parts.slice(0, 1);
     return this.#parts.filter(({ node }) => !this.#slices.has(node));
   }
 
-  /** @param range what the node was asked for. */
+  /** @param range the range that was requested from the node. */
   add(node: string, range: KeyRange, slice: SliceReply): void {
     const { last } = slice;
     if (last !== undefined && !isEmptyRange(rangeBehind(this.#range, last, this.#isReverse))) {
-      // Those that were asked before have told of more keys than this one.
+      // Earlier slices cover a wider range, so their digests are not comparable.
       this.#slices.clear();
       this.#range = rangeUpTo(this.#range, last, this.#isReverse);
       this.#last = last;
@@ -50,10 +50,10 @@ export class ListCore {
     } else if (range === this.#range) this.#slices.set(node, slice);
   }
 
-  /** Whether all replicas of a lane that were asked hold the same keys in the same versions. */
+  /** Whether the lane's replicas hold the same keys at the same versions. */
   isAgreed(lane: ListLane): boolean {
     const { source, witnesses } = lane;
-    // No digest tells of a damaged record.
+    // Digests do not cover corrupt records.
     const isWhole = (node: string) => this.#slices.get(node)?.damaged.length === 0;
     if (![source, ...witnesses].every(isWhole)) return false;
     const digest = this.#digestOf(source, lane);
@@ -71,7 +71,7 @@ export class ListCore {
   }
 }
 
-/** Merges records that are in order, no key of which is in two of the lists. */
+/** Merges sorted lists with disjoint keys. */
 export function mergeRecords(
   lists: readonly (readonly PackedRecord[])[],
   isReverse: boolean,
@@ -98,16 +98,16 @@ function mergeTwo(
   return merged.concat(left.slice(at));
 }
 
-/** A key in a slice, with its record if all replicas that were asked hold that version. */
+/** A key, with its record only if all queried replicas hold that version. */
 export interface JudgedKey {
   readonly key: Uint8Array;
   readonly record: PackedRecord | undefined;
 }
 
 /**
- * Compares slices of replicas that do not agree, key by key, as far as all of them go.
+ * Compares mismatching slices key by key, up to the end of the shortest.
  *
- * @param witnesses have sent at least outlines.
+ * @param witnesses slices that need not include values.
  */
 export function judgeSlices(
   source: SliceReply,
@@ -141,8 +141,8 @@ export function judgeSlices(
   const names = [...new Set([...found.keys(), ...doubtful])].sort();
   const keys = names.map((name) => {
     const held = found.get(name);
-    const isSure = held?.holders === slices.length && !doubtful.has(name);
-    return { key: mapKeyToBytes(name), record: isSure ? held?.record : undefined };
+    const isUnanimous = held?.holders === slices.length && !doubtful.has(name);
+    return { key: mapKeyToBytes(name), record: isUnanimous ? held?.record : undefined };
   });
   return { keys: isReverse ? keys.reverse() : keys, last };
 }

@@ -20,95 +20,96 @@ import type { CoordinatorContext } from '../plan/context.ts';
 import { judgeSlices, ListCore, mergeRecords } from './list-core.ts';
 import { type ListGroup, type ListLane, partsOfNodes, planList } from './list-plan.ts';
 
-/**
- * The shell of one list, which reads one stretch of keys after the other. For each group of tokens one
- * replica sends its records, and as many others as the level needs send a digest of the same keys. Where the
- * digests are equal, every key is held as a get at that level requires, and nobody has to be asked again.
- * Where they differ the versions are compared, and the keys that differ are read one by one, which finishes
- * what was half written.
- *
- * What was read stays valid. If a node fails or the ring changes, the list reads the same stretch again with
- * a new plan.
- */
+/** The dependencies of a {@link ListOperation}. */
 export interface ListContext extends CoordinatorContext {
   readonly get: (request: ReadRequest) => Promise<ReadResult>;
-  /** Why the node takes no requests; `undefined` if it does. */
+  /** The error to fail with while the node is closed to clients. */
   readonly refusal: () => QuorateError | undefined;
   readonly openLists: OpenLists;
 }
 
-/** What the lists of a node share, so that many of them take no more memory than a few. */
+/** State shared by all lists on a node, which bounds their total memory. */
 interface OpenLists {
   count: number;
   readonly reads: Semaphore;
-  /** Those who list the same keys at the same time share what was read. */
-  readonly joined: RequestCoalescer<Stretch | QuorateError>;
+  /** Lets concurrent lists of the same range share page reads. */
+  readonly joined: RequestCoalescer<ListPage | QuorateError>;
 }
 
-/** Whether a record has a place in the list; without it, all have. */
+/** Filters the records of a list. */
 export type IsListed = (
   record: PackedRecord,
-  /** When the replicas were asked for it, monotonic. */
+  /** Monotonic time at which the replicas were queried. */
   askedAtMs: number,
 ) => boolean;
 
 type Query = Omit<ListQuery, 'limit'> & { readonly limit?: number | undefined };
 
-/** How many keys are read at once, and how large they may be together at the node that is asked first. */
-const stretchKeysMax = 1_000;
-const stretchBytes = 256 * 1024;
-/** Where replicas differ: how many keys are read at once, and how large their values get together. */
-const readsAtOnce = 32;
+/** Page size limits. The byte limit applies to the first node queried. */
+const pageKeysMax = 1_000;
+const pageBytesMax = 256 * 1024;
+/** After a digest mismatch: concurrent gets, and the bytes after which the page is cut short. */
+const concurrentGetsMax = 32;
 const readBytesMax = 1024 * 1024;
-/** By then a node that is silent counts as down. */
+/** Long enough for an unresponsive node to be marked down. */
 const sliceTimeoutMs = 2_000;
 const getTimeoutMs = 2_000;
-/** How often a list begins anew without getting any further, and how long it waits in between. */
+/** Retries per page, and the delay between them. */
 const failuresMax = 5;
-const restMs = 100;
-/** With more lists open at a node, none of them keeps anything while its client reads. */
+const retryDelayMs = 100;
+/** Above this many open lists, read-ahead is disabled to save memory. */
 const readingAheadMax = 16;
 
+/**
+ * Runs one list, page by page.
+ *
+ * For each lane (tokens read from the same replicas), one replica sends records and the others that
+ * the level requires send digests. Matching digests prove that every key satisfies the level. On a
+ * mismatch the versions are compared, and each differing key is read with a get, which also
+ * completes partial writes.
+ *
+ * If a node fails or the ring changes, only the current page is read again, with a new plan.
+ */
 export class ListOperation {
   readonly #context: ListContext;
   readonly #query: Query;
   readonly #isListed: IsListed | undefined;
   readonly #avoided = new Set<string>();
-  #left: number;
-  /** How many keys to read next: more each time, since none of the last may have had a value. */
-  #stretchKeys: number;
+  #keysLeft: number;
+  /** Size of the next page. It doubles, because a page may contain only tombstones. */
+  #pageKeys: number;
 
   constructor(context: ListContext, query: Query, isListed?: IsListed) {
     this.#context = context;
     this.#query = query;
     this.#isListed = isListed;
-    this.#left = query.limit ?? Number.POSITIVE_INFINITY;
-    this.#stretchKeys = Math.min(this.#left, stretchKeysMax);
+    this.#keysLeft = query.limit ?? Number.POSITIVE_INFINITY;
+    this.#pageKeys = Math.min(this.#keysLeft, pageKeysMax);
   }
 
   /**
-   * The records in order, a few at a time. The next ones are read while the caller uses those it has.
+   * Yields the records in order, and reads the next page while the caller consumes one.
    *
    * @throws QuorateError as a get at the level of the list.
    */
   async *run(): AsyncIterable<readonly PackedRecord[]> {
     const { openLists } = this.#context;
     openLists.count++;
-    let reading: Promise<Stretch | QuorateError> | undefined = this.#read(this.#query.range);
+    let reading: Promise<ListPage | QuorateError> | undefined = this.#read(this.#query.range);
     try {
       while (reading !== undefined) {
-        const stretch: Stretch | QuorateError = await reading;
+        const page: ListPage | QuorateError = await reading;
         reading = undefined;
-        if (stretch instanceof QuorateError) throw stretch;
-        const { records, rest } = stretch;
-        this.#stretchKeys = Math.min(2 * this.#stretchKeys, stretchKeysMax);
-        const taken = records.length > this.#left ? records.slice(0, this.#left) : records;
-        this.#left -= taken.length;
+        if (page instanceof QuorateError) throw page;
+        const { records, remaining } = page;
+        this.#pageKeys = Math.min(2 * this.#pageKeys, pageKeysMax);
+        const taken = records.length > this.#keysLeft ? records.slice(0, this.#keysLeft) : records;
+        this.#keysLeft -= taken.length;
         const isCrowded = openLists.count > readingAheadMax;
-        const goesOn = rest !== undefined && this.#left > 0;
-        if (goesOn && !isCrowded) reading = this.#read(rest);
+        const hasMore = remaining !== undefined && this.#keysLeft > 0;
+        if (hasMore && !isCrowded) reading = this.#read(remaining);
         if (taken.length > 0) yield taken;
-        if (goesOn && isCrowded) reading = this.#read(rest);
+        if (hasMore && isCrowded) reading = this.#read(remaining);
       }
     } finally {
       openLists.count--;
@@ -116,25 +117,25 @@ export class ListOperation {
     }
   }
 
-  /** Nobody wants more: without this, a list would read on until it finds a key to hand over. */
+  /** Cancels the list, which would otherwise keep scanning until it finds a key to yield. */
   end(): void {
-    this.#left = 0;
+    this.#keysLeft = 0;
   }
 
-  /** Reads the next keys of a range, once for all who ask for them. @returns why that is not possible, if so. */
-  #read(range: KeyRange): Promise<Stretch | QuorateError> {
+  /** Reads the next page, coalescing identical reads. Errors are returned, not thrown. */
+  #read(range: KeyRange): Promise<ListPage | QuorateError> {
     const { isKeysOnly, isReverse, level } = this.#query;
     const bounds = [range.start, range.end].map((key) => key && bytesToMapKey(key));
-    const how = [this.#stretchKeys, isKeysOnly, isReverse, level, this.#isListed !== undefined];
-    const name = JSON.stringify([...bounds, ...how]);
+    const options = [this.#pageKeys, isKeysOnly, isReverse, level, this.#isListed !== undefined];
+    const name = JSON.stringify([...bounds, ...options]);
     return this.#context.openLists.joined.run(name, () => this.#readNow(range));
   }
 
-  #readNow(range: KeyRange): Promise<Stretch | QuorateError> {
+  #readNow(range: KeyRange): Promise<ListPage | QuorateError> {
     return this.#context.openLists.reads.run(async () => {
       for (let failures = 0; ; failures++) {
         try {
-          return await this.#readStretch(range);
+          return await this.#readPage(range);
         } catch (error: unknown) {
           const problem = QuorateError.from(error);
           if (failures === failuresMax || !problem.retryable) return problem;
@@ -145,10 +146,10 @@ export class ListOperation {
   }
 
   #pause(): Promise<void> {
-    return sleep(this.#context.clock, restMs);
+    return sleep(this.#context.clock, retryDelayMs);
   }
 
-  async #readStretch(all: KeyRange): Promise<Stretch> {
+  async #readPage(all: KeyRange): Promise<ListPage> {
     const { clock, refusal, replicas, ring } = this.#context;
     const problem = refusal();
     if (problem !== undefined) throw problem;
@@ -158,17 +159,18 @@ export class ListOperation {
     const askedAtMs = clock.monotonicMs();
     const core = new ListCore(all, partsOfNodes(lanes), isReverse);
     await this.#askAll(core, epoch);
-    const doubtful = lanes.filter((lane) => !core.isAgreed(lane));
+    const mismatched = lanes.filter((lane) => !core.isAgreed(lane));
     const judged = await Promise.all(
-      doubtful.map((lane) => this.#readLane(lane, { range: core.range, epoch })),
+      mismatched.map((lane) => this.#readLane(lane, { range: core.range, epoch })),
     );
-    const isSure = ({ key }: PackedRecord) => {
+    const isVerified = ({ key }: PackedRecord) => {
       const token = partitioner.tokenOf(key);
-      return doubtful.every(({ tokens }) => !tokens.has(token));
+      return mismatched.every(({ tokens }) => !tokens.has(token));
     };
     const sent = core.sent();
-    const sure = doubtful.length === 0 ? sent : sent.map((records) => records.filter(isSure));
-    const lists = [...sure, ...judged.map(({ records }) => records)];
+    const verified =
+      mismatched.length === 0 ? sent : sent.map((records) => records.filter(isVerified));
+    const lists = [...verified, ...judged.map(({ records }) => records)];
     const merged = mergeRecords(lists, isReverse);
     const isListed = this.#isListed;
     const found = isListed ? merged.filter((one) => isListed(one, askedAtMs)) : merged;
@@ -176,37 +178,37 @@ export class ListOperation {
       .flatMap(({ last }) => last ?? [])
       .sort((left, right) => compareBytes(left, right) * (isReverse ? -1 : 1));
     const last = cut ?? core.last;
-    const rest = last && rangeBehind(all, last, isReverse);
+    const remaining = last && rangeBehind(all, last, isReverse);
     return {
       records:
         cut === undefined
           ? found
           : found.filter(({ key }) => isWithin(key, rangeUpTo(all, cut, isReverse))),
-      rest: rest && isEmptyRange(rest) ? undefined : rest,
+      remaining: remaining && isEmptyRange(remaining) ? undefined : remaining,
     };
   }
 
-  /** Asks the nodes until all have told of the same keys. */
+  /** Queries the nodes until all slices cover the same range. */
   async #askAll(core: ListCore, epoch: number): Promise<void> {
     const { range: all } = core;
     for (let parts = core.toAsk(); parts.length > 0; parts = core.toAsk()) {
       const { range } = core;
       const share = parts.length === 1 ? parts[0]?.share : 1;
       const limits = range === all ? this.#limits(share ?? 1) : noLimits;
-      const questions = parts.map(async (part) => {
+      const requests = parts.map(async (part) => {
         const slice = await this.#askPart(part, { range, epoch, ...limits });
         core.add(part.node, range, slice);
       });
-      await Promise.all(questions);
+      await Promise.all(requests);
     }
   }
 
-  /** @param share how many of the keys the node is likely to have. */
+  /** @param share the fraction of the keys that the node is expected to hold. */
   #limits(share: number): Limits {
-    const wanted = this.#stretchKeys;
-    // Keys are spread over the nodes by chance, so nearly always this is enough.
+    const wanted = this.#pageKeys;
+    // The mean plus three standard deviations of a binomial distribution.
     const expected = wanted * share + 3 * Math.sqrt(wanted * share * (1 - share));
-    return { limit: Math.ceil(expected), bytesMax: stretchBytes };
+    return { limit: Math.ceil(expected), bytesMax: pageBytesMax };
   }
 
   #askPart({ node, tokens, sent, compared }: ListGroup, planned: Planned & Limits) {
@@ -219,7 +221,7 @@ export class ListOperation {
     });
   }
 
-  /** Compares what the replicas of a lane hold key by key, and reads those keys that differ. */
+  /** Compares a lane's replicas key by key, and gets the keys that differ. */
   async #readLane({ source, witnesses, tokens }: ListLane, planned: Planned): Promise<LaneRecords> {
     const { isReverse, isKeysOnly } = this.#query;
     const slice = { ...planned, ...noLimits, tokens: tokens.toBytes(), sent: tokens.toBytes() };
@@ -230,15 +232,14 @@ export class ListOperation {
     const { keys, last } = judgeSlices(held, outlines, isReverse);
     const records: PackedRecord[] = [];
     let bytes = 0;
-    for (let from = 0; from < keys.length; from += readsAtOnce) {
-      const some = keys.slice(from, from + readsAtOnce);
+    for (let from = 0; from < keys.length; from += concurrentGetsMax) {
+      const some = keys.slice(from, from + concurrentGetsMax);
       const read = await Promise.all(some.map(({ key, record }) => record ?? this.#get(key)));
       for (const record of read) {
         if (record === undefined) continue;
         records.push(record);
         bytes += record.length;
       }
-      // Where values are large it stops early.
       if (bytes > readBytesMax) return { records, last: some.at(-1)?.key };
     }
     return { records, last };
@@ -271,23 +272,23 @@ export class ListOperation {
 
 type Limits = Pick<SliceRequest, 'limit' | 'bytesMax'>;
 
-/** A replica has limits of its own. */
+/** Replicas still apply their own limits. */
 const noLimits: Limits = { limit: 0xffff_ffff, bytesMax: 0xffff_ffff };
 
-/** What to read, and the epoch of the ring that it was planned with. */
+/** A range to read and the ring epoch of its plan. */
 interface Planned {
   readonly range: KeyRange;
   readonly epoch: number;
 }
 
-/** What was read of a lane, and the key with which that ended before the range did. */
+/** A lane's records; `last` is set if they stop before the end of the range. */
 interface LaneRecords {
   readonly records: readonly PackedRecord[];
   readonly last: Uint8Array | undefined;
 }
 
-/** The next records of a list, and what is left of it behind them. */
-export interface Stretch {
+/** One page of a list, and the range that remains after it. */
+export interface ListPage {
   readonly records: readonly PackedRecord[];
-  readonly rest: KeyRange | undefined;
+  readonly remaining: KeyRange | undefined;
 }

@@ -7,7 +7,7 @@ import { noTokens, TokenSet } from '../../../model/token-set.ts';
 import type { Quorum } from '../../protocol/quorum-tally.ts';
 import { type LivenessView, quorumsOf } from '../plan/replica-plan.ts';
 
-/** Some tokens, and the replicas that a list asks for the keys that have them. */
+/** A set of tokens that a list reads from the same replicas. */
 export interface ListLane {
   readonly tokens: TokenSet;
   /** Sends the records. */
@@ -16,19 +16,19 @@ export interface ListLane {
   readonly witnesses: readonly string[];
 }
 
-/** What a list asks of one node. */
+/** One node's part of a list. */
 export interface ListGroup {
   readonly node: string;
-  /** The lanes of which it sends the records. */
+  /** The tokens for which the node sends records. */
   readonly sent: TokenSet;
-  /** The lanes of which it sends a digest, whether or not it sends their records too. */
+  /** The lanes for which the node sends a digest, possibly in addition to records. */
   readonly compared: readonly ListLane[];
   readonly tokens: TokenSet;
-  /** Its share of the tokens of the range. */
+  /** The node's fraction of the tokens in the range. */
   readonly share: number;
 }
 
-/** What each node is asked in one go, however many lanes it is in: the one with most tokens comes first. */
+/** Groups lanes into one request per node, the node with the most tokens first. */
 export function partsOfNodes(lanes: readonly ListLane[]): readonly ListGroup[] {
   const nodes = new Set(lanes.flatMap(({ source, witnesses }) => [source, ...witnesses]));
   const union = (some: readonly ListLane[]) => {
@@ -51,10 +51,10 @@ export function partsOfNodes(lanes: readonly ListLane[]): readonly ListGroup[] {
 }
 
 /**
- * Chooses as many replicas for each token of a range as the level needs: the nearest, so that few nodes
- * are asked altogether. The lanes of the nearest come first.
+ * Chooses the nearest replicas that satisfy the level for each token of a range, which keeps the
+ * number of nodes small. Lanes are sorted by the distance of their source.
  *
- * @param avoided are asked only where there is no other way.
+ * @param avoided nodes to use only as a last resort.
  * @throws QuorateError LEVEL_UNREACHABLE, NOT_ENOUGH_REPLICAS
  */
 export function planList(
@@ -75,7 +75,7 @@ export function planList(
   for (const token of tokens) {
     const quorums = quorumsOf(ring, token, level);
     const asked = fewestOf(readable, quorums);
-    if (asked === undefined) throw tooFew(token, quorums, readable);
+    if (asked === undefined) throw unavailableError(token, quorums, readable);
     const name = asked.join();
     const lane = lanes.get(name) ?? { asked, tokens: [] };
     lane.tokens.push(token);
@@ -88,10 +88,7 @@ export function planList(
     .sort((left, right) => readable.indexOf(left.source) - readable.indexOf(right.source));
 }
 
-/**
- * The first nodes that are enough for all quorums, those of the first quorum before others; `undefined` if
- * there are too few.
- */
+/** Picks nodes in order until each quorum in turn is met; `undefined` if there are too few. */
 function fewestOf(
   nodes: readonly string[],
   quorums: readonly Quorum[],
@@ -110,7 +107,11 @@ function fewestOf(
   return [...chosen];
 }
 
-function tooFew(token: Token, quorums: readonly Quorum[], up: readonly string[]): QuorateError {
+function unavailableError(
+  token: Token,
+  quorums: readonly Quorum[],
+  up: readonly string[],
+): QuorateError {
   const isShort = ({ nodes, required }: Quorum) => {
     return nodes.filter((node) => up.includes(node)).length < required;
   };

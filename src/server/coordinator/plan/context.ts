@@ -8,7 +8,7 @@ import type { HintSink, ReplicaDirectory, WriteGuard } from '../../protocol/port
 import type { ReadRepair } from '../read-repair/read-repair.ts';
 import type { HedgingDelay } from './hedging-delay.ts';
 
-/** What a coordinator needs. */
+/** The dependencies of a coordinator. */
 export interface CoordinatorContext extends NodeContext {
   readonly mode: RepairMode;
   readonly hybridClock: HybridClock;
@@ -21,20 +21,20 @@ export interface CoordinatorContext extends NodeContext {
   readonly readRepair: ReadRepair;
 }
 
-/** What the coordinator shares with its operations. */
+/** State that the coordinator shares with its operations. */
 export interface OperationContext extends CoordinatorContext {
   readonly deadlines: Deadlines<Operation>;
   readonly hedgingDelay: HedgingDelay;
   readonly counts: {
-    /** How many records were written back since the start. */
+    /** Records written back by reads since startup. */
     writeBacks: number;
-    /** How many bytes the values take that open reads hold. */
+    /** Bytes of values held by reads in flight. */
     readBytes: number;
   };
 }
 
 /** A request in progress. */
 export interface Operation {
-  /** Its deadline has passed, or the earlier moment that it asked for has come. */
+  /** Called when the operation's timer fires, at or before its deadline. */
   onDeadline(): void;
 }

@@ -4,14 +4,13 @@ import { readClock } from '../../../runtime/clock.ts';
 import type { CoordinatorContext } from './context.ts';
 
 /**
- * Expiry is the one thing where a linearizable answer depends on clocks, and coordinators judge it.
+ * Evaluates TTLs, the only case in which a linearizable result depends on clocks.
  *
- * The coordinator of a write sets the expiry time once, together with the version, and it is stored
- * with the value. Replicas ignore it: an expired value takes part in quorums, write-back, repairs
- * and hints like any other, so that replicas converge whatever their clocks say. Only the
- * coordinator of a read turns it into "absent". A node whose clock may be wrong neither sets nor
- * judges expiry times, so the clocks of any two nodes that do are within 500 ms, and their answers
- * can differ only that close to the expiry time.
+ * A write's coordinator sets the expiry time once, and it is stored with the value. An expired
+ * value takes part in quorums, write-back, repair and hints like any other, so replicas converge
+ * regardless of their clocks. Only a read's coordinator reports it as absent. A node with an
+ * untrusted clock neither sets nor evaluates expiry times. Trusted clocks are within 500 ms of each
+ * other, so results can differ only that close to the expiry time.
  */
 
 /** When a value written now expires; `undefined` if this node's clock cannot be trusted. */
@@ -21,9 +20,9 @@ export function expireTimeAfter(clocks: Clocks, ttlMs: number): number | undefin
 }
 
 /**
- * Whether a value had expired when replicas were asked for it; `undefined` if this node's clock cannot be
- * trusted. A later moment would be wrong: by then something else may have taken its place, before it
- * expired, and the key was never absent.
+ * Whether a value had expired when the replicas were queried; `undefined` if the local clock is not
+ * trusted. A later instant would be wrong: the value may have been overwritten before it expired,
+ * so that the key was never absent.
  *
  * @param askedAtMs monotonic.
  */
@@ -63,14 +62,14 @@ export function correctedExpireTime(
   return expireTimeMs + clockMonitor.forwardSteps(readClock(clock)).sinceMs(expireTimeMs - ttlMs);
 }
 
-/** What a client is told whose request needed a judgement that this node cannot make. */
+/** The error message for a request that must evaluate a TTL while the clock is not trusted. */
 export function unjudged(node: string): string {
   return `${node} cannot tell whether a value has expired: its clock disagrees with the other nodes, or has not been compared with enough of them yet; ask another node, or try again`;
 }
 
 type Clocks = Pick<CoordinatorContext, 'clock' | 'clockMonitor'>;
 
-/** The time of day; `undefined` if this node's clock cannot be trusted. */
+/** The wall time; `undefined` if the local clock is not trusted. */
 export function trustedTimeMs({ clock, clockMonitor }: Clocks): number | undefined {
   const now = readClock(clock);
   return clockMonitor.isTrusted(now) ? now.realtimeMs : undefined;

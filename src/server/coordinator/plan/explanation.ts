@@ -1,7 +1,7 @@
 import type { ReplicaState } from '../../../model/request.ts';
 import type { ReplicaPlan } from './replica-plan.ts';
 
-/** Measures how long replicas take to answer; only for requests that want an explanation. */
+/** Measures replica response times for requests that ask for an explanation. */
 export class ResponseTimes {
   readonly #askedMs = new Map<string, number>();
   readonly #tookMs = new Map<string, number>();
@@ -15,7 +15,7 @@ export class ResponseTimes {
     if (askedMs !== undefined) this.#tookMs.set(node, nowMs - askedMs);
   }
 
-  /** How long the node's last answer took; 0 if it did not answer. */
+  /** The node's latest response time; 0 if it has not responded. */
   tookMs(node: string): number {
     return this.#tookMs.get(node) ?? 0;
   }

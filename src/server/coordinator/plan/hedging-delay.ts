@@ -1,27 +1,27 @@
 /**
- * How long a read waits for an answer before it asks another replica ("The Tail at Scale", Dean and
- * Barroso, 2013). Pure.
+ * How long a read waits before it sends a hedged request to another replica ("The Tail at Scale",
+ * Dean and Barroso, 2013). Pure.
  *
- * It adapts as TCP's retransmission timeout does (Jacobson 1988; RFC 6298): the mean response time
- * plus four mean deviations. So a few percent of reads ask another replica, even when every node is
+ * It adapts like TCP's retransmission timeout (Jacobson 1988; RFC 6298): the mean response time
+ * plus four mean deviations. Only a few percent of reads therefore hedge, even when every node is
  * busy.
  */
 export class HedgingDelay {
-  #meanMs = patienceMsMax;
+  #meanMs = delayMsMax;
   #deviationMs = 0;
-  #isLearning = false;
+  #hasSample = false;
 
-  /** 5 to 50 milliseconds; 50 until the first answer. */
+  /** 5 to 50 ms; 50 until the first sample. */
   get ms(): number {
     const ms = this.#meanMs + 4 * this.#deviationMs;
-    return Math.min(Math.max(ms, patienceMsMin), patienceMsMax);
+    return Math.min(Math.max(ms, delayMsMin), delayMsMax);
   }
 
-  /** A replica took this long to answer. More than 50 ms counts as 50. */
+  /** Records a response time, capped at 50 ms. */
   answered(ms: number): void {
-    const clipped = Math.min(ms, patienceMsMax);
-    if (!this.#isLearning) {
-      this.#isLearning = true;
+    const clipped = Math.min(ms, delayMsMax);
+    if (!this.#hasSample) {
+      this.#hasSample = true;
       this.#meanMs = clipped;
       this.#deviationMs = clipped / 2;
       return;
@@ -31,6 +31,6 @@ export class HedgingDelay {
   }
 }
 
-/** Any shorter, and the cause may as well be a pause of this process. */
-const patienceMsMin = 5;
-const patienceMsMax = 50;
+/** A shorter delay is indistinguishable from a pause of this process. */
+const delayMsMin = 5;
+const delayMsMax = 50;

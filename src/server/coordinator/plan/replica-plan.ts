@@ -9,8 +9,9 @@ import type { ReplicaDirectory } from '../../protocol/ports.ts';
 import { isMet, type Quorum } from '../../protocol/quorum-tally.ts';
 
 /**
- * The nodes that one request may ask and the answers that it needs, fixed when it starts. The
- * request never looks at the ring or at liveness again, as with Cassandra's replica plans.
+ * An immutable snapshot of the replicas that a request may use and the responses that it needs,
+ * like Cassandra's replica plan. A token is joint while it moves from its old replicas to its next
+ * ones.
  */
 export interface ReplicaPlan {
   readonly key: Uint8Array;
@@ -18,22 +19,22 @@ export interface ReplicaPlan {
   readonly level: ConsistencyLevel;
   /** See {@link isLinearizable}. */
   readonly isLinearizable: boolean;
-  /** How many answers are needed; more than there are replicas if the level is unreachable. */
+  /** Responses needed; exceeds the number of replicas if the level is unreachable. */
   readonly required: number;
-  /** The same, with those whose answers count. While the token is joint its next replicas have to answer too. */
+  /** The quorums to meet: the current replicas first, then the next ones of a joint token. */
   readonly quorums: readonly Quorum[];
   /** Whether the request stores a tombstone, which a replica with a full disk still accepts. */
   readonly isDelete?: boolean;
   readonly ringEpoch: number;
-  /** The key's preference list; while the token is joint followed by those that enter. */
+  /** The key's preference list, followed by any bootstrapping replicas. */
   readonly replicas: readonly string[];
-  /** The replicas that answer reads, nearest first. */
+  /** The replicas that serve reads, nearest first. */
   readonly readable: readonly string[];
   /** The replicas that accept writes, nearest first. */
   readonly writable: readonly string[];
 }
 
-/** What each node can do now, and how far away it is. */
+/** The current availability and latency of each node. */
 export interface LivenessView {
   servesReads(node: string): boolean;
   takesWrites(node: string, isDelete?: boolean): boolean;
@@ -70,12 +71,12 @@ export function planReplicas(
   };
 }
 
-/** The answers that a request for a token needs. */
+/** The quorums that a request for the token must meet. */
 export function quorumsOf(ring: Ring, token: Token, level: ConsistencyLevel): readonly Quorum[] {
   const { replicas: nodes, next } = ring.placeOf(token);
   const required = requiredAcks(level, nodes.length);
   const quorums = [{ nodes, required }];
-  // The lower levels rest on the old replicas alone, which hold everything; the next ones get it as well.
+  // Weaker levels count only the old replicas, which have all data. Writes still go to both sets.
   if (next !== undefined && isLinearizable(level)) {
     quorums.push({ nodes: next, required: requiredAcks(level, next.length) });
   }
@@ -83,8 +84,8 @@ export function quorumsOf(ring: Ring, token: Token, level: ConsistencyLevel): re
 }
 
 /**
- * The nearest replicas that are enough. While the token is joint those that stay come first: they count twice, and
- * who enters may have nothing yet.
+ * The nearest replicas that meet the quorums. For a joint token, replicas in both sets come first:
+ * they count twice, and a bootstrapping replica may have no data yet.
  */
 export function firstAsked({ quorums, readable, required }: ReplicaPlan): readonly string[] {
   if (quorums.length === 1) return readable.slice(0, required);
@@ -98,7 +99,7 @@ export function firstAsked({ quorums, readable, required }: ReplicaPlan): readon
   return asked;
 }
 
-/** The same plan, but one of the replicas counts as the nearest. */
+/** Returns the plan with `node` first in the read order. */
 export function askingFirst(plan: ReplicaPlan, node: string | undefined): ReplicaPlan {
   if (node === undefined || !plan.readable.includes(node)) return plan;
   return { ...plan, readable: [node, ...plan.readable.filter((other) => other !== node)] };
@@ -116,8 +117,8 @@ export function planAgain(
 }
 
 /**
- * Whether this node reaches too few of the replicas now. Then it is better for a request to end early: its client
- * may reach a node that is not cut off.
+ * Whether this node currently reaches too few replicas. The request should then fail early, so that
+ * the client can try a node outside the partition.
  */
 export function isCutOff({ quorums, isDelete }: ReplicaPlan, replicas: LivenessView): boolean {
   const isReached = (node: string) =>
@@ -131,7 +132,7 @@ export function isCutOff({ quorums, isDelete }: ReplicaPlan, replicas: LivenessV
 function nearestFirst(replicas: readonly string[], liveness: LivenessView): readonly string[] {
   const nearest = [...replicas];
   const distancesMs = replicas.map((node) => liveness.distanceMs(node));
-  // There are few: insertion costs less than a sort that calls a function for each comparison.
+  // For so few replicas, insertion sort is cheaper than a comparator call per pair.
   for (let from = 1; from < nearest.length; from++) {
     for (let at = from; at > 0 && (distancesMs[at - 1] ?? 0) > (distancesMs[at] ?? 0); at--) {
       swap(nearest, at);
@@ -154,7 +155,7 @@ function filter(nodes: readonly string[], isKept: (node: string) => boolean): re
   return nodes.every(isKept) ? nodes : nodes.filter(isKept);
 }
 
-/** Whether enough of the nodes have room to queue a request of this size now. */
+/** Whether a quorum of `nodes` can queue a request of this size. */
 export function haveCapacity(
   replicas: Pick<ReplicaDirectory, 'clientOf'>,
   { quorums }: ReplicaPlan,

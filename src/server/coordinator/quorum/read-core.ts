@@ -4,21 +4,7 @@ import { NodeMap, NodeSet } from '../../protocol/node-set.ts';
 import { isMet, type Quorum } from '../../protocol/quorum-tally.ts';
 import type { ReplicaPlan } from '../plan/replica-plan.ts';
 
-/**
- * Decides the outcome of a get from the replicas' answers. Pure: the shell asks `step()` what to
- * do, does it, and reports the answers.
- *
- * QUORUM and ALL follow the read of Attiya, Bar-Noy and Dolev (1995): before the newest version v
- * is returned, the required number of replicas must hold it, or the next read could miss it. They
- * must hold exactly v: "at least v" would count a replica that moved on to a write of level ONE
- * which no quorum has seen, and such a read can be contradicted.
- *
- * While the token is joint all this goes for the old replicas and for the next ones. Who has just entered
- * says truthfully that it holds nothing: the old ones make up for that.
- *
- * A replica that fails no longer counts. The answers of the others remain valid, since all of them
- * were given during this read.
- */
+/** The next action of a read. */
 export type ReadStep =
   | { readonly kind: 'wait' }
   | { readonly kind: 'ask'; readonly node: string }
@@ -27,19 +13,33 @@ export type ReadStep =
       readonly kind: 'write-back';
       readonly record: VersionedValue;
       readonly nodes: readonly string[];
-      /** Whether a majority of the old replicas of a joint token holds it. */
+      /** Whether a majority of a joint token's old replicas holds the record. */
       readonly isHeld: boolean;
     }
   | { readonly kind: 'answer'; readonly record: VersionedValue | undefined }
   | { readonly kind: 'unreachable' };
 
+/**
+ * Decides the outcome of a get from the replicas' replies. Pure: ReadOperation performs each
+ * `step()` and reports the replies.
+ *
+ * QUORUM and ALL follow the read of Attiya, Bar-Noy and Dolev (1995): before the newest version v
+ * is returned, a quorum must hold it, or the next read could miss it. The quorum must hold exactly
+ * v. "At least v" would count a replica that has moved on to a level ONE write that no quorum has
+ * seen, and a later read could contradict the result.
+ *
+ * For a joint token this applies to both the old and the next replicas. A bootstrapping replica may
+ * report no record; the quorum of old replicas compensates.
+ *
+ * A failed replica no longer counts. The other replies stay valid, because all were given during
+ * this read.
+ */
 export class ReadCore {
   readonly #plan: ReplicaPlan;
   readonly #asked: NodeSet;
   readonly #failed: NodeSet;
   readonly #held: NodeMap<Version | undefined>;
   readonly #writtenBack: NodeMap<Version>;
-  /** The newest version seen in the answers. */
   #newest: Version | undefined;
   #newestRecord: VersionedValue | undefined;
   #fetchingFrom: string | undefined;
@@ -64,8 +64,8 @@ export class ReadCore {
   }
 
   /**
-   * A replica holds a version: its answer to a read or to a write-back. Answers may come in any
-   * order; a replica never lowers a version, so the newest counts.
+   * Records a reply to a read or write-back. Replies may be reordered, but a replica's version
+   * never decreases, so the newest one counts.
    */
   addHeld(node: string, version: Version | undefined, record?: VersionedValue): void {
     if (this.#failed.has(node)) return;
@@ -76,11 +76,11 @@ export class ReadCore {
     }
   }
 
-  /** The replica whose value was being fetched answers. */
+  /** Records the reply to a value fetch. */
   addFetched(node: string, version: Version | undefined, record?: VersionedValue): void {
     if (this.#fetchingFrom !== node) return this.addHeld(node, version, record);
     this.#fetchingFrom = undefined;
-    // It no longer holds the version it reported: an in-memory replica that was restarted.
+    // The replica lost the version that it reported, as an in-memory replica does on restart.
     if (compareVersions(version, this.#fetchingVersion) < 0) this.addFailure(node);
     else this.addHeld(node, version, record);
   }
@@ -94,7 +94,7 @@ export class ReadCore {
     for (const other of this.#plan.replicas) {
       this.#newest = newerVersion(this.#newest, this.#held.get(other));
     }
-    // No replica holds that record any more: the value of an older one has to be fetched.
+    // If no remaining replica holds that record, an older value must be fetched.
     if (this.newestRecord() === undefined) this.#newestRecord = undefined;
   }
 
@@ -134,7 +134,7 @@ export class ReadCore {
     return this.#plan.readable.find((node) => !this.#asked.has(node));
   }
 
-  /** The newest version that any replica answered. */
+  /** The newest version reported by a replica that has not failed. */
   newest(): Version | undefined {
     return this.#newest;
   }
@@ -142,8 +142,8 @@ export class ReadCore {
   /** The newest record, if its value has been received. */
   newestRecord(): VersionedValue | undefined {
     const newest = this.newest();
-    const floor = recordOfFloor(newest);
-    if (floor !== undefined) return floor;
+    const threshold = recordOfFloor(newest);
+    if (threshold !== undefined) return threshold;
     const isCurrent = compareVersions(this.#newestRecord?.version, newest) === 0;
     return isCurrent ? this.#newestRecord : undefined;
   }
@@ -165,7 +165,6 @@ export class ReadCore {
     );
   }
 
-  /** What to do next. */
   step(): ReadStep {
     if (!isMet(this.#plan.quorums, (node) => this.#held.has(node))) return this.#gather();
     const newest = this.newest();
@@ -175,7 +174,7 @@ export class ReadCore {
     if (!this.#plan.isLinearizable || this.#isHeldBy(this.#plan.quorums, newest)) {
       return { kind: 'answer', record };
     }
-    return this.#spread(record);
+    return this.#writeBack(record);
   }
 
   #gather(): ReadStep {
@@ -183,13 +182,13 @@ export class ReadCore {
     const mayAnswer = (node: string) => readable.includes(node) && !this.#failed.has(node);
     if (!isMet(quorums, mayAnswer)) return { kind: 'unreachable' };
     const node = this.nextToAsk();
-    if (node === undefined || isMet(quorums, (asked) => this.#isOnTheWay(asked))) {
+    if (node === undefined || isMet(quorums, (asked) => this.#isAskedAndLive(asked))) {
       return { kind: 'wait' };
     }
     return { kind: 'ask', node };
   }
 
-  #isOnTheWay(node: string): boolean {
+  #isAskedAndLive(node: string): boolean {
     return this.#asked.has(node) && !this.#failed.has(node);
   }
 
@@ -199,12 +198,12 @@ export class ReadCore {
     return node === undefined ? { kind: 'wait' } : { kind: 'fetch', node };
   }
 
-  #spread(record: VersionedValue): ReadStep {
+  #writeBack(record: VersionedValue): ReadStep {
     const behind = this.#plan.readable.filter(
       (node) => !this.#failed.has(node) && this.#isBehind(node, record.version),
     );
     const unsent = behind.filter((node) => !this.#isSent(node, record.version));
-    // Who enters a joint token takes old records only once the old replicas have them for certain.
+    // A bootstrapping replica accepts an old record only once a quorum of old replicas holds it.
     const [old, next] = this.#plan.quorums;
     const isHeld = next !== undefined && old !== undefined && this.#isHeldBy([old], record.version);
     const isFirst = (node: string) => next === undefined || isHeld || old?.nodes.includes(node);

@@ -18,10 +18,10 @@ import type { ReadRepair } from '../read-repair/read-repair.ts';
 import { ReadCore } from './read-core.ts';
 
 /**
- * The shell of one get: does what ReadCore decides, and watches the time.
+ * Runs one get: performs the steps that ReadCore decides and enforces the deadline.
  *
- * It asks as many replicas as the level needs, and one more whenever an answer is slow
- * (HedgingDelay). In modes with read repair, the remaining replicas are compared after the answer
+ * It queries as many replicas as the level needs, and hedges with one more whenever a reply is slow
+ * (HedgingDelay). In modes with read repair, the remaining replicas are compared after the response
  * (ReadRepair).
  */
 export class ReadOperation implements Operation {
@@ -65,15 +65,14 @@ export class ReadOperation implements Operation {
 
   start(): void {
     this.#askFirst(this.#startMs);
-    if (!this.#isEnded) this.#arm(this.#startMs);
+    if (!this.#isEnded) this.#armTimer(this.#startMs);
   }
 
   #askFirst(nowMs: number): void {
     const { required, isLinearizable } = this.#plan;
     const values = isLinearizable ? 1 : required;
     const asked = firstAsked(this.#plan);
-    // This node's own replica answers before `send` returns, but no answer counts until all are
-    // asked.
+    // The local replica replies synchronously. Take no step until all requests are sent.
     this.#isStepping = true;
     for (const [index, node] of asked.entries()) this.#ask(node, index < values, nowMs);
     this.#isStepping = false;
@@ -81,11 +80,11 @@ export class ReadOperation implements Operation {
   }
 
   /**
-   * A replica knows of a newer ring: begins anew with the replicas that the key has now.
+   * Restarts the read with a new plan after a `stale-ring` refusal.
    *
-   * @returns whether this node knows of it too.
+   * @returns `false` if this node does not have the newer ring yet.
    */
-  #beginAgain(): boolean {
+  #replan(): boolean {
     const plan = planAgain(this.#context, this.#plan);
     if (plan === undefined) return false;
     this.#plan = plan;
@@ -96,32 +95,32 @@ export class ReadOperation implements Operation {
   }
 
   /**
-   * Goes on from what replicas have answered since the request began, and asks for what is missing.
+   * Starts from replies that were already received during the same client request.
    *
-   * @param askedAtMs when those replicas were asked, monotonic.
+   * @param askedAtMs monotonic time at which those replicas were queried.
    */
-  resume(answers: Iterable<ReadAnswer>, askedAtMs: number): void {
+  resume(replies: Iterable<ReadReply>, askedAtMs: number): void {
     this.#askedAtMs = askedAtMs;
-    for (const { node, version, record } of answers) {
+    for (const { node, version, record } of replies) {
       this.#core.markAsked(node);
       this.#core.addHeld(node, version, record);
     }
     this.#advance();
-    if (!this.#isEnded) this.#arm(this.#startMs);
+    if (!this.#isEnded) this.#armTimer(this.#startMs);
   }
 
-  /** Gives up: the caller is gone. */
+  /** Fails the read because its caller has disconnected. */
   cancel(): void {
     if (!this.#isEnded) this.#fail('CANCELLED', {});
   }
 
-  /** Cancels the read. Callers may keep it for long, so it lets go of a read that has ended. */
+  /** Returns a cancel function. Callers may keep it, so it does not retain a finished read. */
   canceller(): () => void {
     this.#cancellation ??= new Cancellation(this);
     return this.#cancellation.callback();
   }
 
-  #arm(nowMs: number): void {
+  #armTimer(nowMs: number): void {
     const { deadlines, hedgingDelay } = this.#context;
     const isMoreToAsk = this.#core.nextToAsk() !== undefined;
     const atMs = isMoreToAsk ? nowMs + hedgingDelay.ms : this.#deadlineMs;
@@ -131,16 +130,16 @@ export class ReadOperation implements Operation {
   #ask(node: string, isValueWanted: boolean, nowMs: number): void {
     this.#core.markAsked(node);
     const operation = isValueWanted ? 'read-value' : 'read-version';
-    this.#send(node, this.#questionOf(operation), (reply) => {
+    this.#send(node, this.#requestFor(operation), (reply) => {
       const { clock, hedgingDelay } = this.#context;
-      // This node's own replica answers while the others are still being asked.
+      // Synchronous local replies must not lower the hedging delay.
       const isRemote = !this.#isStepping && reply.outcome === 'ok';
       if (isRemote) hedgingDelay.answered(clock.monotonicMs() - nowMs);
       this.#onReply(node, reply);
     });
   }
 
-  #questionOf(operation: 'read-value' | 'read-version'): ReplicaRequest {
+  #requestFor(operation: 'read-value' | 'read-version'): ReplicaRequest {
     return { operation, epoch: this.#plan.ringEpoch, key: this.#plan.key };
   }
 
@@ -149,7 +148,7 @@ export class ReadOperation implements Operation {
     const core = this.#core;
     this.#times?.asked(node, clock.monotonicMs());
     replicas.clientOf(node).send(request, this.#deadlineMs, (reply) => {
-      // Answers to what was asked before the token changed count no more.
+      // Ignore replies to requests from an earlier plan.
       if (core === this.#core) onReply(reply);
     });
   }
@@ -158,8 +157,8 @@ export class ReadOperation implements Operation {
     if (this.#isEnded) return;
     if (isOverdue(reply)) return this.onDeadline();
     this.#times?.answered(node, this.#context.clock.monotonicMs());
-    if (isStale(reply) && this.#beginAgain()) return;
-    if (reply.outcome === 'ok') this.#hold(reply.record?.value?.bytes.length ?? 0);
+    if (isStale(reply) && this.#replan()) return;
+    if (reply.outcome === 'ok') this.#accountBytes(reply.record?.value?.bytes.length ?? 0);
     if (reply.outcome === 'ok' && isFetch) {
       this.#core.addFetched(node, reply.version, reply.record);
     } else if (reply.outcome === 'ok') this.#core.addHeld(node, reply.version, reply.record);
@@ -167,8 +166,8 @@ export class ReadOperation implements Operation {
     this.#advance();
   }
 
-  /** Others cannot know how large a value is before it is read. */
-  #hold(bytes: number): void {
+  /** Reports value bytes to admission control, which cannot know their size in advance. */
+  #accountBytes(bytes: number): void {
     this.#valueBytes += bytes;
     this.#context.counts.readBytes += bytes;
   }
@@ -191,7 +190,7 @@ export class ReadOperation implements Operation {
         return true;
       case 'fetch':
         this.#core.markFetching(step.node);
-        this.#send(step.node, this.#questionOf('read-value'), (reply) =>
+        this.#send(step.node, this.#requestFor('read-value'), (reply) =>
           this.#onReply(step.node, reply, true),
         );
         return true;
@@ -208,7 +207,7 @@ export class ReadOperation implements Operation {
         }
         return true;
       case 'answer':
-        this.#answer(step.record);
+        this.#respond(step.record);
         return false;
       case 'unreachable':
         // Requests that expired before they were sent are not failures of the replicas.
@@ -218,16 +217,16 @@ export class ReadOperation implements Operation {
     }
   }
 
-  #answer(newest: VersionedValue | undefined): void {
+  #respond(newest: VersionedValue | undefined): void {
     const { expireTimeMs, isDropped } = newest?.value ?? {};
     let record = newest;
     if (newest !== undefined && expireTimeMs !== undefined && !this.#isRaw) {
       const isExpired = isDropped ?? hadExpired(this.#context, newest, this.#askedAtMs);
-      if (isExpired === undefined) return this.#failToJudge();
+      if (isExpired === undefined) return this.#failUntrustedClock();
       if (isExpired) record = { ...newest, value: undefined };
     }
     this.#end();
-    const repairsStarted = this.#repair === undefined ? 0 : this.#heal(this.#repair, newest);
+    const repairsStarted = this.#repair === undefined ? 0 : this.#startRepair(this.#repair, newest);
     this.#onResult({
       record,
       expireTimeMs,
@@ -236,9 +235,9 @@ export class ReadOperation implements Operation {
   }
 
   /** @returns how many replicas are being repaired. */
-  #heal(repair: ReadRepair, newest: VersionedValue | undefined): number {
+  #startRepair(repair: ReadRepair, newest: VersionedValue | undefined): number {
     const { key, quorums, readable } = this.#plan;
-    // Who enters a joint token copies all of it anyway.
+    // Bootstrap streams a joint token in full anyway.
     if (quorums.length > 1) return 0;
     const stale = this.#core.stale();
     const unheard = readable.filter(
@@ -251,25 +250,21 @@ export class ReadOperation implements Operation {
     return stale.length;
   }
 
-  /** The deadline has passed, or an answer is slow. */
+  /** Times out, or sends a hedged request. */
   onDeadline(): void {
     if (this.#isEnded) return;
     const nowMs = this.#context.clock.monotonicMs();
     if (nowMs >= this.#deadlineMs) return this.#fail('READ_TIMEOUT', {});
     const node = this.#core.nextToAsk();
     if (node !== undefined) this.#ask(node, !this.#plan.isLinearizable, nowMs);
-    if (!this.#isEnded) this.#arm(nowMs);
+    if (!this.#isEnded) this.#armTimer(nowMs);
   }
 
-  #failToJudge(): void {
+  #failUntrustedClock(): void {
     this.#fail('CLOCK_SKEW', {}, unjudged(this.#context.node));
   }
 
-  #fail(
-    code: QuorateErrorCode,
-    details: Record<string, number | boolean>,
-    sentence?: string,
-  ): void {
+  #fail(code: QuorateErrorCode, details: Record<string, number | boolean>, message?: string): void {
     this.#end();
     const waiting = code === 'READ_TIMEOUT' ? 'timed-out' : 'pending';
     const error = {
@@ -278,12 +273,12 @@ export class ReadOperation implements Operation {
       ...details,
       replicas: describeReplicas(this.#plan, (node) => this.#state(node, waiting)),
     };
-    this.#onError(new QuorateError(code, error, sentence));
+    this.#onError(new QuorateError(code, error, message));
   }
 
   #end(): void {
     this.#isEnded = true;
-    this.#hold(-this.#valueBytes);
+    this.#accountBytes(-this.#valueBytes);
     this.#cancellation?.end();
     this.#context.deadlines.remove(this.#deadline);
   }
@@ -318,11 +313,11 @@ export class ReadOperation implements Operation {
   }
 }
 
-/** What a replica holds. */
-interface ReadAnswer {
+/** A replica's reply to a read. */
+interface ReadReply {
   readonly node: string;
   readonly version: Version | undefined;
-  /** `undefined` if it holds none, or only its version was told. */
+  /** `undefined` if the replica has no record or sent only its version. */
   readonly record: VersionedValue | undefined;
 }
 

@@ -4,13 +4,12 @@ import { type QuorumOutcome, QuorumTally } from '../../protocol/quorum-tally.ts'
 import type { ReplicaPlan } from '../plan/replica-plan.ts';
 
 /**
- * Decides the outcome of a put or a delete from the replicas' answers. Pure: the shell sends and
- * waits.
+ * Decides the outcome of a put or delete from the replicas' replies. Pure: WriteOperation does the
+ * I/O.
  *
- * At QUORUM and ALL it is the write of the multi-writer register of Attiya, Bar-Noy and Dolev
- * (1995; many writers by Lynch and Shvartsman, 1997): first learn from a quorum a version that no
- * completed write of the key exceeds, then store under a greater one. The weaker levels start with
- * the second phase.
+ * QUORUM and ALL follow the multi-writer register of Attiya, Bar-Noy and Dolev (1995) and Lynch and
+ * Shvartsman (1997): first query a quorum for an upper bound on the versions of completed writes,
+ * then store under a greater version. Weaker levels skip the query.
  */
 export class WriteCore {
   readonly #plan: ReplicaPlan;
@@ -22,7 +21,7 @@ export class WriteCore {
   readonly #mayExist: boolean;
   #newestSeen: Version | undefined;
 
-  /** @param mayExist whether other replicas may have stored the write, before the token changed. */
+  /** @param mayExist whether a replica may have stored the write under an earlier plan. */
   constructor(plan: ReplicaPlan, mayExist = false) {
     this.#plan = plan;
     this.#mayExist = mayExist;
@@ -107,7 +106,7 @@ export class WriteCore {
     return this.#stores.failed;
   }
 
-  /** The version that a replica holds by its acknowledgement; `undefined` without one. */
+  /** The version in a replica's acknowledgement; `undefined` without one. */
   heldBy(node: string): Version | undefined {
     return this.#held.get(node);
   }

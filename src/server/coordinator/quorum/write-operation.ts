@@ -26,12 +26,12 @@ import { haveCapacity, isCutOff, planAgain, type ReplicaPlan } from '../plan/rep
 import { WriteCore } from './write-core.ts';
 
 /**
- * The shell of one put or delete: sends what WriteCore decides, and watches the time.
+ * Runs one put or delete in three phases: `query` the replicas' versions, `cover` the new version
+ * in the write guard, and `store` the record.
  *
- * It lives on after its answer until every replica has acknowledged or failed, or the deadline has
- * passed; whatever a replica has missed by then is kept as a hint. One request makes one version:
- * there is no retry here, since a second version could bring back a value that was overwritten
- * since.
+ * The operation outlives its response until every replica has acknowledged or failed, or the
+ * deadline passes. Replicas that missed the write then get hints. A request creates only one
+ * version: a retry under a second version could resurrect a value that has since been overwritten.
  */
 export class WriteOperation implements Operation {
   readonly #context: OperationContext;
@@ -44,9 +44,9 @@ export class WriteOperation implements Operation {
   #hinted: NodeSet;
   #phase: 'query' | 'cover' | 'store' | 'ended' = 'query';
   #isAnswered = false;
-  /** Those that enter a joint token and have refused the record for its age. */
-  readonly #waiting: string[] = [];
-  readonly #sentAgain: string[] = [];
+  /** Bootstrapping replicas that refused the record as too old and await a resend. */
+  readonly #awaitingResend: string[] = [];
+  readonly #resent: string[] = [];
   #refusal: string | undefined;
   #deadline: Deadline<Operation> | undefined;
   #querySentAtMs = 0;
@@ -70,7 +70,7 @@ export class WriteOperation implements Operation {
     this.#times = request.isExplained ? new ResponseTimes() : undefined;
   }
 
-  /** @param stored by node what was said by those that have stored an existing version. */
+  /** @param stored the replies of the replicas that have already stored this existing version. */
   start(stored?: NodeMap<ReplicaReply>): void {
     this.#stored = stored;
     if (!this.#plan.isLinearizable || this.#request.version !== undefined) {
@@ -85,9 +85,9 @@ export class WriteOperation implements Operation {
   #askVersions(): void {
     this.#querySentAtMs = this.#context.clock.realtimeMs();
     this.#clockBaseMs = this.#querySentAtMs - this.#context.clock.monotonicMs();
-    const question = { operation: 'query-clock', epoch: this.#plan.ringEpoch } as const;
+    const request = { operation: 'query-clock', epoch: this.#plan.ringEpoch } as const;
     for (const node of this.#plan.readable) {
-      this.#ask(node, question, (reply) => {
+      this.#ask(node, request, (reply) => {
         if (reply.outcome !== 'refused' || reply.reason !== 'not-now') {
           this.#onVersionReply(node, reply);
         } else if (this.#phase === 'query') this.#queryVersion(node);
@@ -96,27 +96,27 @@ export class WriteOperation implements Operation {
   }
 
   /**
-   * A replica knows of a newer ring: goes on with the replicas that the key has now. What has been sent
-   * keeps its version, or one write could take effect twice.
+   * Continues with a new plan after a `stale-ring` refusal. A record that was already sent keeps
+   * its version, or the write could apply twice.
    *
-   * @returns whether this node knows of the ring too.
+   * @returns `false` if this node does not have the newer ring yet.
    */
-  #goOnElsewhere(): boolean {
+  #replan(): boolean {
     const plan = planAgain(this.#context, this.#plan);
     if (plan === undefined) return false;
     const mayExist = this.#phase === 'store' && !this.#core.isCertainlyNotApplied();
     this.#plan = plan;
     this.#core = new WriteCore(plan, mayExist);
     this.#hinted = new NodeSet(plan.replicas);
-    this.#waiting.length = 0;
-    this.#sentAgain.length = 0;
+    this.#awaitingResend.length = 0;
+    this.#resent.length = 0;
     this.#stored = undefined;
     if (this.#phase === 'query') this.#askVersions();
     else if (this.#record !== undefined) this.#send(this.#record);
     return true;
   }
 
-  /** Asks a replica that cannot name a bound for all keys for the version of this key. */
+  /** The fallback for a replica that cannot report a bound for all keys. */
   #queryVersion(node: string): void {
     const { key, ringEpoch: epoch } = this.#plan;
     const request = { operation: 'query-version', epoch, key } as const;
@@ -131,11 +131,11 @@ export class WriteOperation implements Operation {
   ): void {
     this.#times?.asked(node, this.#context.clock.monotonicMs());
     const core = this.#core;
-    const take = (reply: ReplicaReply) => {
-      // Answers to what was asked before the token changed count no more.
+    const onCurrentReply = (reply: ReplicaReply) => {
+      // Ignore replies to requests from an earlier plan.
       if (core === this.#core) onReply(reply);
     };
-    this.#context.replicas.clientOf(node).send(request, this.#deadlineMs, take, urgency);
+    this.#context.replicas.clientOf(node).send(request, this.#deadlineMs, onCurrentReply, urgency);
   }
 
   #armTimer(atMs: number): void {
@@ -145,31 +145,31 @@ export class WriteOperation implements Operation {
   #onVersionReply(node: string, reply: ReplicaReply): void {
     if (this.#phase !== 'query') return;
     if (isOverdue(reply)) return this.#onOverdue();
-    if (isStale(reply) && this.#goOnElsewhere()) return;
+    if (isStale(reply) && this.#replan()) return;
     this.#times?.answered(node, this.#context.clock.monotonicMs());
     if (reply.outcome === 'ok') this.#core.addVersion(node, reply.version, reply.clockMs);
     else this.#core.addVersionFailure(node);
     const outcome = this.#core.queryOutcome();
     if (outcome === 'reached') {
-      // One node whose clock is behind must not stop the writes of all others by answering first.
+      // A single peer with a slow clock must not block writes by replying first.
       if (this.#core.hasHeardAll() || !this.#isAheadOfAll()) this.#cover(this.#core.newestSeen);
     } else if (outcome === 'unreachable') {
-      // Requests that were too late to be sent are no failure of their replicas.
-      if (this.#isOver()) return this.#onOverdue();
+      // Requests that expired before they were sent are not replica failures.
+      if (this.#isPastDeadline()) return this.#onOverdue();
       this.#fail('REPLICA_FAILURE', {
         failed: this.#plan.readable.length - this.#core.versionsReceived,
       });
     }
   }
 
-  /** Makes the version, and makes durable what a restart must know of it. */
+  /** Creates the version, and persists its clock and token for crash recovery. */
   #cover(newestSeen: Version | undefined): void {
-    // A coordinator that was paused must not act on old answers.
-    if (this.#isOver()) return this.#onOverdue();
+    // A coordinator that was paused must not act on stale replies.
+    if (this.#isPastDeadline()) return this.#onOverdue();
     const record = this.#nextRecord(newestSeen);
     if (record === undefined) return this.#fail('CLOCK_SKEW', {});
     this.#phase = 'cover';
-    // A restored version says nothing about the clocks that this node has used.
+    // An existing version does not consume one of this node's clock values.
     const made = this.#request.version === undefined ? record.version.clock : 0n;
     this.#context.writeGuard.cover(this.#plan.token, made, (isCovered) => {
       if (this.#phase !== 'cover') return;
@@ -178,9 +178,9 @@ export class WriteOperation implements Operation {
     });
   }
 
-  /** The second phase; nothing has been stored before it. */
+  /** Starts the store phase. Any earlier failure means that the write was not applied. */
   #store(record: VersionedValue): void {
-    if (this.#isOver()) return this.#onOverdue();
+    if (this.#isPastDeadline()) return this.#onOverdue();
     const bytes = recordBytes(this.#plan.key, record);
     if (!haveCapacity(this.#context.replicas, this.#plan, this.#plan.writable, bytes))
       return this.#fail('OVERLOADED', {});
@@ -194,7 +194,7 @@ export class WriteOperation implements Operation {
     const { key, ringEpoch: epoch, writable } = this.#plan;
     const request = { operation, epoch, key, record } as const;
     const stored = this.#stored;
-    // With this node's own replica they are enough, so nobody waits for the others.
+    // The decisive acceptor and the local replica form a quorum, so the other requests may linger.
     const urgency = stored === undefined || stored.size === 0 ? 'urgent' : 'patient';
     for (const node of writable) {
       const reply = stored?.get(node);
@@ -203,7 +203,7 @@ export class WriteOperation implements Operation {
     }
   }
 
-  /** The record to write; `undefined` if the clocks forbid it. */
+  /** The record to write; `undefined` on clock skew. */
   #nextRecord(newestSeen: Version | undefined): VersionedValue | undefined {
     const { value, ttlMs, version: existing, origin } = this.#request;
     if (existing !== undefined) return { version: existing, value, ...(origin && { origin }) };
@@ -213,14 +213,14 @@ export class WriteOperation implements Operation {
     return version && { version, value: value && expiringValue(value, expireTimeMs) };
   }
 
-  /** The version to write; `undefined` if the clocks forbid it. */
+  /** The version to write; `undefined` on clock skew. */
   #nextVersion(newestSeen: Version | undefined): Version | undefined {
     const { clock, hybridClock, clockMonitor } = this.#context;
     const realtimeMs = clock.realtimeMs();
     if (this.#plan.isLinearizable) {
       const aheadMs = this.#aheadMs();
       if (aheadMs === undefined) {
-        // No other node answered, so only the pings can tell.
+        // No peer replied, so rely on the heartbeat samples.
         const verdict = clockMonitor.verdict({ realtimeMs, monotonicMs: clock.monotonicMs() });
         if (verdict !== 'agrees') return undefined;
       } else if (aheadMs > clockApartMsMax) return undefined;
@@ -236,10 +236,10 @@ export class WriteOperation implements Operation {
     return (this.#aheadMs() ?? 0) > clockApartMsMax;
   }
 
-  /** How far this clock is ahead of all others that were heard; `undefined` if none was. */
+  /** The local clock's smallest lead over the peers that replied; `undefined` if none did. */
   #aheadMs(): number | undefined {
     const { clock } = this.#context;
-    // If this clock has been set since, the answers have to be compared with what it shows now.
+    // Account for a step of the local clock since the query was sent.
     const steppedMs = clock.realtimeMs() - clock.monotonicMs() - this.#clockBaseMs;
     return this.#core.aheadOfOthersMs(this.#context.node, this.#querySentAtMs + steppedMs);
   }
@@ -247,40 +247,41 @@ export class WriteOperation implements Operation {
   #onStoreReply(node: string, reply: ReplicaReply): void {
     if (this.#phase !== 'store') return;
     if (isOverdue(reply)) return this.#onOverdue();
-    if (isStale(reply) && this.#goOnElsewhere()) return;
+    if (isStale(reply) && this.#replan()) return;
     this.#times?.answered(node, this.#context.clock.monotonicMs());
     if (reply.outcome === 'ok' && reply.version !== undefined) {
       this.#core.addStored(node, reply.version);
     } else if (reply.outcome === 'refused') {
-      if (this.#wait(node, reply.reason)) return;
+      if (this.#queueResend(node, reply.reason)) return;
       this.#core.addRefused(node);
       if (reply.reason === 'below-floor') this.#refusal = olderThanForgotten;
       if (reply.reason === 'clock-ahead') this.#refusal = aheadOfClocks;
     } else this.#core.addUnknown(node);
-    this.#sendHeld();
+    this.#resendIfHeld();
     this.#settle();
   }
 
   /**
-   * Who enters a joint token takes no record that is older than what was forgotten, unless the old replicas
-   * hold it: then it is sent once more.
+   * A bootstrapping replica refuses a record below its closed timestamp unless a quorum of old
+   * replicas holds it. This queues one resend for when that quorum is reached.
    *
-   * @returns whether that may still be.
+   * @returns whether the resend was queued.
    */
-  #wait(node: string, reason: RefusalReason): boolean {
+  #queueResend(node: string, reason: RefusalReason): boolean {
     const [old, next] = this.#plan.quorums;
     const isTooOld = reason === 'below-floor' || reason === 'not-now';
     const mayWait =
-      next !== undefined && !old?.nodes.includes(node) && !this.#sentAgain.includes(node);
+      next !== undefined && !old?.nodes.includes(node) && !this.#resent.includes(node);
     if (!isTooOld || !mayWait) return false;
-    this.#waiting.push(node);
-    this.#sendHeld();
+    this.#awaitingResend.push(node);
+    this.#resendIfHeld();
     return true;
   }
 
-  #sendHeld(): void {
+  #resendIfHeld(): void {
     const [old] = this.#plan.quorums;
-    if (this.#waiting.length === 0 || old === undefined || this.#record === undefined) return;
+    if (this.#awaitingResend.length === 0 || old === undefined || this.#record === undefined)
+      return;
     if (!isMet([old], (node) => this.#core.heldBy(node) !== undefined)) return;
     const { key, ringEpoch: epoch } = this.#plan;
     const request = {
@@ -290,8 +291,8 @@ export class WriteOperation implements Operation {
       record: this.#record,
       isHeld: true,
     } as const;
-    for (const node of this.#waiting.splice(0)) {
-      this.#sentAgain.push(node);
+    for (const node of this.#awaitingResend.splice(0)) {
+      this.#resent.push(node);
       this.#ask(node, request, (reply) => this.#onStoreReply(node, reply));
     }
   }
@@ -301,10 +302,10 @@ export class WriteOperation implements Operation {
       const outcome = this.#core.storeOutcome();
       if (outcome === 'reached') {
         this.#hintDown();
-        this.#answer();
+        this.#respond();
       } else if (outcome === 'unreachable') {
         this.#isAnswered = true;
-        const isTooLate = this.#isOver() && !this.#core.isCertainlyNotApplied();
+        const isTooLate = this.#isPastDeadline() && !this.#core.isCertainlyNotApplied();
         const code = isTooLate ? 'WRITE_TIMEOUT' : 'REPLICA_FAILURE';
         this.#listener.onError(
           this.#storeError(code, isTooLate ? {} : { failed: this.#core.failed }),
@@ -316,14 +317,16 @@ export class WriteOperation implements Operation {
     this.#end();
   }
 
-  /** Half of the time is over, or all of it. While nothing has been stored, the client may try another node. */
+  /**
+   * Fires at half of the timeout and at the deadline. A partitioned coordinator that has stored
+   * nothing fails at the first, so that the client can try another node.
+   */
   onDeadline(): void {
-    const isHopeless = this.#phase === 'query' && isCutOff(this.#plan, this.#context.replicas);
-    if (isHopeless || this.#isOver()) this.#onOverdue();
+    const isPartitioned = this.#phase === 'query' && isCutOff(this.#plan, this.#context.replicas);
+    if (isPartitioned || this.#isPastDeadline()) this.#onOverdue();
     else if (this.#phase !== 'ended') this.#armTimer(this.#deadlineMs);
   }
 
-  /** Ends what is left. */
   #onOverdue(): void {
     if (this.#phase === 'ended') return;
     if (this.#phase !== 'store') {
@@ -339,7 +342,7 @@ export class WriteOperation implements Operation {
     this.#end();
   }
 
-  #isOver(): boolean {
+  #isPastDeadline(): boolean {
     return this.#context.clock.monotonicMs() >= this.#deadlineMs;
   }
 
@@ -405,7 +408,7 @@ export class WriteOperation implements Operation {
     }
   }
 
-  #answer(): void {
+  #respond(): void {
     this.#isAnswered = true;
     if (this.#record === undefined) return;
     const { version } = this.#record;
@@ -440,11 +443,11 @@ export class WriteOperation implements Operation {
 export const olderThanForgotten = 'older than deletes that were forgotten';
 export const aheadOfClocks = 'ahead of the clocks of the replicas';
 
-/** Is told the outcome of a write. */
+/** Receives the outcome of a write. */
 interface WriteListener {
-  /** @param isNewest whether nobody who acknowledged it held something newer. */
+  /** @param isNewest whether no acknowledging replica held a newer version. */
   readonly onResult: (result: WriteResult, isNewest: boolean) => void;
   readonly onError: (error: QuorateError) => void;
-  /** Called once, with the answer or after it, when all that replicas missed is kept as hints. */
+  /** Called with or after the response, once all missed writes are hinted. */
   readonly onEnd: () => void;
 }

@@ -5,12 +5,12 @@ import type { ReplicaDirectory } from '../../protocol/ports.ts';
 import type { ComparedVersion } from '../../protocol/repair-messages.ts';
 import { RecentComparisons } from './recent-comparisons.ts';
 
-/** What a read has found. */
+/** The state of a key's replicas as one read observed it. */
 export interface ReadFinding {
   readonly key: Uint8Array;
   /** The newest record in the answers; `undefined` if there was none. */
   readonly newest: VersionedValue | undefined;
-  /** A node that holds it. */
+  /** A node that holds the newest record. */
   readonly holder: string | undefined;
   /** The nodes that answered with an older version and have not been sent the newest. */
   readonly stale: readonly string[];
@@ -20,43 +20,40 @@ export interface ReadFinding {
   readonly readable: readonly string[];
 }
 
-/** How many records a node sends at once. */
 const repairsInFlightMax = 256;
 /** How many keys are queued for or in comparison with one replica. */
 const comparedMax = 4_096;
-/** How many keys a message has at most. */
+/** Keys per `compare` request. */
 const batchMax = 256;
-/** How long a key waits for others to be sent with it. */
-const patienceMs = 100;
-/** How long comparing keys or sending a record may take. */
+/** How long a partial batch waits for more keys. */
+const lingerMs = 100;
 const repairTimeoutMs = 2_000;
 
-/** A version to compare a replica's with. */
+/** The version that a replica is expected to hold. */
 interface Comparison extends ComparedVersion {
   readonly holder: string | undefined;
   readonly readable: readonly string[];
-  /** Whether another replica was found to hold this version. */
-  readonly isSecond: boolean;
+  /** Whether the version came from an earlier comparison rather than from the read. */
+  readonly isFollowUp: boolean;
 }
 
 /** The keys to compare with one replica. */
 interface Comparisons {
   waiting: Comparison[];
-  underWay: number;
-  lately: RecentComparisons;
+  inFlight: number;
+  recent: RecentComparisons;
 }
 
 /**
- * Updates stale replicas after a read has been answered, always with the version they missed, never
- * with a new one.
+ * Updates stale replicas after a read has responded. It copies existing versions and never creates
+ * one.
  *
- * Replicas that answered the read with an older version are sent the newest at once. The others are
- * sent the version that the read returned, many keys in one message, and report differences, of
- * which there are nearly always none. A replica that is behind gets the record; if one is ahead,
- * the other replicas are compared with its version, once. Recent comparisons are not repeated.
+ * Replicas that replied with an older version are sent the newest record immediately. The others
+ * are sent the version that was read, in batches, and report the rare differences. A replica that
+ * is behind gets the record. If one is ahead, the others are compared with its version, once.
+ * Recent comparisons are not repeated.
  *
- * Repairs have a small budget and are the first work to be dropped under load: the next read of the
- * key gets another chance.
+ * Repairs have a small budget and are shed first under load; the next read of the key tries again.
  */
 export class ReadRepair {
   readonly #clock: Clock;
@@ -76,42 +73,42 @@ export class ReadRepair {
     return this.#sent;
   }
 
-  /** Drops what waits to be compared: this node's own disk is about to be closed. */
+  /** Drops queued comparisons, because local storage is about to close. */
   stop(): void {
     this.#isStopped = true;
   }
 
-  /** A replica is back, perhaps without what it had: its comparisons no longer hold. */
+  /** Discards a replica's cached comparisons, since it may have restarted and lost data. */
   forget(node: string): void {
-    this.#of(node).lately = new RecentComparisons();
+    this.#comparisonsOf(node).recent = new RecentComparisons();
   }
 
   /** Repairs the stale replicas of a read, and soon compares those that did not answer. */
   heal({ key, newest, holder, stale, unheard, readable }: ReadFinding): void {
     if (newest !== undefined) for (const node of stale) this.#spread(node, key, newest);
-    const comparison = { key, version: newest?.version, holder, readable, isSecond: false };
+    const comparison = { key, version: newest?.version, holder, readable, isFollowUp: false };
     for (const node of unheard) this.#compare(node, comparison);
   }
 
-  #of(node: string): Comparisons {
+  #comparisonsOf(node: string): Comparisons {
     let comparisons = this.#comparisons.get(node);
     if (comparisons === undefined) {
-      comparisons = { waiting: [], underWay: 0, lately: new RecentComparisons() };
+      comparisons = { waiting: [], inFlight: 0, recent: new RecentComparisons() };
       this.#comparisons.set(node, comparisons);
     }
     return comparisons;
   }
 
   #compare(node: string, comparison: Comparison): void {
-    const comparisons = this.#of(node);
-    const { waiting, underWay, lately } = comparisons;
-    if (waiting.length + underWay >= comparedMax) return;
+    const comparisons = this.#comparisonsOf(node);
+    const { waiting, inFlight, recent } = comparisons;
+    if (waiting.length + inFlight >= comparedMax) return;
     const { key, version } = comparison;
-    if (version !== undefined && !lately.isNew(key, version, this.#clock.monotonicMs())) return;
+    if (version !== undefined && !recent.isNew(key, version, this.#clock.monotonicMs())) return;
     waiting.push(comparison);
     if (waiting.length === batchMax) this.#sendWaiting(node, comparisons);
     else if (waiting.length === 1) {
-      this.#clock.schedule(patienceMs, () => {
+      this.#clock.schedule(lingerMs, () => {
         if (comparisons.waiting === waiting) this.#sendWaiting(node, comparisons);
       });
     }
@@ -121,33 +118,34 @@ export class ReadRepair {
     if (this.#isStopped) return;
     const compared = comparisons.waiting;
     comparisons.waiting = [];
-    comparisons.underWay += compared.length;
+    comparisons.inFlight += compared.length;
     const request = { operation: 'compare', compared } as const;
     this.#replicas.clientOf(node).send(request, this.#deadlineMs(), (reply) => {
-      comparisons.underWay -= compared.length;
+      comparisons.inFlight -= compared.length;
       if (reply.outcome !== 'compared') return this.forget(node);
       for (const { index, version } of reply.differences) {
         const comparison = compared[index];
         if (comparison === undefined) continue;
-        comparisons.lately.forget(comparison.key);
-        this.#settle(node, comparison, version);
+        comparisons.recent.forget(comparison.key);
+        this.#onDifference(node, comparison, version);
       }
     });
   }
 
-  #settle(node: string, comparison: Comparison, held: Version | undefined): void {
-    if (compareVersions(held, comparison.version) < 0) return this.#bring(node, comparison);
-    // The read or its comparisons have seen all replicas: what is newer still was written since.
-    if (comparison.isSecond) return;
+  #onDifference(node: string, comparison: Comparison, held: Version | undefined): void {
+    if (compareVersions(held, comparison.version) < 0)
+      return this.#fetchAndRepair(node, comparison);
+    // Every replica has been checked once, so a still newer version was written after the read.
+    if (comparison.isFollowUp) return;
     const { key, readable } = comparison;
-    const second = { key, version: held, holder: node, readable, isSecond: true };
-    for (const other of readable) if (other !== node) this.#compare(other, second);
+    const followUp = { key, version: held, holder: node, readable, isFollowUp: true };
+    for (const other of readable) if (other !== node) this.#compare(other, followUp);
   }
 
   /** Fetches the record and sends it to a replica that is behind. */
-  #bring(node: string, { key, version, holder }: Comparison): void {
-    const floor = recordOfFloor(version);
-    if (floor !== undefined) return this.#spread(node, key, floor);
+  #fetchAndRepair(node: string, { key, version, holder }: Comparison): void {
+    const threshold = recordOfFloor(version);
+    if (threshold !== undefined) return this.#spread(node, key, threshold);
     if (holder === undefined || !this.#takeBudget()) return;
     const request = { operation: 'read-value', key } as const;
     this.#replicas.clientOf(holder).send(request, this.#deadlineMs(), (reply) => {

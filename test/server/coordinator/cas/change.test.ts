@@ -36,7 +36,7 @@ function textIn(outcome: Outcome): string | undefined {
 }
 
 describe('a write with a condition', () => {
-  it('creates a key that is absent, and remembers since when it was', () => {
+  it('creates an absent key and records the clock of its absence', () => {
     const absent = { kind: 'absent' } as const;
     const restsOn = (base: Base) => {
       const outcome = write(absent, base);
@@ -47,20 +47,20 @@ describe('a write with a condition', () => {
     assert.equal(restsOn({ ...nothing, version: floor }), 77n);
     assert.equal(restsOn(baseOf({ version, value: undefined })), version.clock);
     assert.equal(restsOn(holding('old', 'text', nowMs - 1)), clockAtMs(nowMs - 1));
-    // An import may bring one that is gone and expires after the last hybrid clock, which no message could hold.
+    // An imported record may expire beyond the largest hybrid clock, which no message can encode.
     const endless = { version, value: droppedValue(8_640_000_000_000_000) };
     assert.ok((restsOn(baseOf(endless)) ?? 0n) <= clockMax);
     assert.equal(write(absent, holding('old')).kind, 'unmet');
     assert.equal(write(absent, holding('old', 'text', nowMs + 1)).kind, 'unmet');
   });
 
-  it('replaces a version, expired or not, and no other', () => {
+  it('replaces only the expected version, expired or not', () => {
     assert.equal(textIn(write({ kind: 'version', version }, holding('old'))), 'new');
     assert.equal(textIn(write({ kind: 'version', version }, holding('old', 'text', 1))), 'new');
     assert.equal(write({ kind: 'version', version: versionAt(2) }, holding('old')).kind, 'unmet');
   });
 
-  it('is judged by nobody whose clock cannot tell whether a value has expired', () => {
+  it('cannot evaluate a value with a TTL without a trusted clock', () => {
     const judge = (condition: Condition, base: Base) =>
       applyChange({ kind: 'write', condition, value }, base, undefined, undefined).kind;
     assert.equal(judge({ kind: 'absent' }, holding('old', 'text', 1)), 'unjudged');
@@ -68,7 +68,7 @@ describe('a write with a condition', () => {
     assert.equal(judge({ kind: 'present' }, holding('old')), 'write');
   });
 
-  it('restores only over what is older', () => {
+  it('restores only over an older record', () => {
     const restored = (than: bigint, base: Base) => write({ kind: 'older', than }, base).kind;
     assert.equal(restored(1n, nothing), 'write');
     assert.equal(restored(version.clock, holding('old')), 'unmet');
@@ -80,7 +80,7 @@ describe('a write with a condition', () => {
 });
 
 describe('an addition', () => {
-  it('begins at nothing, and then keeps the kind and the time of expiry', () => {
+  it('starts from zero, then preserves the kind and expiry time', () => {
     assert.equal(textIn(add(5n, nothing)), '5');
     assert.equal(textIn(add(5n, holding('7', 'text', 1))), '5');
     const sum = add(-9n, holding('7', 'json', nowMs + 5), nowMs + 99);
@@ -91,7 +91,7 @@ describe('an addition', () => {
     assert.equal(first.kind === 'write' && first.value?.expireTimeMs, nowMs + 99);
   });
 
-  it('is possible only to a whole number, within 64 bits', () => {
+  it('requires an integer and a sum within 64 bits', () => {
     for (const text of ['', 'x', '1.5', '1e3', ' 1', '9223372036854775808', `${'0'.repeat(30)}1`]) {
       assert.equal(add(1n, holding(text)).kind, 'unmet', text);
     }

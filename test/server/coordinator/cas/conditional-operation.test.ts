@@ -44,7 +44,7 @@ describe('a conditional write', () => {
     proposal: undefined,
     known,
   });
-  /** Has a majority promise. @returns what the replicas are asked to accept then. */
+  /** Replies with a majority of promises. @returns the resulting proposal. */
   const accepting = (record: VersionedValue, known?: 'never') => {
     const prepares = replicas.take();
     assert.ok(prepares.every(({ request }) => request.operation === 'prepare'));
@@ -53,10 +53,10 @@ describe('a conditional write', () => {
     assert.ok(first?.request.operation === 'accept');
     return first.request.proposal;
   };
-  /** Lets the time of a request pass. @returns with what it can be repeated. */
+  /** Lets a request time out. @returns the attempt from its error. */
   const attemptIn = async (write: Promise<ConditionalResult>) => {
     const failed = write.then(
-      () => assert.fail('it has no answer'),
+      () => assert.fail('the write must time out'),
       (error: unknown) => QuorateError.from(error),
     );
     await replicas.time.advance(1_100);
@@ -66,7 +66,7 @@ describe('a conditional write', () => {
     return attempt;
   };
 
-  it('that adds to a number proposes the very same record when it is repeated', async () => {
+  it('proposes the identical record when an increment is retried', async () => {
     const held = recordOf('json', '5');
     const change = { kind: 'add', by: 1n, ttlMs: 60_000 } as const;
     const write = writeIf(change);
@@ -77,7 +77,7 @@ describe('a conditional write', () => {
     assert.deepEqual([proposed.value?.kind, proposed.value?.expireTimeMs], ['json', undefined]);
   });
 
-  it('that is repeated after its number has expired begins a new one with all its time', async () => {
+  it('starts a counter with a full TTL when retried after the old one expired', async () => {
     const change = { kind: 'add', by: 1n, ttlMs: 60_000 } as const;
     const write = writeIf(change);
     accepting(recordOf('text', '5', 50));
@@ -87,7 +87,7 @@ describe('a conditional write', () => {
     assert.equal(value?.expireTimeMs, replicas.host.realtimeMs() + 60_000);
   });
 
-  it('is never made before its base, though the client that repeats it cannot know when', async () => {
+  it('gets a write time after its base when the retrying client does not know the time', async () => {
     const { version: root, value } = recordOf('text', 'old');
     const origin = { madeAt: root.clock + 9n, requestId: 'other', restsOn: undefined };
     const held = { version: { ...root, number: 4 }, value, origin };
@@ -104,11 +104,11 @@ describe('a conditional write', () => {
     const proposed = accepting(held);
     assert.deepEqual(proposed.version, attempt.version);
     assert.ok(madeAt(proposed) > madeAt(held));
-    // What replicas have forgotten since the first try must not count as never heard of.
+    // History lost since the first attempt must not count as "never accepted".
     assert.deepEqual(await attemptIn(write), attempt);
   });
 
-  describe('that a put overtakes at one replica while another accepts it', () => {
+  describe('superseded by a put at one replica and accepted by another', () => {
     const superseded: ReplicaReply = { outcome: 'refused', reason: 'superseded' };
     let before: VersionedValue;
     let put: VersionedValue;
@@ -120,7 +120,7 @@ describe('a conditional write', () => {
       put = { ...before, version: { clock: clock + 9n, node } };
     });
 
-    /** Has it go on to another ballot. @returns who has not answered the first one. */
+    /** Forces a second ballot. @returns the unanswered request of the first. */
     const goOn = async () => {
       const { value } = before;
       write = writeIf({ kind: 'write', condition: { kind: 'present' }, value });
@@ -132,7 +132,7 @@ describe('a conditional write', () => {
       return others;
     };
 
-    it('has taken effect if the third has accepted it too, however late it says so', async () => {
+    it('is applied if the third replica accepted it, however late the reply', async () => {
       const [third] = await goOn();
       assert.equal(replicas.take()[0]?.request.operation, 'prepare');
       third?.reply(replicas.holds(undefined));
@@ -145,7 +145,7 @@ describe('a conditional write', () => {
       assert.equal((await write).isApplied, true);
     });
 
-    it('is judged anew if the third is down: then no majority has accepted it', async () => {
+    it('is evaluated again if the third replica is down, since no majority accepted it', async () => {
       replicas.setLive('c', false);
       await goOn();
       const known = ['accepted-from-asker', 'never'] as const;
@@ -158,7 +158,7 @@ describe('a conditional write', () => {
     });
   });
 
-  it('is refused only for what a majority holds: a half-written value is finished first', async () => {
+  it('completes a partial write before it reports a failed condition', async () => {
     const before = recordOf('text', 'before');
     const { clock, node } = before.version;
     const halfWritten = { ...before, version: { clock: clock + 1n, node } };
@@ -174,10 +174,10 @@ describe('a conditional write', () => {
     await assert.rejects(replicas.time.settle(write));
   });
 
-  describe('whose second vote decides', () => {
+  describe('with a decisive second vote', () => {
     const replace = ({ version, value }: VersionedValue): Promise<ConditionalResult> =>
       writeIf({ kind: 'write', condition: { kind: 'version', version }, value });
-    /** Has a write succeed, whose ballot the next one may use. */
+    /** Completes a write, so that its ballot is cached. */
     const written = async (): Promise<VersionedValue> => {
       const before = recordOf('text', 'old');
       const write = replace(before);
@@ -191,7 +191,7 @@ describe('a conditional write', () => {
       assert.equal((await replicas.time.settle(write)).isApplied, true);
       return record;
     };
-    /** Has this node's own replica accept. @returns who is asked then. */
+    /** Accepts at the local replica. @returns the request that follows. */
     const askSecond = () => {
       const [, own, ...others] = replicas.take();
       assert.deepEqual([own?.node, own?.request.operation, others], ['a', 'accept', []]);
@@ -202,7 +202,7 @@ describe('a conditional write', () => {
       return { ...second, version: second.request.proposal.version };
     };
 
-    it('has the others store it, and waits only for its own replica', async () => {
+    it('commits to the other replicas but waits only for the local one', async () => {
       const record = await written();
       const write = replace(record);
       const { reply, version } = askSecond();
@@ -219,7 +219,7 @@ describe('a conditional write', () => {
       assert.equal((await replicas.time.settle(write)).isApplied, true);
     });
 
-    it('asks the third as well if the second says nothing', async () => {
+    it('asks the third replica if the second is unresponsive', async () => {
       const record = await written();
       void replace(record);
       askSecond();
@@ -228,7 +228,7 @@ describe('a conditional write', () => {
       assert.ok(third?.request.operation === 'accept' && third.node === 'c');
     });
 
-    it('answers nobody from the last one who came after a replica had shown that', async () => {
+    it('does not reject locally a request that arrived after the last write became visible', async () => {
       const record = await written();
       const first = replace(record);
       const early = replace(record);
@@ -242,17 +242,17 @@ describe('a conditional write', () => {
       await assert.rejects(replicas.time.settle(late));
     });
 
-    it('leaves a mark if nobody heard whether the second has stored it', async () => {
+    it('marks the token dirty if the decisive reply is lost', async () => {
       const record = await written();
       const write = replace(record);
       askSecond();
       await attemptIn(write);
-      assert.deepEqual(replicas.marked, [], 'it may still do so');
+      assert.deepEqual(replicas.marked, [], 'the replica may still store the record');
       await replicas.time.advance(2_000);
       assert.deepEqual(replicas.marked, ['a', 'b', 'c']);
     });
 
-    it('leaves no mark if all have refused to', async () => {
+    it('does not mark the token dirty if all replicas refused', async () => {
       const record = await written();
       const write = replace(record);
       askSecond().reply({ outcome: 'refused', reason: 'superseded' });
@@ -263,7 +263,7 @@ describe('a conditional write', () => {
     });
   });
 
-  it('is told that it was applied if its record is what is in its way', async () => {
+  it('reports success if the conflicting record is its own', async () => {
     const { version, value } = recordOf('text', 'mine');
     const origin = { madeAt: version.clock + 1n, requestId: 'mine', restsOn: 0n };
     const record = { version: { ...version, number: 1 }, value, origin };
@@ -283,7 +283,7 @@ describe('a conditional write', () => {
 });
 
 describe('a value that expires while it is read', () => {
-  it('is there: what was written over it before that would otherwise seem to be absent', async () => {
+  it('is returned, since it may have been overwritten before it expired', async () => {
     const replicas = new ScriptedReplicas();
     const expireTimeMs = replicas.host.realtimeMs() + 50;
     const version = { clock: clockAtMs(expireTimeMs - 500), node: 'c' };

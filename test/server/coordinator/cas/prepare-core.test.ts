@@ -28,7 +28,7 @@ function holding(version: Version, more: Partial<Prepared> = {}): Prepared {
   };
 }
 
-/** What was accepted for a version, under a ballot of that time. */
+/** A proposal for `version` with a ballot made at `ballotMs`. */
 function accepted(version: Version, ballotMs: number, requestId = 'r'): Proposal {
   const record: VersionedValue = {
     ...textRecord(version, requestId),
@@ -44,7 +44,7 @@ describe('PrepareCore', () => {
     core = new PrepareCore(planOf('QUORUM'), ['a', 'b', 'c'], ballot);
   });
 
-  it('judges the newest record of a majority', () => {
+  it('uses the newest record of a majority as the base', () => {
     core.add('a', holding(v1));
     assert.deepEqual(core.step(undefined), { kind: 'wait' });
     core.add('b', holding(v2));
@@ -62,7 +62,7 @@ describe('PrepareCore', () => {
     assert.deepEqual(core.proposer.greaterBallot, versionAt(20));
   });
 
-  it('finishes first what may be chosen: the proposal with the greatest ballot', () => {
+  it('first completes the proposal with the greatest ballot', () => {
     core.add('a', holding(v1, { proposal: accepted(next, 4, 'first') }));
     core.add('b', holding(v1, { proposal: accepted(next, 5, 'second') }));
     const step = core.step(undefined);
@@ -70,13 +70,13 @@ describe('PrepareCore', () => {
     assert.equal(step.record.origin?.requestId, 'second');
   });
 
-  it('leaves alone what a newer record has overtaken', () => {
+  it('ignores a proposal that a newer record has superseded', () => {
     core.add('a', holding(v1, { proposal: accepted(next, 4) }));
     core.add('b', holding(v2));
     assert.equal(core.step(undefined).kind, 'judge');
   });
 
-  it('does not count a replica where the condition does not hold as one that has promised', () => {
+  it('counts no promise from a replica at which the condition failed', () => {
     core.add('a', holding(v1));
     core.add('b', holding(v2, { isPromised: false }));
     const step = core.step(undefined);
@@ -84,7 +84,7 @@ describe('PrepareCore', () => {
     assert.equal(step.base.version, v2);
   });
 
-  describe('after an earlier try', () => {
+  describe('after an earlier attempt', () => {
     const outcomeOf = (...known: readonly TryKnowledge[]) => {
       for (const [index, one] of known.entries()) {
         core.add('abc'[index] ?? '', holding(v2, { known: one }));
@@ -92,7 +92,7 @@ describe('PrepareCore', () => {
       return core.step(next).kind;
     };
 
-    it('proposes the same again while its version is free', () => {
+    it('proposes the same record while its version is free', () => {
       core.add('a', holding(v1, { known: 'accepted' }));
       core.add('b', holding(v1, { known: 'never' }));
       assert.equal(core.step(next).kind, 'repeat');
@@ -102,15 +102,15 @@ describe('PrepareCore', () => {
       assert.equal(outcomeOf('never', 'chosen'), 'applied');
     });
 
-    it('judges anew if another request was chosen for the version', () => {
+    it('reevaluates if another request was chosen for the version', () => {
       assert.equal(outcomeOf('accepted', 'other'), 'judge');
     });
 
-    it('judges anew if a majority has never accepted it and never will', () => {
+    it('reevaluates if a majority has never accepted it and never will', () => {
       assert.equal(outcomeOf('never', 'never'), 'judge');
     });
 
-    it('asks the others where a majority cannot tell', () => {
+    it('waits for the other replicas if a majority does not know the outcome', () => {
       assert.equal(outcomeOf('accepted', 'never'), 'wait');
       core.add('c', holding(v2, { known: 'never' }));
       assert.equal(core.step(next).kind, 'judge');
@@ -119,7 +119,7 @@ describe('PrepareCore', () => {
     const absent = (clock: bigint, known: TryKnowledge) =>
       holding(thresholdVersion(clock) ?? v1, { record: undefined, known });
 
-    it('tries again while a floor that passes it has not been raised everywhere', () => {
+    it('retries until a GC threshold above the attempt has reached all replicas', () => {
       const [before, after] = [next.clock - 1n, next.clock + 1n];
       core.add('a', absent(after, 'never'));
       core.add('b', absent(before, 'accepted'));
@@ -129,13 +129,13 @@ describe('PrepareCore', () => {
       assert.equal(core.step(next).kind, 'judge');
     });
 
-    it('tries again while what has passed it has not reached all others', () => {
+    it('retries until a superseding version has reached all replicas', () => {
       core.add('a', holding(v2, { known: 'never' }));
       core.add('b', holding(v1, { known: 'accepted' }));
       assert.equal(core.step(next).kind, 'again');
     });
 
-    it('judges anew if only ballots that are lost were accepted', () => {
+    it('reevaluates if it was accepted only under lost ballots', () => {
       core.add('a', holding(v2, { known: 'accepted-from-asker' }));
       core.add('b', holding(v2, { known: 'accepted-from-asker' }));
       assert.equal(core.step(next, 'lost').kind, 'judge');
@@ -144,25 +144,25 @@ describe('PrepareCore', () => {
       assert.equal(core.step(next, 'chosen').kind, 'applied');
     });
 
-    it('judges anew what a floor has passed before it was stored, though a majority had accepted it', () => {
+    it('reevaluates a chosen record that a GC threshold passed before its commit', () => {
       const after = next.clock + 1n;
       core.add('a', absent(after, 'never'));
       core.add('b', absent(after, 'never'));
       assert.equal(core.step(next, 'chosen').kind, 'judge');
     });
 
-    it('does not trust its own ballots where others have finished what it began', () => {
+    it('does not rely on its own ballots if another proposer took over the record', () => {
       core.add('a', holding(v2, { known: 'accepted' }));
       core.add('b', holding(v2, { known: 'accepted-from-asker' }));
       core.add('c', holding(v2, { known: 'accepted' }));
       assert.equal(core.step(next, 'lost').kind, 'forgotten');
     });
 
-    it('says so if nobody can tell any more', () => {
+    it('reports that no replica remembers the outcome', () => {
       assert.equal(outcomeOf('accepted', 'never', 'forgotten'), 'forgotten');
     });
 
-    it('tries again where somebody who might know does not answer', () => {
+    it('retries if a replica that may know the outcome is unresponsive', () => {
       core.addFailure('c');
       assert.equal(outcomeOf('accepted', 'never'), 'again');
     });

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import { HedgingDelay } from '../../../../src/server/coordinator/plan/hedging-delay.ts';
 import { SeededRandom } from '../../../support/simulated-time.ts';
 
-/** Learns 1,000 answers, then says what part of 1,000 more would have been too slow. */
+/** Trains on 1,000 samples, then returns the fraction of 1,000 more that would be hedged. */
 function partTooSlow(answerMs: () => number): number {
   const patience = new HedgingDelay();
   for (let answer = 0; answer < 1_000; answer++) patience.answered(answerMs());
@@ -16,12 +16,12 @@ function partTooSlow(answerMs: () => number): number {
   return slow / 1_000;
 }
 
-describe('the patience of reads', () => {
-  it('is 50 ms before anything is learned', () => {
+describe('HedgingDelay', () => {
+  it('is 50 ms before the first sample', () => {
     assert.equal(new HedgingDelay().ms, 50);
   });
 
-  it('is 5 ms at least, where answers take less, and 50 at most', () => {
+  it('stays between 5 and 50 ms', () => {
     const [quick, slow] = [new HedgingDelay(), new HedgingDelay()];
     for (let answer = 0; answer < 100; answer++) {
       quick.answered(0.3);
@@ -30,7 +30,7 @@ describe('the patience of reads', () => {
     assert.deepEqual([quick.ms, slow.ms], [5, 50]);
   });
 
-  it('lets few reads ask once more, however long answers take in general', () => {
+  it('hedges few reads at any typical latency', () => {
     const random = new SeededRandom(7);
     for (const meanMs of [3, 8, 14]) {
       const part = partTooSlow(() => -Math.log(1 - random.fraction()) * meanMs);
@@ -39,7 +39,7 @@ describe('the patience of reads', () => {
     }
   });
 
-  it('follows within some tens of answers, both ways', () => {
+  it('adapts up and down within tens of samples', () => {
     const patience = new HedgingDelay();
     const learn = (ms: number, answers: number) => {
       for (let answer = 0; answer < answers; answer++) patience.answered(ms);

@@ -35,7 +35,7 @@ function livenessOf(live: readonly string[]) {
 
 const replicaNames = ['a', 'b', 'c', 'd', 'e'] as const;
 
-/** A plan for so many replicas, those of them live that are named, in that order. */
+/** A plan with the given replica count and live nodes, nearest first. */
 export function planOf(
   level: ConsistencyLevel,
   replicas = 3,

@@ -7,7 +7,7 @@ import { numberKey } from '../../../model/samples.ts';
 import { jointPlanOf, planOf } from './plans.ts';
 
 describe('a replica plan', () => {
-  it('keeps the preference list and puts the live ones of it nearest first', () => {
+  it('keeps the preference list and sorts live replicas by distance', () => {
     const ring = new Ring({
       epoch: 7,
       partitioner: byteOrderedPartitioner,
@@ -28,14 +28,14 @@ describe('a replica plan', () => {
     assert.equal(plan.ringEpoch, 7);
   });
 
-  it('needs answers by the replicas there are, live or not', () => {
+  it('derives the required responses from all replicas, live or not', () => {
     assert.equal(planOf('QUORUM', 3, ['a']).required, 2);
     assert.equal(planOf('ALL', 3, ['a']).required, 3);
     assert.equal(planOf('THREE', 2).required, 3);
     assert.equal(planOf('QUORUM', 2).required, 2);
   });
 
-  it('is not changed by what happens to a node later', () => {
+  it('is unaffected by later liveness changes', () => {
     const live = ['a', 'b', 'c'];
     const plan = planOf('QUORUM', 3, live);
     live.pop();
@@ -52,7 +52,7 @@ describe('a replica plan', () => {
     assert.deepEqual(readable, replicas);
   });
 
-  it('first asks those who stay: who enters may have nothing, and the others count only once', () => {
+  it('prefers replicas that are in both quorums of a joint token', () => {
     const plan = jointPlanOf('QUORUM');
     assert.deepEqual(firstAsked(plan), ['c', 'a', 'd']);
     const quorums = [
@@ -63,7 +63,7 @@ describe('a replica plan', () => {
     assert.deepEqual(firstAsked(planOf('QUORUM')), ['a', 'b']);
   });
 
-  it('rests on the old replicas at the lower levels, and has the next ones store as well', () => {
+  it('counts only old replicas at weaker levels, but also writes to the next ones', () => {
     const { quorums, readable, writable } = jointPlanOf('ONE');
     assert.deepEqual(quorums, [{ nodes: ['a', 'b', 'c'], required: 1 }]);
     assert.deepEqual(readable, ['a', 'b', 'c']);

@@ -7,7 +7,7 @@ import { ReadCore, type ReadStep } from '../../../../src/server/coordinator/quor
 import { textRecord, versionAt } from '../../../model/samples.ts';
 import { planOf } from '../plan/plans.ts';
 
-/** A reply on its way. What it says was true of its replica when the reply left. */
+/** A reply in flight, with the replica's state at the time it was sent. */
 interface Reply {
   readonly node: string;
   readonly version: Version | undefined;
@@ -15,7 +15,7 @@ interface Reply {
   readonly isFetched: boolean;
 }
 
-/** A core, its shell, and replicas that other clients write to meanwhile. */
+/** Drives a core against replicas that other clients write to concurrently. */
 class Reading {
   readonly core: ReadCore;
   readonly replies: Reply[] = [];
@@ -49,7 +49,7 @@ class Reading {
     this.#held.set(node, versionAt(this.#writes++));
   }
 
-  /** A reply arrives, or is lost with its replica, and the shell does what the core wants. */
+  /** Delivers a reply or fails its replica, then performs the core's steps. */
   deliver(at: number, isLost: boolean): void {
     const [reply] = this.replies.splice(at % this.replies.length, 1);
     if (reply === undefined) return;
@@ -88,14 +88,14 @@ class Reading {
     this.replies.push({ node, version: this.#held.get(node), hasValue, isFetched });
   }
 
-  /** The newest that a replica, if it did not fail, was heard to hold. */
+  /** The newest version that a replica reported, unless it failed. */
   heardOf(node: string): Version | undefined {
     if (this.failed.has(node)) return undefined;
     const versions = this.heard.filter((reply) => reply.node === node).map((r) => r.version);
     return versions.reduce(newerVersion, undefined);
   }
 
-  /** The newest of the first answers, as many as the level needs, of replicas that did not fail. */
+  /** The newest version in the first quorum of replies, excluding failed replicas. */
   newestOfFirst(): Version | undefined {
     const heard = this.heard.filter(({ node }) => !this.failed.has(node));
     const first = [...new Set(heard.map(({ node }) => node))].slice(0, this.#plan.required);
@@ -120,8 +120,8 @@ const runs = fc.record({
   ),
 });
 
-describe('ReadCore, whatever the order of answers,', () => {
-  it('answers only what enough replicas hold exactly, and nothing older than the first', () => {
+describe('ReadCore, for any order of replies,', () => {
+  it('returns a version that a quorum holds exactly, no older than the first replies', () => {
     const outcomes = { answered: 0, spread: 0, unreachable: 0 };
     fc.assert(
       fc.property(runs, ({ level, replicas, firstVersions, isAskingAll, events }) => {
@@ -134,7 +134,7 @@ describe('ReadCore, whatever the order of answers,', () => {
           if (reading.last.kind === 'answer' || reading.last.kind === 'unreachable') break;
           const written = plan.readable[write];
           if (written !== undefined) reading.write(written);
-          assert.ok(reading.replies.length > 0, 'it waits for an answer that nobody will give');
+          assert.ok(reading.replies.length > 0, 'the core waits with no reply in flight');
           reading.deliver(at, isLost);
           steps++;
         }
@@ -159,7 +159,7 @@ describe('ReadCore, whatever the order of answers,', () => {
       }),
       { numRuns: 2_000 },
     );
-    // The runs are of use only if they end in every way.
+    // Guard against a vacuous test: every outcome must occur.
     for (const [outcome, count] of Object.entries(outcomes)) assert.ok(count > 20, outcome);
   });
 });

@@ -8,7 +8,7 @@ import { jointPlanOf, planOf } from '../plan/plans.ts';
 const [v1, v2, v3] = [versionAt(1), versionAt(2), versionAt(3)];
 const [r1, r2, r3] = [textRecord(v1, 'one'), textRecord(v2, 'two'), textRecord(v3, 'three')];
 
-/** A core whose shell has asked all live replicas. */
+/** A core for which all live replicas have been queried. */
 function asked(level: ConsistencyLevel, replicas = 3, live?: readonly string[]): ReadCore {
   const plan = planOf(level, replicas, live);
   const core = new ReadCore(plan);
@@ -16,7 +16,7 @@ function asked(level: ConsistencyLevel, replicas = 3, live?: readonly string[]):
   return core;
 }
 
-/** Does what the core's write-back says, and gives the nodes it goes to. */
+/** Performs the core's write-back step and returns its targets. */
 function writeBack(core: ReadCore): readonly string[] {
   const step = core.step();
   assert.equal(step.kind, 'write-back');
@@ -33,7 +33,7 @@ describe('ReadCore at QUORUM', () => {
     assert.deepEqual(core.step(), { kind: 'answer', record: r1 });
   });
 
-  it('answers absent when nobody asked holds anything', () => {
+  it('returns absent when no queried replica has a record', () => {
     const core = asked('QUORUM');
     core.addHeld('a', undefined);
     assert.deepEqual(core.step(), { kind: 'wait' });
@@ -41,7 +41,7 @@ describe('ReadCore at QUORUM', () => {
     assert.deepEqual(core.step(), { kind: 'answer', record: undefined });
   });
 
-  it('answers a tombstone as it answers a value', () => {
+  it('returns a tombstone like a value', () => {
     const core = asked('QUORUM');
     const tombstone = { version: v2, value: undefined };
     core.addHeld('a', v2, tombstone);
@@ -49,7 +49,7 @@ describe('ReadCore at QUORUM', () => {
     assert.deepEqual(core.step(), { kind: 'answer', record: tombstone });
   });
 
-  it('spreads a version that one replica holds before it answers', () => {
+  it('writes back a version held by one replica before returning it', () => {
     const core = asked('QUORUM');
     core.addHeld('a', v2, r2);
     core.addHeld('b', v1);
@@ -59,14 +59,14 @@ describe('ReadCore at QUORUM', () => {
     assert.deepEqual(core.step(), { kind: 'answer', record: r2 });
   });
 
-  it('spreads to replicas that hold nothing', () => {
+  it('writes back to replicas without a record', () => {
     const core = asked('QUORUM');
     core.addHeld('a', v1, r1);
     core.addHeld('b', undefined);
     assert.deepEqual(writeBack(core), ['b', 'c']);
   });
 
-  it('counts holders of exactly v: one that moved on makes its version the one to spread', () => {
+  it('counts only holders of the exact version, and switches to a newer one', () => {
     const core = asked('QUORUM');
     core.addHeld('a', v1, r1);
     core.addHeld('b', undefined);
@@ -94,7 +94,7 @@ describe('ReadCore at QUORUM', () => {
     assert.deepEqual(writeBack(core), ['a', 'c']);
   });
 
-  it('makes the newer version that a fetch brings the one to spread, with one holder', () => {
+  it('writes back a newer version that a fetch returns', () => {
     const core = asked('QUORUM');
     core.addHeld('a', v2);
     core.addHeld('b', v2);
@@ -115,7 +115,7 @@ describe('ReadCore at QUORUM', () => {
     assert.deepEqual(core.step(), { kind: 'fetch', node: 'c' });
   });
 
-  it('begins again with those that are left when the only holder is gone', () => {
+  it('continues with the remaining replicas when the only holder fails', () => {
     const core = asked('QUORUM');
     core.addHeld('a', v1, r1);
     core.addHeld('b', v2);
@@ -126,7 +126,7 @@ describe('ReadCore at QUORUM', () => {
     assert.deepEqual(core.step(), { kind: 'answer', record: r1 });
   });
 
-  it('does not count a failed replica that answers after all', () => {
+  it('ignores a late reply from a failed replica', () => {
     const core = asked('QUORUM');
     core.addFailure('a');
     core.addHeld('b', v1, r1);
@@ -151,7 +151,7 @@ describe('ReadCore at QUORUM', () => {
     assert.deepEqual(core.step(), { kind: 'unreachable' });
   });
 
-  it('asks one more for each failure when it asked only as many as it needs', () => {
+  it('queries one more replica for each failure', () => {
     const core = new ReadCore(planOf('QUORUM'));
     core.markAsked('a');
     core.markAsked('b');
@@ -160,7 +160,7 @@ describe('ReadCore at QUORUM', () => {
     assert.deepEqual(core.step(), { kind: 'ask', node: 'c' });
   });
 
-  it('takes an old answer that arrives late for what it is', () => {
+  it('ignores the older version in a reordered reply', () => {
     const core = asked('QUORUM');
     core.addHeld('a', v2, r2);
     core.addHeld('a', v1, r1);
@@ -189,7 +189,7 @@ describe('ReadCore at ALL', () => {
 });
 
 describe('ReadCore at ONE and TWO', () => {
-  it('answers with the newest of the first answers and spreads nothing', () => {
+  it('returns the newest of the first replies without a write-back', () => {
     const one = asked('ONE');
     one.addHeld('b', v1, r1);
     assert.deepEqual(one.step(), { kind: 'answer', record: r1 });
@@ -223,7 +223,7 @@ describe('ReadCore after the answer', () => {
     assert.equal(core.holderOfNewest(), 'c');
   });
 
-  it('gives up a holder that answers the fetch without the version it had named', () => {
+  it('fails a replica that has lost the version it reported', () => {
     const core = asked('QUORUM');
     core.addHeld('a', undefined);
     core.addHeld('b', v2);
@@ -235,7 +235,7 @@ describe('ReadCore after the answer', () => {
     assert.deepEqual(core.step(), { kind: 'answer', record: undefined });
   });
 
-  it('goes on with what is left when the only holder of the newest version fails', () => {
+  it('falls back to an older version when the only holder of the newest fails', () => {
     const core = asked('QUORUM');
     core.addHeld('a', v2, r2);
     core.addHeld('b', v1);
@@ -254,7 +254,7 @@ describe('ReadCore after the answer', () => {
 });
 
 describe('ReadCore of a joint token', () => {
-  it('asks on until majorities of both lists have answered', () => {
+  it('queries until majorities of both replica sets have replied', () => {
     const core = new ReadCore(jointPlanOf('QUORUM'));
     for (const node of ['a', 'b', 'c']) core.markAsked(node);
     core.addHeld('a', v1, r1);
@@ -266,7 +266,7 @@ describe('ReadCore of a joint token', () => {
     assert.deepEqual(core.step(), { kind: 'answer', record: r1 });
   });
 
-  it('gives the value to those that enter before anybody sees it', () => {
+  it('writes back to bootstrapping replicas before returning the value', () => {
     const core = new ReadCore(jointPlanOf('QUORUM'));
     for (const node of ['a', 'b', 'c', 'd', 'e']) core.markAsked(node);
     core.addHeld('a', v1, r1);

@@ -44,7 +44,7 @@ describe('a get', () => {
     );
     return replicas.take();
   };
-  /** Who is asked to compare which version, as text. */
+  /** The pending comparisons, formatted as node and version. */
   const comparisons = () =>
     replicas.take().flatMap(({ node, request }) => {
       assert.ok(request.operation === 'compare');
@@ -72,7 +72,7 @@ describe('a get', () => {
     assert.deepEqual(replicas.take(), []);
   });
 
-  it('asks as many as the level needs in every mode, and one more whenever an answer is slow', async () => {
+  it('queries only the required replicas in every mode, and hedges slow replies', async () => {
     for (const mode of ['READ-REPAIR', 'HINTED-HANDOFF', 'BOTH', 'NONE'] as const) {
       assert.deepEqual(shown(get('ONE', mode)), ['a read-value']);
       assert.deepEqual(shown(get('TWO', mode)), ['a read-value', 'b read-value']);
@@ -86,7 +86,7 @@ describe('a get', () => {
     }
   });
 
-  it('asks one more the sooner, the sooner replicas answer', async () => {
+  it('hedges sooner when replicas are fast', async () => {
     replicas = new ScriptedReplicas('NONE');
     for (let read = 0; read < 40; read++) {
       const asked = get('QUORUM');
@@ -120,7 +120,7 @@ describe('a get', () => {
     }
   });
 
-  it('times out with the numbers behind it when too few answer', async () => {
+  it('times out with response counts when too few replicas reply', async () => {
     get()[0]?.reply(holding(r1, true));
     await replicas.time.advance(1_000);
     assert.equal(outcome?.error?.code, 'READ_TIMEOUT');
@@ -137,7 +137,7 @@ describe('a get', () => {
     assert.equal(outcome?.error?.code, 'REPLICA_FAILURE');
   });
 
-  it('ends when its caller is gone', async () => {
+  it('ends when its caller cancels', async () => {
     get();
     cancel();
     await settlePromises();
@@ -146,7 +146,7 @@ describe('a get', () => {
     assert.deepEqual(replicas.take(), []);
   });
 
-  it('compares the replicas that it did not need after the answer, where reads are repaired', async () => {
+  it('compares the unused replicas after responding, in modes with read repair', async () => {
     for (const mode of ['READ-REPAIR', 'BOTH'] as const) {
       const asked = get('QUORUM', mode);
       asked[0]?.reply(holding(r2, true));
@@ -169,7 +169,7 @@ describe('a get', () => {
     assert.deepEqual(comparisons(), ['b version 1']);
   });
 
-  it('heals a replica that answered stale as soon as it has answered itself', async () => {
+  it('repairs a stale replica immediately after responding', async () => {
     const asked = get('TWO', 'READ-REPAIR');
     asked[0]?.reply(holding(r2, true));
     asked[1]?.reply(holding(r1, true));
@@ -180,7 +180,7 @@ describe('a get', () => {
     assert.deepEqual(comparisons(), ['c version 2']);
   });
 
-  it('heals nothing in the other modes', async () => {
+  it('repairs nothing in the other modes', async () => {
     const asked = get('ONE', 'HINTED-HANDOFF');
     await replicas.time.advance(54);
     const [second] = replicas.take();

@@ -8,7 +8,7 @@ import { planOf } from '../plan/plans.ts';
 const [v1, v2, v3] = [versionAt(1), versionAt(2), versionAt(3)];
 
 describe('WriteCore asking for versions', () => {
-  it('has enough when a quorum has named its version, and knows the newest', () => {
+  it('reports the newest version once a quorum has replied', () => {
     const core = new WriteCore(planOf('QUORUM'));
     core.addVersion('a', v1, 0);
     assert.equal(core.queryOutcome(), 'pending');
@@ -33,7 +33,7 @@ describe('WriteCore asking for versions', () => {
     assert.equal(core.queryOutcome(), 'unreachable');
   });
 
-  it('measures how far it is ahead of all others, its own replica left out', () => {
+  it('measures its clock lead over all peers, excluding the local replica', () => {
     const core = new WriteCore(planOf('QUORUM'));
     assert.equal(core.aheadOfOthersMs('a', 1_000), undefined);
     core.addVersion('a', v1, 1_000);
@@ -93,7 +93,7 @@ describe('WriteCore storing', () => {
     assert.deepEqual(core.missing(), ['a', 'b']);
   });
 
-  it('exists nowhere, and is not hinted, only if all it was sent to refused', () => {
+  it('is certainly not applied, and not hinted, only if every recipient refused', () => {
     const core = new WriteCore(planOf('QUORUM', 3, ['a', 'b']));
     core.addRefused('a');
     assert.equal(core.isCertainlyNotApplied(), false);
@@ -111,7 +111,7 @@ describe('WriteCore storing', () => {
     assert.deepEqual(core.missing(), ['a', 'b', 'c']);
   });
 
-  it('never forgets a replica: each one stored, will be hinted, or all refused', () => {
+  it('hints every replica that did not store the write, unless all refused', () => {
     const said = fc.array(fc.constantFrom('stored', 'refused', 'unknown', 'silent'), {
       minLength: 3,
       maxLength: 3,

@@ -41,7 +41,7 @@ describe('a put', () => {
   };
   const nodes = (asked: readonly Asked[]) => asked.map(({ node }) => node);
   const hinted = () => replicas.hints.map(([target]) => target);
-  /** Puts at QUORUM, answers the queries, and gives the stores. */
+  /** Starts a QUORUM put, replies to its queries and returns its store requests. */
   const putUntilStores = () => {
     for (const { reply } of put().slice(0, 2)) reply(replicas.holds(undefined));
     return replicas.take();
@@ -73,7 +73,7 @@ describe('a put', () => {
     assert.deepEqual(outcome, { version });
   });
 
-  it('asks a replica that names no clock for the version of the key', async () => {
+  it('queries the version of the key if a replica reports no clock bound', async () => {
     const [own, second, third] = put();
     const notNow: ReplicaReply = { outcome: 'refused', reason: 'not-now' };
     for (const asked of [own, second]) asked?.reply(notNow);
@@ -101,7 +101,7 @@ describe('a put', () => {
     assert.deepEqual(hinted(), []);
   });
 
-  it('has certainly not happened at a node that is not ready', async () => {
+  it('is certainly not applied at a node that is not ready', async () => {
     replicas.coordinator.accept(false);
     assert.deepEqual(put(), []);
     const error = await failed();
@@ -109,7 +109,7 @@ describe('a put', () => {
     assert.equal(error.details['mayHaveApplied'], false);
   });
 
-  it('stores nothing after the deadline, and has certainly not happened', async () => {
+  it('stores nothing after the deadline, and is certainly not applied', async () => {
     const queries = put();
     queries[0]?.reply(replicas.holds(undefined));
     await replicas.time.advance(1_000);
@@ -158,7 +158,7 @@ describe('a put', () => {
     assert.deepEqual(nodes(replicas.take()), ['a', 'b', 'c']);
   });
 
-  it('is refused for its clock when the others that it waits for say nothing', async () => {
+  it('fails with clock skew when the remaining replicas do not reply', async () => {
     const [own, behind] = put();
     own?.reply(replicas.holds(undefined));
     behind?.reply(replicas.holds(undefined, 600));
@@ -178,7 +178,7 @@ describe('a put', () => {
     assert.deepEqual(replicas.take(), []);
   });
 
-  it('at ONE goes by the clock, and not before clocks were compared', async () => {
+  it('at ONE uses the local clock, but only after comparing it with peers', async () => {
     const [store] = put('ONE');
     assert.equal(store?.request.operation, 'store');
     replicas.host.skewMs = 60;
@@ -187,7 +187,7 @@ describe('a put', () => {
     assert.equal(put('QUORUM').length, 3);
   });
 
-  it('is not coordinated at any level by a node whose clock is apart', async () => {
+  it('is refused at every level by a node with clock skew', async () => {
     for (const node of ['b', 'c']) replicas.compareClocks(node, -300);
     for (const level of ['ONE', 'QUORUM', 'ALL'] as const) {
       assert.deepEqual(put(level), []);
@@ -195,7 +195,7 @@ describe('a put', () => {
     }
   });
 
-  it('is refused before anything is sent when too few queues have room', async () => {
+  it('is refused before anything is sent when too few queues have capacity', async () => {
     replicas.full.add('b');
     replicas.full.add('c');
     assert.deepEqual(put(), []);
@@ -214,7 +214,7 @@ describe('a put', () => {
     assert.deepEqual(hinted(), []);
   });
 
-  it('is hinted for whoever was down at once, and for the silent at the deadline', async () => {
+  it('is hinted immediately for down replicas, and at the deadline for unresponsive ones', async () => {
     replicas.setLive('c', false);
     const stores = put('ONE');
     const version = versionIn(stores);
@@ -236,7 +236,7 @@ describe('a put', () => {
     );
   });
 
-  it('may have happened when a store was sent and too few answer in time, and is hinted', async () => {
+  it('may have applied, and is hinted, when the store phase times out', async () => {
     const stores = putUntilStores();
     stores[0]?.reply(replicas.holds(versionIn(stores)));
     await replicas.time.advance(1_000);
@@ -249,14 +249,14 @@ describe('a put', () => {
     assert.deepEqual(replicas.take(), []);
   });
 
-  it('has certainly not happened when all refused, and is not hinted', async () => {
+  it('is certainly not applied, and not hinted, when all replicas refuse', async () => {
     for (const { reply } of putUntilStores()) reply(refused);
     await settlePromises();
     await replicas.time.advance(1_000);
     assert.deepEqual(hinted(), []);
   });
 
-  it('may have happened when one replica is unknown, and is hinted for all', async () => {
+  it('may have applied, and is hinted for all, when one outcome is unknown', async () => {
     const [first, second, third] = putUntilStores();
     first?.reply(refused);
     second?.reply(unknown);
@@ -267,7 +267,7 @@ describe('a put', () => {
     assert.deepEqual(hinted(), ['a', 'b', 'c']);
   });
 
-  it('is hinted by no mode but those that keep hints', async () => {
+  it('is hinted only in modes that keep hints', async () => {
     replicas = new ScriptedReplicas('READ-REPAIR');
     const stores = putUntilStores();
     stores[0]?.reply(replicas.holds(versionIn(stores)));
@@ -284,12 +284,12 @@ describe('a put', () => {
     assert.deepEqual(hinted(), []);
   });
 
-  it('sends no store before what a restart must know is durable', async () => {
+  it('sends no store before the write guard is durable', async () => {
     replicas.isCovering = false;
     const queries = put();
     for (const { reply } of queries) reply(replicas.holds(undefined));
     assert.deepEqual(replicas.take(), []);
-    assert.equal(replicas.uncovered.length, 1, 'the third answer takes no second version');
+    assert.equal(replicas.uncovered.length, 1, 'the third reply creates no second version');
     replicas.uncovered[0]?.(true);
     const stores = replicas.take();
     assert.deepEqual(nodes(stores), ['a', 'b', 'c']);
@@ -298,7 +298,7 @@ describe('a put', () => {
     assert.deepEqual(outcome, { version: versionIn(stores) });
   });
 
-  it('has certainly not happened when that came too late, or cannot be', async () => {
+  it('is certainly not applied when the write guard is late or fails', async () => {
     for (const level of ['QUORUM', 'ONE'] as const) {
       replicas.isCovering = false;
       for (const { reply } of put(level)) reply(replicas.holds(undefined));
@@ -307,7 +307,7 @@ describe('a put', () => {
       assert.equal(late.code, 'WRITE_TIMEOUT');
       assert.equal(late.mayHaveApplied, false);
       replicas.uncovered.shift()?.(true);
-      assert.deepEqual(replicas.take(), [], 'nothing leaves after the deadline');
+      assert.deepEqual(replicas.take(), [], 'nothing is sent after the deadline');
       for (const { reply } of put(level)) reply(replicas.holds(undefined));
       replicas.uncovered.shift()?.(false);
       const refused = await failed();
@@ -326,7 +326,7 @@ describe('a put', () => {
     assert.deepEqual(nodes(replicas.take()), ['a', 'b', 'c']);
   });
 
-  it('hints what a full disk misses, and says so when too many are full', async () => {
+  it('hints a replica with a full disk, and fails when too many are full', async () => {
     replicas.writable.delete('c');
     const stores = putUntilStores();
     assert.deepEqual(nodes(stores), ['a', 'b']);

@@ -14,9 +14,9 @@ import { numberKey, textRecord, versionAt } from '../../../model/samples.ts';
 import { contextOf } from '../../../support/node-context.ts';
 import { SimulatedHost, SimulatedTime, settlePromises } from '../../../support/simulated-time.ts';
 
-/** Node a is its own replica and answers at once, as in a real node; b and c are played here. */
+/** Replica a is local and replies synchronously, as in a real node; b and c are scripted. */
 describe('a QUORUM get at a replica', () => {
-  it('does not spin when the holder of a newer version breaks after it gave the value', async () => {
+  it('does not spin when the holder of a newer version fails after sending the value', async () => {
     const time = new SimulatedTime();
     const host = new SimulatedHost(time);
     const start = readClock(host);

@@ -39,7 +39,7 @@ describe('read repair', () => {
     repair = new ReadRepair(new SimulatedHost(time), replicas);
   });
 
-  /** A read of a key found r2 at a, and did not hear c. */
+  /** Reports a read that found r2 at a and had no reply from c. */
   const found = (key = 7, change: Partial<ReadFinding> = {}) =>
     repair.heal({
       key: numberKey(key),
@@ -66,7 +66,7 @@ describe('read repair', () => {
     return { outcome: 'ok', version: record?.version, record, clockMs: 0 };
   };
 
-  it('compares all keys of 100 ms with a replica in one message, and is silent where nothing differs', async () => {
+  it('batches 100 ms of comparisons per replica, and repairs nothing if they match', async () => {
     for (const key of [1, 2, 3]) found(key);
     await time.advance(99);
     assert.deepEqual(take(), []);
@@ -82,14 +82,14 @@ describe('read repair', () => {
     assert.deepEqual(take(), []);
   });
 
-  it('does not wait when there is enough for a message', () => {
+  it('sends a full batch immediately', () => {
     for (let key = 0; key < 255; key++) found(key);
     assert.deepEqual(take(), []);
     found(255);
     takeOne('c', 'compare');
   });
 
-  it('brings a replica that is behind the record of the one that has it', async () => {
+  it('copies the record from its holder to a stale replica', async () => {
     found(1);
     found(2);
     await time.advance(100);
@@ -103,7 +103,7 @@ describe('read repair', () => {
     assert.deepEqual([request.key, request.record], [numberKey(2), r2]);
   });
 
-  it('brings nothing that its holder has lost meanwhile', async () => {
+  it('sends nothing if the holder has lost the record', async () => {
     found();
     await time.advance(100);
     takeOne('c', 'compare').reply(compared({ index: 0, version: undefined }));
@@ -111,7 +111,7 @@ describe('read repair', () => {
     assert.deepEqual(take(), []);
   });
 
-  it('compares the others with a replica that is ahead, and heals them from it', async () => {
+  it('repairs the other replicas from one that is ahead', async () => {
     found();
     await time.advance(100);
     takeOne('c', 'compare').reply(compared({ index: 0, version: v3 }));
@@ -132,7 +132,7 @@ describe('read repair', () => {
     takeOne('a', 'spread');
   });
 
-  it('finds what a read that found nothing has missed', async () => {
+  it('discovers a record that the read missed', async () => {
     found(7, { newest: undefined, holder: undefined });
     await time.advance(100);
     takeOne('c', 'compare').reply(compared({ index: 0, version: v3 }));
@@ -140,7 +140,7 @@ describe('read repair', () => {
     assert.deepEqual(shown(), ['a compare', 'b compare']);
   });
 
-  it('brings a floor without fetching it, since there is no record of it', async () => {
+  it('sends a GC threshold without fetching a record', async () => {
     const version = thresholdVersion(9n);
     assert.ok(version);
     found(7, { newest: { version, value: undefined } });
@@ -151,7 +151,7 @@ describe('read repair', () => {
     assert.deepEqual(request.record, { version, value: undefined });
   });
 
-  it('brings what was read to those that answered an older version, at once', () => {
+  it('immediately repairs replicas that replied with an older version', () => {
     found(7, { stale: ['b'], unheard: [] });
     const { request } = takeOne('b', 'spread');
     assert.ok(request.operation === 'spread');
@@ -161,7 +161,7 @@ describe('read repair', () => {
     assert.deepEqual(take(), []);
   });
 
-  it('leaves out what is over its budget: 256 records at once, 4,096 keys compared with one replica', async () => {
+  it('sheds work above 256 concurrent repairs or 4,096 comparisons per replica', async () => {
     for (let index = 0; index < 300; index++) found(7, { stale: ['b'], unheard: [] });
     const spreads = take();
     assert.equal(spreads.length, 256);
@@ -196,13 +196,16 @@ describe('read repair', () => {
     assert.ok(await isCompared());
     for (let ms = 0; ms < 900; ms += 100) assert.ok(!(await isCompared()));
     assert.ok(await isCompared({ newest: r3 }), 'a newer version is compared at once');
-    assert.ok(await isCompared({ unheard: ['b'] }), 'another replica is another matter');
+    assert.ok(
+      await isCompared({ unheard: ['replicas are tracked separately'] }),
+      'another replica is another matter',
+    );
     let againMs = 900;
     for (; !(await isCompared({ newest: r3 })); againMs += 100);
     assert.ok(againMs >= 1_000 && againMs <= 3_000, `after ${againMs} ms`);
   });
 
-  it('compares at once again where it found a difference, had no answer, or the replica came back', async () => {
+  it('compares again after a difference, a lost reply or a reconnect', async () => {
     const compareOnce = async () => {
       found();
       await time.advance(100);
@@ -216,7 +219,7 @@ describe('read repair', () => {
     (await compareOnce())(compared());
   });
 
-  it('compares a key that is written all the time a few times for a read, and not for ever', async () => {
+  it('bounds the comparisons for a key that is written continuously', async () => {
     let comparisons = 0;
     const answer = () => {
       for (const { node, request, reply } of take()) {
