@@ -118,8 +118,9 @@ export class Machines {
 
   /** Puts a new machine with an empty disk in the place of one that has died. */
   async replace(name: string): Promise<void> {
+    // Kill the supervisor too, or it would start a second node on the replacement.
     await this.run(
-      `ssh root@${name} 'touch /run/quorate.stopped; kill -9 -$(cat /run/quorate.pid)'`,
+      `ssh root@${name} 'kill -9 $(cat /run/quorate.keeper) -$(cat /run/quorate.pid)'`,
     );
     await this.run(
       `ssh root@${name} 'rm -rf /var/lib/quorate* /etc/quorate /etc/systemd/system/quorate* /run/*'`,
