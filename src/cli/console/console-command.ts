@@ -41,7 +41,7 @@ export const consoleCommand = defineCommand({
     ["echo 'get 7' | $0 console", 'commands from a pipe'],
   ],
   notes:
-    'The console sends all commands through one coordinator. Given several nodes or a ZooKeeper, it fails over to another node. When reading from a pipe, it stops at the first error and returns that exit code. An absent key does not stop it, but the exit code is 1 if the last command read one.',
+    'The console sends all commands through one coordinator. If you name several nodes or a ZooKeeper, it fails over to another node. When reading from a pipe, it stops at the first error and returns that exit code. An absent key does not stop it, but the exit code is 1 if the last command read one.',
   run: ({ target, port, ...flags }, session) => {
     const named = target === undefined ? targetOf(flags) : readCoordinator(target, port);
     return runConsole(named, flags, session);
