@@ -8,7 +8,8 @@ import { peerPortOf } from '../../src/model/node-address.ts';
 import { silentLogger } from '../../src/runtime/logger.ts';
 import { SystemClock } from '../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../src/runtime/system-random.ts';
-import { QuorateNode, type QuorateNodeOptions } from '../../src/server/node/quorate-node.ts';
+import type { QuorateNodeOptions } from '../../src/server/node/node-options.ts';
+import { QuorateNode } from '../../src/server/node/quorate-node.ts';
 import { CertificateFolder } from '../../src/tls/certificate-folder.ts';
 import { freePorts, temporaryFolder, until } from '../support/processes.ts';
 

@@ -885,9 +885,9 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     name: 'ends a node on the word of one message',
     edits: [
       {
-        file: 'src/server/node/engine.js',
-        find: 'compareFloors: () => this.#thresholdExchange.verify(),',
-        replace: 'compareFloors: async () => this.#onOutdated(),',
+        file: 'src/server/node/engine-parts.js',
+        find: 'compareFloors: () => thresholdExchange.verify(),',
+        replace: 'compareFloors: async () => onOutdated(),',
       },
     ],
     test: ['test/scenarios/false-messages.test.js', 'with a floor far in the future ends no node'],

@@ -16,7 +16,8 @@ import type { GetAnswer } from '../../src/client/transport/responses.ts';
 import { silentLogger } from '../../src/runtime/logger.ts';
 import { SystemClock } from '../../src/runtime/system-clock.ts';
 import { parseKey } from '../../src/server/config/key-spelling.ts';
-import { QuorateNode, type QuorateNodeOptions } from '../../src/server/node/quorate-node.ts';
+import type { QuorateNodeOptions } from '../../src/server/node/node-options.ts';
+import { QuorateNode } from '../../src/server/node/quorate-node.ts';
 import { freePorts, temporaryFolder, until } from '../support/processes.ts';
 
 /** What the writing program returned for a key; empty if the key was absent. */

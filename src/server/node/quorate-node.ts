@@ -1,114 +1,32 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import { formatHostPort, type NodeAddress, peerPortOf } from '../../model/node-address.ts';
-import type { RepairMode } from '../../model/repair-mode.ts';
-import { type Clock, sleep } from '../../runtime/clock.ts';
-import type { Logger } from '../../runtime/logger.ts';
-import { resourceLimits } from '../../runtime/resource-limits.ts';
-import { SystemClock } from '../../runtime/system-clock.ts';
-import { SystemRandom } from '../../runtime/system-random.ts';
-import type { IdentityFiles } from '../../tls/identity-files.ts';
-import { clientConnections } from '../../zookeeper/zookeeper-connection.ts';
-import { ZookeeperSession } from '../../zookeeper/zookeeper-session.ts';
-import { ApiServer } from '../api/api-server.ts';
-import { AddressBook } from '../handlers/address-book.ts';
+import { sleep } from '../../runtime/clock.ts';
+import type { ApiServer } from '../api/api-server.ts';
 import type { NodeStatus } from '../handlers/cluster-handlers.ts';
-import { NodeEngineService } from '../handlers/engine-service.ts';
-import { StaticMembership } from '../membership/membership.ts';
-import { ZookeeperMembership } from '../membership/zookeeper-membership.ts';
+import type { NodeEngineService } from '../handlers/engine-service.ts';
+import type { ZookeeperMembership } from '../membership/zookeeper-membership.ts';
 import type { Refusal } from '../peers/codecs/frames.ts';
 import { liveSilenceMsMax } from '../peers/peer-link.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
-import { ClusterRestore } from './cluster-restore.ts';
-import type { Disk, OpenDirectory } from './disk.ts';
-import { Engine } from './engine.ts';
-import { JoinAdmission } from './join-admission.ts';
-import { followNodeIdentity } from './node-identity.ts';
-import { type HomeOptions, openHome } from './open-node-storage.ts';
-import { PeerIdentity } from './peer-identity.ts';
-import { PeerServer, servePeersOnClientPort } from './peer-server.ts';
-import { GrpcDialer } from './peer-stream.ts';
-import { publicClusterId } from './public-cluster-id.ts';
-import { Warnings } from './warnings.ts';
-import { zoneWarnings } from './zone-warnings.ts';
+import type { ClusterRestore } from './cluster-restore.ts';
+import type { Engine } from './engine.ts';
+import type { QuorateNodeComponents, QuorateNodeOptions } from './node-options.ts';
+import { createNodeParts } from './node-parts.ts';
+import { type NodeResources, openNodeResources } from './node-resources.ts';
+import type { PeerServer } from './peer-server.ts';
+import type { Warnings } from './warnings.ts';
 
-/** How a node is set up; the defaults are those of the command line. */
-export interface QuorateNodeOptions extends HomeOptions {
-  /** Where to listen to the other nodes; as its own line says by default, a free port if 0. */
-  readonly peerPort?: number;
-  /** Names by which browsers reach this node, besides the hosts of all nodes. */
-  readonly allowedHosts?: readonly string[];
-  readonly mode: RepairMode;
-  readonly clusterName?: string;
-  /** How long tombstones are kept, and values after they have expired; 10 days by default. */
-  readonly tombstoneAgeMs?: number;
-  /** Whether to go on with the newest record left where several replicas have lost theirs. */
-  readonly acceptsLoss?: boolean;
-  /** How it speaks TLS, on both ports; without it, it does not. */
-  readonly tls?: TlsOptions;
-  /** The file that says who may do what; without it, everybody may do everything. */
-  readonly usersFile?: string;
-  /** How many processes of their own speak with clients; 0 by default: the node's does. */
-  readonly doors?: number;
-  /** Where ZooKeeper is; without it, membership is what the replicas file and the links say. */
-  readonly zookeeper?: ZookeeperOptions;
-}
-
-interface TlsOptions extends IdentityFiles {
-  readonly certificate: string;
-  /** Whether those are sent away who come without TLS. */
-  readonly isRequired: boolean;
-}
-
-interface ZookeeperOptions {
-  readonly servers: readonly { readonly host: string; readonly port: number }[];
-  /** Where the cluster's znodes are, as `/quorate`. */
-  readonly root: string;
-  /** `user:password` that protects the znodes; without it anybody can change them. */
-  readonly auth?: string;
-  /** How long a new cluster waits for all its nodes; 10,000 ms by default. */
-  readonly startupWindowMs?: number;
-  /** 6,000 ms by default; the server may grant another. */
-  readonly sessionTimeoutMs?: number;
-}
-
-export interface QuorateNodeComponents {
-  readonly logger: Logger;
-  /** The node's clock; the machine's by default. Tests use wrong ones. */
-  readonly clock?: Clock;
-  /** What the node finds in place of a data directory. */
-  readonly directory?: OpenDirectory;
-  /**
-   * Called when the disk has failed: nothing is acknowledged any more, and the process should end.
-   */
-  readonly onDiskFailure?: (reason: unknown) => void;
-  /**
-   * Called with what to do if the disk is not the one this node had: an older copy of it or, once
-   * the node was ready, a different one than a peer knows.
-   */
-  readonly onOutdated?: (sentence: string) => void;
-}
-
-const clusterNameDefault = 'quorate';
 /** How long requests in flight may take once the node is told to stop. */
 const drainMsMax = 5_000;
 
 const joinedCheckMs = 20;
 /** How long a start waits for ZooKeeper before it goes on without it. */
 const zookeeperWaitMsMax = 5_000;
-const startupWindowMsDefault = 10_000;
-const zookeeperSessionMsDefault = 6_000;
 
 /** Where a node listens. */
 export interface NodePorts {
   readonly port: number;
   readonly peerPort: number;
-}
-
-interface OpenedParts {
-  readonly addresses: AddressBook;
-  readonly disk: Disk;
-  readonly identity: PeerIdentity | undefined;
-  readonly restore: ClusterRestore;
 }
 
 /** A node: the engine, the door for clients, and a port for the other nodes. */
@@ -119,7 +37,7 @@ export class QuorateNode {
   readonly #engine: Engine;
   readonly #restore: ClusterRestore;
   readonly #service: NodeEngineService;
-  readonly #door: ApiServer;
+  readonly #apiServer: ApiServer;
   /** `undefined` if peers use the client port. */
   readonly #peerServer: PeerServer | undefined;
   readonly #zookeeper: ZookeeperMembership | undefined;
@@ -140,117 +58,38 @@ export class QuorateNode {
     components: QuorateNodeComponents,
     options: QuorateNodeOptions,
   ): Promise<QuorateNode> {
-    const { logger, onDiskFailure: onFailure = () => undefined } = components;
-    const { node, clusterName = clusterNameDefault } = options;
-    const clock = components.clock ?? new SystemClock();
-    const parts = { node, logger, clock, random: new SystemRandom() };
-    const identity = peerIdentity(parts, clusterName, options.tls);
-    const disk = await openHome(
-      { ...parts, directory: components.directory, identity, onFailure },
-      { ...options, clusterName },
-    );
-    const context = { ...parts, ring: disk.ring, memoryBytes: resourceLimits().memoryBytes };
-    for (const warning of zoneWarnings(disk.ring.current, options)) logger.warn(warning);
-    const addresses = new AddressBook(options.replicas, disk.ring);
-    const marker = disk.restoreMarker;
-    const restore = new ClusterRestore({ ...context, addresses, identity, marker });
-    await restore.announce(options, clusterName).catch(async (error: unknown) => {
-      await disk.close(false);
-      throw error;
-    });
-    return new QuorateNode(context, { addresses, disk, identity, restore }, options, (sentence) =>
-      components.onOutdated?.(sentence),
-    );
+    const resources = await openNodeResources(components, options);
+    return new QuorateNode(resources, options, (sentence) => components.onOutdated?.(sentence));
   }
 
   private constructor(
-    context: NodeContext,
-    { addresses, disk, identity, restore }: OpenedParts,
+    resources: NodeResources,
     options: QuorateNodeOptions,
     onOutdated: (sentence: string) => void,
   ) {
-    const { node, random, ring } = context;
-    const { mode } = options;
-    const clusterName = options.clusterName ?? clusterNameDefault;
+    const { context, addresses, restore } = resources;
     this.#restore = restore;
     this.#context = context;
     this.#options = options;
-    this.#own = addresses.of(node);
-    const incarnation = random.uint64();
-    this.#warnings = new Warnings(context, {
-      address: { host: options.host ?? this.#own.host, port: options.port ?? this.#own.port },
-      identity: identity?.tls.identity,
-      isOpen: options.usersFile === undefined,
+    this.#own = addresses.of(context.node);
+    const parts = createNodeParts(resources, options, {
+      status: () => this.#status,
+      onOutdated,
+      onDeparting: () => {
+        this.#status = 'draining';
+        this.#tellHealth();
+      },
+      onClockVerdict: (verdict) => {
+        this.#isClockApart = verdict === 'apart';
+        this.#tellHealth();
+      },
     });
-    this.#zookeeper = createZookeeper(context, disk, options, { ...this.#own, incarnation });
-    this.#engine = new Engine(
-      {
-        ...context,
-        membership: this.#zookeeper ?? new StaticMembership(ring),
-        register: this.#zookeeper,
-        disk,
-        dialerOf: (peer) =>
-          new GrpcDialer(() => peerAddress(addresses.of(peer)), identity?.credentialsFor(peer)),
-      },
-      {
-        clusterName,
-        mode,
-        incarnation,
-        onOutdated,
-        ...(options.tombstoneAgeMs !== undefined && { tombstoneAgeMs: options.tombstoneAgeMs }),
-        acceptsLoss: options.acceptsLoss ?? false,
-        onDeparting: () => {
-          this.#status = 'draining';
-          this.#tellHealth();
-        },
-        onClockVerdict: (verdict) => {
-          this.#isClockApart = verdict === 'apart';
-          this.#tellHealth();
-        },
-      },
-    );
-    this.#service = new NodeEngineService(
-      {
-        ...context,
-        ...this.#engine,
-        snapshots: disk.snapshots,
-        numbers: () => this.#engine.numbers(),
-        exchangeActivity: (recent) => this.#engine.exchangeActivity(recent),
-      },
-      {
-        clusterName,
-        clusterId: () => publicClusterId(disk.ownData.clusterId),
-        mode,
-        addresses,
-        storageKind: disk.kind,
-        status: () => this.#status,
-        warnings: () => [...this.#warnings.sentences, ...this.#engine.splits.warnings()],
-      },
-    );
-    const transport = { ...context, transportClock: new SystemClock() };
-    const { usersFile: path } = options;
-    const users = path === undefined ? undefined : { path, clusterName };
-    const hosts = [...addresses.all.map(({ host }) => host), ...(options.allowedHosts ?? [])];
-    // Heartbeats must not queue behind client traffic in a worker process.
-    const sharesPort = this.#own.port !== 0 && this.#own.port === this.#own.peerPort;
-    this.#door = new ApiServer(
-      { ...transport, engine: this.#service },
-      { hosts, tls: identity?.tls, users, processes: sharesPort ? 0 : options.doors },
-    );
-    const { links, ringChanges } = this.#engine;
-    const admission = new JoinAdmission({
-      ...context,
-      addresses,
-      clusterName,
-      isDurable: disk.kind === 'durable',
-      isRestoring: () => disk.restoreMarker.isSet,
-      links,
-      ownData: disk.ownData,
-      ringChanges,
-    });
-    const peers = { ...transport, links, identity, admission };
-    if (sharesPort) servePeersOnClientPort(peers, this.#door);
-    else this.#peerServer = new PeerServer(peers);
+    this.#engine = parts.engine;
+    this.#service = parts.service;
+    this.#zookeeper = parts.zookeeper;
+    this.#warnings = parts.warnings;
+    this.#apiServer = parts.apiServer;
+    this.#peerServer = parts.peerServer;
     this.#engine.links.onDataRefused((refusal) => this.#onDataRefused(refusal, onOutdated));
     this.#reportMembership();
   }
@@ -276,7 +115,7 @@ export class QuorateNode {
   async #listen(): Promise<NodePorts> {
     const own = this.#own;
     const { host = own.host, port = own.port, peerPort = peerPortOf(own) } = this.#options;
-    const bound = await this.#door.listen(host, port);
+    const bound = await this.#apiServer.listen(host, port);
     return { port: bound, peerPort: (await this.#peerServer?.listen(host, peerPort)) ?? bound };
   }
 
@@ -359,7 +198,7 @@ export class QuorateNode {
    */
   kill(): Promise<void> {
     this.#status = 'draining';
-    this.#door.kill();
+    this.#apiServer.kill();
     this.#peerServer?.kill();
     this.#stopping ??= this.#die();
     return this.#stopping;
@@ -383,7 +222,7 @@ export class QuorateNode {
     await this.#drain();
     await this.#zookeeper?.stop();
     // What was asked before still needs the disk.
-    await this.#door.stop();
+    await this.#apiServer.stop();
     await this.#engine.stop();
     await this.#peerServer?.stop();
   }
@@ -412,44 +251,4 @@ export class QuorateNode {
   #tellHealth(): void {
     this.#service.report({ isReady: this.#status === 'ready' && !this.#isClockApart });
   }
-}
-
-function createZookeeper(
-  context: NodeContext,
-  { ownData }: Disk,
-  { zookeeper }: QuorateNodeOptions,
-  { host, port, incarnation }: NodeAddress & { readonly incarnation: bigint },
-): ZookeeperMembership | undefined {
-  if (zookeeper === undefined) return undefined;
-  const { servers, root, auth, sessionTimeoutMs = zookeeperSessionMsDefault } = zookeeper;
-  const session = new ZookeeperSession(
-    { ...context, connect: clientConnections(undefined, auth) },
-    { servers, root, sessionTimeoutMs },
-  );
-  return new ZookeeperMembership({
-    ...context,
-    session,
-    own: { host, port, incarnation },
-    clusterId: () => ownData.clusterId,
-    startupWindowMs: zookeeper.startupWindowMs ?? startupWindowMsDefault,
-  });
-}
-
-/** @throws QuorateError CONFIGURATION if the certificate is not this node's. */
-function peerIdentity(
-  { node, clock, logger }: Omit<NodeContext, 'ring'>,
-  cluster: string,
-  tls: TlsOptions | undefined,
-): PeerIdentity | undefined {
-  if (tls === undefined) return undefined;
-  const identity = followNodeIdentity(
-    { clock, logger },
-    { cluster, kind: 'node', name: node },
-    tls,
-  );
-  return new PeerIdentity({ identity, isRequired: tls.isRequired }, cluster);
-}
-
-function peerAddress(address: NodeAddress): string {
-  return formatHostPort({ host: address.host, port: peerPortOf(address) });
 }

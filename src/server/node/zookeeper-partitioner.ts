@@ -1,3 +1,5 @@
+/** Reads the partitioner that a cluster has recorded in ZooKeeper. */
+
 import type { PartitionerName } from '../../model/partitioner.ts';
 import {
   ClusterDirectory,

@@ -1,0 +1,316 @@
+import { Coordinator } from '../coordinator/coordinator.ts';
+import { ReadRepair } from '../coordinator/read-repair/read-repair.ts';
+import { GcParticipant } from '../gc/gc-participant.ts';
+import { TombstoneGc, tombstoneAgeMsDefault } from '../gc/tombstone-gc.ts';
+import { HealthMonitor } from '../handlers/health-monitor.ts';
+import { LinkSet } from '../peers/link-set.ts';
+import type { HeartbeatStats } from '../protocol/heartbeat-stats.ts';
+import type { NodeContext } from '../protocol/node-context.ts';
+import type { ReplicaDirectory } from '../protocol/ports.ts';
+import { AntiEntropy } from '../repair/anti-entropy.ts';
+import { CorruptionRepair } from '../repair/corruption-repair.ts';
+import { PaxosRepair } from '../repair/paxos-repair.ts';
+import { RangeStreamer } from '../repair/range-streamer.ts';
+import { Rebuild } from '../repair/rebuild.ts';
+import { Scrubber } from '../repair/scrubber.ts';
+import { SplitDetector } from '../repair/split-detector.ts';
+import { ThresholdExchange } from '../repair/threshold-exchange.ts';
+import { RecentChanges } from '../replica/recent-changes.ts';
+import { Replica } from '../replica/replica.ts';
+import { BaselineKeeper } from '../topology/baseline-keeper.ts';
+import { Bootstrap } from '../topology/bootstrap.ts';
+import { Decommission } from '../topology/decommission.ts';
+import { LoadMeter } from '../topology/load-meter.ts';
+import { RingChanges } from '../topology/ring-changes.ts';
+import { Watches } from '../watch/watches.ts';
+import { ClockSupervisor } from './clock-supervisor.ts';
+import type { Disk } from './disk.ts';
+import type { EngineContext, EngineOptions } from './engine-options.ts';
+import { NodeReplicaDirectory } from './replica-directory.ts';
+
+/** The components of an engine, constructed but not started. */
+export interface EngineParts
+  extends ReplicaParts,
+    ClusterParts,
+    StreamingParts,
+    RepairParts,
+    RequestParts {}
+
+/** The local replica. */
+interface ReplicaParts {
+  readonly clocks: ClockSupervisor;
+  readonly changes: RecentChanges;
+  readonly bootstrap: Bootstrap;
+  readonly replica: Replica;
+}
+
+/** Links to peers, and ring changes. */
+interface ClusterParts {
+  readonly links: LinkSet;
+  readonly replicas: ReplicaDirectory;
+  readonly healthMonitor: HealthMonitor;
+  readonly ringChanges: RingChanges;
+  readonly baseline: BaselineKeeper;
+}
+
+/** Range streaming, and the tombstone GC that depends on it. */
+interface StreamingParts {
+  readonly thresholdExchange: ThresholdExchange;
+  readonly streamer: RangeStreamer;
+  readonly gcParticipant: GcParticipant;
+  readonly tombstoneGc: TombstoneGc;
+}
+
+/** Background repair. */
+interface RepairParts {
+  readonly rebuild: Rebuild | undefined;
+  readonly corruptionRepair: CorruptionRepair;
+  readonly splits: SplitDetector;
+  readonly antiEntropy: AntiEntropy;
+  readonly scrubber: Scrubber;
+}
+
+/** The coordinator and the components that use it. */
+interface RequestParts {
+  readonly readRepair: ReadRepair;
+  readonly coordinator: Coordinator;
+  readonly decommission: Decommission;
+  readonly watches: Watches;
+  readonly loadMeter: LoadMeter;
+  readonly paxosRepair: PaxosRepair;
+}
+
+interface Wiring {
+  readonly context: NodeContext;
+  readonly disk: Disk;
+  readonly network: Pick<EngineContext, 'dialerOf' | 'membership' | 'register'>;
+  readonly options: EngineOptions;
+  readonly heartbeatStats: () => HeartbeatStats;
+  readonly onOutdated: () => void;
+  readonly onDeparting: () => void;
+}
+
+/** Resolves circular dependencies. Must not be called until all parts are constructed. */
+type LazyParts = () => EngineParts;
+
+/** Constructs the components in dependency order. */
+export function createEngineParts(wiring: Wiring): EngineParts {
+  const lazy: LazyParts = () => parts;
+  const local = createReplicaParts(wiring, lazy);
+  const cluster = createClusterParts(wiring, local);
+  const streaming = createStreamingParts(wiring, local, cluster, lazy);
+  const repair = createRepairParts(wiring, local, cluster, streaming);
+  const requests = createRequestParts(wiring, local, cluster);
+  const parts: EngineParts = { ...local, ...cluster, ...streaming, ...repair, ...requests };
+  return parts;
+}
+
+function createReplicaParts({ context, disk, options }: Wiring, lazy: LazyParts): ReplicaParts {
+  const { ring, storage, floors, promises, outcomes, bootstrapStates, ledger } = disk;
+  const { incarnation } = options;
+  const clocks = new ClockSupervisor(context, disk);
+  const changes = new RecentChanges({ clock: context.clock, storage, incarnation });
+  const bootstrap = new Bootstrap({
+    ...context,
+    ring,
+    storage,
+    floors,
+    promises,
+    outcomes,
+    bootstrapStates,
+    ledger,
+  });
+  const replica = new Replica({
+    ...context,
+    ring,
+    storage,
+    floors,
+    promises,
+    outcomes,
+    changes,
+    sharedDigests: disk.sharedDigests,
+    hybridClock: clocks.hybridClock,
+    arrivals: bootstrap,
+    knowsThresholds: () => lazy().thresholdExchange.knowsAll,
+    hasHandedOver: () => lazy().decommission.isOver,
+    copies: {
+      want: (round, tokens) => lazy().streamer.want(round, tokens),
+      fetch: (key) => lazy().streamer.fetch(key),
+    },
+    reclaim: {
+      answer: (request) => lazy().gcParticipant.answer(request),
+      watchedBelow: (token) => lazy().gcParticipant.watchedBelow(token),
+      noteStored: (token, key) => lazy().gcParticipant.noteStored(token, key),
+      untilReopened: (token) => lazy().gcParticipant.untilReopened(token),
+      raiseTo: (token, floor) => lazy().gcParticipant.raiseTo(token, floor),
+    },
+  });
+  return { clocks, changes, bootstrap, replica };
+}
+
+function createClusterParts(
+  { context, disk, network, options, heartbeatStats }: Wiring,
+  { clocks, replica }: ReplicaParts,
+): ClusterParts {
+  const { ring, ownData, peerData } = disk;
+  const { monitor: clockMonitor, hybridClock } = clocks;
+  const links = new LinkSet({
+    ...context,
+    ring,
+    ownData,
+    peerData,
+    clockMonitor,
+    dialerOf: network.dialerOf,
+    membership: network.membership,
+    register: network.register,
+    clusterName: options.clusterName,
+    incarnation: options.incarnation,
+    release: options.release,
+    service: replica,
+    news: heartbeatStats,
+    onNews: (stats) => clocks.advanceVersionClock(stats.versionTimeMsMin ?? 0),
+  });
+  const replicas = new NodeReplicaDirectory(context.node, replica, links);
+  const healthMonitor = new HealthMonitor({ ...context, clocks, disk, links });
+  const ringChanges = new RingChanges({ ...context, ring, replicas });
+  const baseline = new BaselineKeeper(
+    { ...context, ring, replicas, clockMonitor, hybridClock },
+    links,
+    ringChanges,
+  );
+  return { links, replicas, healthMonitor, ringChanges, baseline };
+}
+
+function createStreamingParts(
+  { context, disk, options, onOutdated }: Wiring,
+  { clocks, bootstrap, replica }: ReplicaParts,
+  { links, replicas }: ClusterParts,
+  lazy: LazyParts,
+): StreamingParts {
+  const { ring, storage, floors, ledger, gcVotes, comparedAt, sharedDigests } = disk;
+  const { tombstoneAgeMs = tombstoneAgeMsDefault } = options;
+  const thresholdExchange = new ThresholdExchange({
+    ...context,
+    floors,
+    replicas,
+    onOutdated,
+    arrivals: bootstrap,
+    isAdopting: () => disk.kind === 'memory' || lazy().rebuild?.status().isOver === false,
+  });
+  const streamer = new RangeStreamer({
+    ...context,
+    storage,
+    replicas,
+    floors,
+    comparedAt,
+    sharedDigests,
+    floorsOf: thresholdExchange,
+    own: replica,
+  });
+  const gcParticipant = new GcParticipant({
+    ...context,
+    ring,
+    storage,
+    floors,
+    ledger,
+    gcVotes,
+    replica,
+    replicas,
+    tombstoneAgeMs,
+    arrivals: bootstrap,
+    copier: streamer,
+    isDurable: disk.kind === 'durable',
+    onRaised: () => lazy().tombstoneGc.lookSoon(),
+    compareFloors: () => thresholdExchange.verify(),
+  });
+  const tombstoneGc = new TombstoneGc({
+    ...context,
+    ring,
+    storage,
+    floors,
+    replicas,
+    tombstoneAgeMs,
+    clockMonitor: clocks.monitor,
+    capabilities: links.capabilities,
+    recovery: gcParticipant.recovery,
+  });
+  return { thresholdExchange, streamer, gcParticipant, tombstoneGc };
+}
+
+function createRepairParts(
+  { context, disk, options }: Wiring,
+  { clocks, changes, replica }: ReplicaParts,
+  { links, replicas }: ClusterParts,
+  { streamer }: StreamingParts,
+): RepairParts {
+  const { ring, storage, floors, ledger, promises, outcomes, comparedAt } = disk;
+  const { acceptsLoss = false, scrubPassMs } = options;
+  const rebuild =
+    disk.rebuild &&
+    new Rebuild({
+      ...context,
+      ring,
+      storage,
+      ledger,
+      promises,
+      outcomes,
+      replica,
+      copier: streamer,
+      clockMonitor: clocks.monitor,
+      hybridClock: clocks.hybridClock,
+      progress: disk.rebuild,
+      hasShownRing: (peer) => links.hasShownRing(peer),
+    });
+  const corruptionRepair = new CorruptionRepair({
+    ...context,
+    storage,
+    replicas,
+    ledger,
+    changes,
+    acceptsLoss,
+  });
+  const splits = new SplitDetector({ ...context, storage, floors, replicas });
+  const antiEntropy = new AntiEntropy({
+    ...context,
+    replicas,
+    splits,
+    comparedAt,
+    copier: streamer,
+  });
+  const scrubber = new Scrubber({
+    ...context,
+    storage,
+    ...(scrubPassMs !== undefined && { scrubPassMs }),
+  });
+  return { rebuild, corruptionRepair, splits, antiEntropy, scrubber };
+}
+
+function createRequestParts(
+  { context, disk, options, onDeparting }: Wiring,
+  { clocks, changes, bootstrap }: ReplicaParts,
+  { links, replicas }: ClusterParts,
+): RequestParts {
+  const { ring, storage, floors, ledger, writeGuard } = disk;
+  const { monitor: clockMonitor, hybridClock } = clocks;
+  const readRepair = new ReadRepair(context.clock, replicas);
+  const coordinator = new Coordinator({
+    ...context,
+    hybridClock,
+    clockMonitor,
+    replicas,
+    writeGuard,
+    readRepair,
+    mode: options.mode,
+    capabilities: links.capabilities,
+    hints: ledger,
+  });
+  const decommission = new Decommission(
+    { ...context, ring, ledger, coordinator, arrivals: bootstrap },
+    onDeparting,
+  );
+  const watches = new Watches({ ...context, ring, clockMonitor, replicas, coordinator });
+  const loadMeter = new LoadMeter({ ...context, storage, coordinator });
+  const finish = (key: Uint8Array) => coordinator.completePaxosRound(key);
+  const paxosRepair = new PaxosRepair({ ...context, storage, floors, ledger, changes, finish });
+  return { readRepair, coordinator, decommission, watches, loadMeter, paxosRepair };
+}

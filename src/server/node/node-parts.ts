@@ -1,0 +1,158 @@
+import { formatHostPort, type NodeAddress, peerPortOf } from '../../model/node-address.ts';
+import { SystemClock } from '../../runtime/system-clock.ts';
+import { clientConnections } from '../../zookeeper/zookeeper-connection.ts';
+import { ZookeeperSession } from '../../zookeeper/zookeeper-session.ts';
+import { ApiServer } from '../api/api-server.ts';
+import type { NodeStatus } from '../handlers/cluster-handlers.ts';
+import { NodeEngineService } from '../handlers/engine-service.ts';
+import { StaticMembership } from '../membership/membership.ts';
+import { ZookeeperMembership } from '../membership/zookeeper-membership.ts';
+import type { NodeContext } from '../protocol/node-context.ts';
+import type { Disk } from './disk.ts';
+import { Engine } from './engine.ts';
+import type { EngineOptions } from './engine-options.ts';
+import { JoinAdmission } from './join-admission.ts';
+import {
+  type QuorateNodeOptions,
+  startupWindowMsDefault,
+  zookeeperSessionMsDefault,
+} from './node-options.ts';
+import type { NodeResources } from './node-resources.ts';
+import { PeerServer, servePeersOnClientPort } from './peer-server.ts';
+import { GrpcDialer } from './peer-stream.ts';
+import { publicClusterId } from './public-cluster-id.ts';
+import { Warnings } from './warnings.ts';
+
+interface NodeParts extends NodeServers {
+  readonly engine: Engine;
+  readonly service: NodeEngineService;
+  readonly zookeeper: ZookeeperMembership | undefined;
+  readonly warnings: Warnings;
+}
+
+interface NodeServers {
+  readonly apiServer: ApiServer;
+  /** `undefined` if peers use the client port. */
+  readonly peerServer: PeerServer | undefined;
+}
+
+interface NodeCallbacks
+  extends Required<Pick<EngineOptions, 'onOutdated' | 'onDeparting' | 'onClockVerdict'>> {
+  readonly status: () => NodeStatus;
+}
+
+/** Constructs a node's engine, membership and servers without starting them. */
+export function createNodeParts(
+  resources: NodeResources,
+  options: QuorateNodeOptions,
+  { status, onOutdated, onDeparting, onClockVerdict }: NodeCallbacks,
+): NodeParts {
+  const { context, clusterName, addresses, disk, identity } = resources;
+  const { node, random, ring } = context;
+  const { mode } = options;
+  const own = addresses.of(node);
+  const incarnation = random.uint64();
+  const warnings = new Warnings(context, {
+    address: { host: options.host ?? own.host, port: options.port ?? own.port },
+    identity: identity?.tls.identity,
+    isOpen: options.usersFile === undefined,
+  });
+  const zookeeper = createZookeeper(context, disk, options, { ...own, incarnation });
+  const engine = new Engine(
+    {
+      ...context,
+      membership: zookeeper ?? new StaticMembership(ring),
+      register: zookeeper,
+      disk,
+      dialerOf: (peer) =>
+        new GrpcDialer(() => peerAddress(addresses.of(peer)), identity?.credentialsFor(peer)),
+    },
+    {
+      clusterName,
+      mode,
+      incarnation,
+      onOutdated,
+      onDeparting,
+      onClockVerdict,
+      ...(options.tombstoneAgeMs !== undefined && { tombstoneAgeMs: options.tombstoneAgeMs }),
+      acceptsLoss: options.acceptsLoss ?? false,
+    },
+  );
+  const service = new NodeEngineService(
+    {
+      ...context,
+      ...engine,
+      snapshots: disk.snapshots,
+      numbers: () => engine.numbers(),
+      exchangeActivity: (recent) => engine.exchangeActivity(recent),
+    },
+    {
+      clusterName,
+      clusterId: () => publicClusterId(disk.ownData.clusterId),
+      mode,
+      addresses,
+      storageKind: disk.kind,
+      status,
+      warnings: () => [...warnings.sentences, ...engine.splits.warnings()],
+    },
+  );
+  const { apiServer, peerServer } = createServers(resources, options, engine, service);
+  return { engine, service, zookeeper, warnings, apiServer, peerServer };
+}
+
+function createServers(
+  { context, clusterName, addresses, disk, identity }: NodeResources,
+  options: QuorateNodeOptions,
+  { links, ringChanges }: Engine,
+  service: NodeEngineService,
+): NodeServers {
+  const own = addresses.of(context.node);
+  const transport = { ...context, transportClock: new SystemClock() };
+  const { usersFile: path } = options;
+  const users = path === undefined ? undefined : { path, clusterName };
+  const hosts = [...addresses.all.map(({ host }) => host), ...(options.allowedHosts ?? [])];
+  // Heartbeats must not queue behind client traffic in a worker process.
+  const sharesPort = own.port !== 0 && own.port === own.peerPort;
+  const apiServer = new ApiServer(
+    { ...transport, engine: service },
+    { hosts, tls: identity?.tls, users, processes: sharesPort ? 0 : options.doors },
+  );
+  const admission = new JoinAdmission({
+    ...context,
+    addresses,
+    clusterName,
+    isDurable: disk.kind === 'durable',
+    isRestoring: () => disk.restoreMarker.isSet,
+    links,
+    ownData: disk.ownData,
+    ringChanges,
+  });
+  const peers = { ...transport, links, identity, admission };
+  if (sharesPort) servePeersOnClientPort(peers, apiServer);
+  return { apiServer, peerServer: sharesPort ? undefined : new PeerServer(peers) };
+}
+
+function createZookeeper(
+  context: NodeContext,
+  { ownData }: Disk,
+  { zookeeper }: QuorateNodeOptions,
+  { host, port, incarnation }: NodeAddress & { readonly incarnation: bigint },
+): ZookeeperMembership | undefined {
+  if (zookeeper === undefined) return undefined;
+  const { servers, root, auth, sessionTimeoutMs = zookeeperSessionMsDefault } = zookeeper;
+  const session = new ZookeeperSession(
+    { ...context, connect: clientConnections(undefined, auth) },
+    { servers, root, sessionTimeoutMs },
+  );
+  return new ZookeeperMembership({
+    ...context,
+    session,
+    own: { host, port, incarnation },
+    clusterId: () => ownData.clusterId,
+    startupWindowMs: zookeeper.startupWindowMs ?? startupWindowMsDefault,
+  });
+}
+
+function peerAddress(address: NodeAddress): string {
+  return formatHostPort({ host: address.host, port: peerPortOf(address) });
+}

@@ -1,0 +1,68 @@
+import { resourceLimits } from '../../runtime/resource-limits.ts';
+import { SystemClock } from '../../runtime/system-clock.ts';
+import { SystemRandom } from '../../runtime/system-random.ts';
+import { AddressBook } from '../handlers/address-book.ts';
+import type { NodeContext } from '../protocol/node-context.ts';
+import { ClusterRestore } from './cluster-restore.ts';
+import type { Disk } from './disk.ts';
+import { followNodeIdentity } from './node-identity.ts';
+import {
+  clusterNameDefault,
+  type QuorateNodeComponents,
+  type QuorateNodeOptions,
+  type TlsOptions,
+} from './node-options.ts';
+import { openHome } from './open-node-storage.ts';
+import { PeerIdentity } from './peer-identity.ts';
+import { zoneWarnings } from './zone-warnings.ts';
+
+/** Everything that must be loaded before a node can be constructed. */
+export interface NodeResources {
+  readonly context: NodeContext;
+  readonly clusterName: string;
+  readonly addresses: AddressBook;
+  readonly disk: Disk;
+  readonly identity: PeerIdentity | undefined;
+  readonly restore: ClusterRestore;
+}
+
+/** Loads the TLS identity, opens the storage, and announces a restore if one is pending. */
+export async function openNodeResources(
+  components: QuorateNodeComponents,
+  options: QuorateNodeOptions,
+): Promise<NodeResources> {
+  const { logger, onDiskFailure: onFailure = () => undefined } = components;
+  const { node, clusterName = clusterNameDefault } = options;
+  const clock = components.clock ?? new SystemClock();
+  const runtime = { node, logger, clock, random: new SystemRandom() };
+  const identity = peerIdentity(runtime, clusterName, options.tls);
+  const disk = await openHome(
+    { ...runtime, directory: components.directory, identity, onFailure },
+    { ...options, clusterName },
+  );
+  const context = { ...runtime, ring: disk.ring, memoryBytes: resourceLimits().memoryBytes };
+  for (const warning of zoneWarnings(disk.ring.current, options)) logger.warn(warning);
+  const addresses = new AddressBook(options.replicas, disk.ring);
+  const marker = disk.restoreMarker;
+  const restore = new ClusterRestore({ ...context, addresses, identity, marker });
+  await restore.announce(options, clusterName).catch(async (error: unknown) => {
+    await disk.close(false);
+    throw error;
+  });
+  return { context, clusterName, addresses, disk, identity, restore };
+}
+
+/** @throws QuorateError CONFIGURATION if the certificate is not this node's. */
+function peerIdentity(
+  { node, clock, logger }: Omit<NodeContext, 'ring'>,
+  cluster: string,
+  tls: TlsOptions | undefined,
+): PeerIdentity | undefined {
+  if (tls === undefined) return undefined;
+  const identity = followNodeIdentity(
+    { clock, logger },
+    { cluster, kind: 'node', name: node },
+    tls,
+  );
+  return new PeerIdentity({ identity, isRequired: tls.isRequired }, cluster);
+}
