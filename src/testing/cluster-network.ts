@@ -5,16 +5,15 @@ import type { NodePorts } from '../server/node/quorate-node.ts';
 import { loopback, ProxiedLink } from './proxied-link.ts';
 
 /**
- * Everything sent to a node passes through a port of this class. Each node has one port for its
- * clients, which stays its address for the life of the cluster, and one for each other node. So a
- * node can be cut off from some nodes but not from others, and its connections can break or freeze
- * without its doing.
+ * Injects network faults through TCP proxies. Each node has one proxy for clients, whose address is
+ * stable across restarts, and one for each peer. Connections can therefore be reset or stalled per
+ * pair of nodes, without the nodes' cooperation.
  *
- * The faults are kept as facts about nodes; the state of every link follows from them.
+ * Faults are recorded per node, and the state of each proxy is derived from them.
  */
 export class ClusterNetwork {
   readonly #names: readonly string[];
-  readonly #links: readonly Way[];
+  readonly #links: readonly Route[];
   readonly #down: Set<string>;
   readonly #paused = new Set<string>();
   /** The group of each node; without a partition, all nodes are in the same one. */
@@ -34,24 +33,24 @@ export class ClusterNetwork {
 
   async listen(): Promise<void> {
     await Promise.all(
-      this.#links.map(async (way) => {
-        way.port = await way.link.listen();
+      this.#links.map(async (route) => {
+        route.port = await route.link.listen();
       }),
     );
   }
 
-  /** The addresses of all nodes, with the ports by which one of them reaches the others. */
+  /** The proxy addresses of all nodes, with the peer ports that `from` must dial. */
   addresses(from?: string): readonly NodeAddress[] {
     const portOf = (to: string, by?: string) =>
-      this.#links.find((way) => way.to === to && way.from === by)?.port;
+      this.#links.find((route) => route.to === to && route.from === by)?.port;
     return this.#names.map((name) => {
       const port = portOf(name);
-      assert(port !== undefined, 'there is a way to every node');
+      assert(port !== undefined, 'every node has a client proxy');
       return { name, host: loopback, port, peerPort: portOf(name, from) };
     });
   }
 
-  /** From now on a node listens on these ports. */
+  /** Marks a node as up and points its proxies at the given ports. */
   up(node: string, { port, peerPort }: NodePorts): void {
     for (const { from, to, link } of this.#links) {
       if (to === node) link.targetPort = from === undefined ? port : peerPort;
@@ -67,7 +66,7 @@ export class ClusterNetwork {
     this.#apply();
   }
 
-  /** Holds back everything to and from a node; it arrives after the pause. */
+  /** Buffers all traffic to and from a node while it is paused. */
   setPaused(node: string, isPaused: boolean): void {
     if (isPaused) this.#paused.add(node);
     else this.#paused.delete(node);
@@ -84,7 +83,7 @@ export class ClusterNetwork {
     this.#apply();
   }
 
-  /** Whether two running nodes can reach each other. */
+  /** Whether two nodes are on the same side of the partition. */
   areJoined(one: string, other: string): boolean {
     return this.#groupOf.get(one) === this.#groupOf.get(other);
   }
@@ -108,8 +107,8 @@ export class ClusterNetwork {
   }
 }
 
-/** The way to a node from another node, or from clients if `from` is `undefined`. */
-interface Way {
+/** The proxy to a node from one peer, or from clients if `from` is `undefined`. */
+interface Route {
   readonly from: string | undefined;
   readonly to: string;
   readonly link: ProxiedLink;

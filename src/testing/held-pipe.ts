@@ -1,50 +1,48 @@
 import type { Socket } from 'node:net';
 import type { Clock, Timer } from '../runtime/clock.ts';
 
-/** What currently happens to bytes in one direction; shared by all connections of a link. */
+/** The network conditions in one direction, shared by all connections of a link. */
 export interface Weather {
-  /** Whether bytes and closed connections wait. */
+  /** Whether data and close events are buffered instead of delivered. */
   isHeld: boolean;
-  /** The delay of each byte. */
+  /** Added latency. */
   delayMs: number;
 }
 
-/** No more than this waits here. Beyond it the sender has to wait, as in a real network. */
+/** Buffer limit, above which the sender gets backpressure. */
 const waitingBytesMax = 4 * 1024 * 1024;
 
-interface Piece {
+interface Chunk {
   readonly dueMs: number;
-  /** `undefined`: the sender has closed. */
+  /** `undefined` marks the end of the stream. */
   readonly bytes: Buffer | undefined;
 }
 
-/**
- * One direction of one connection. Bytes keep their order, and leave at once, later, or not yet.
- */
+/** One direction of a proxied connection. Can delay or stall data, but preserves its order. */
 export class HeldPipe {
   readonly #clock: Clock;
   readonly #source: Socket;
   readonly #target: Socket;
-  readonly #weather: Weather;
-  readonly #waiting: Piece[] = [];
+  readonly #conditions: Weather;
+  readonly #waiting: Chunk[] = [];
   #waitingBytes = 0;
   #isClosed = false;
   #timer: Timer | undefined;
 
-  constructor(clock: Clock, source: Socket, target: Socket, weather: Weather) {
+  constructor(clock: Clock, source: Socket, target: Socket, conditions: Weather) {
     this.#clock = clock;
     this.#source = source;
     this.#target = target;
-    this.#weather = weather;
+    this.#conditions = conditions;
     source.on('data', (bytes) => this.#add(bytes));
     source.on('close', () => this.#add(undefined));
     target.on('drain', () => this.pump());
   }
 
-  /** Sends what may leave now; call it when the weather has changed. */
+  /** Delivers the data that is due. Call it after changing the conditions. */
   pump(): void {
     this.#timer?.cancel();
-    while (!this.#weather.isHeld && this.#target.writableLength < waitingBytesMax) {
+    while (!this.#conditions.isHeld && this.#target.writableLength < waitingBytesMax) {
       const [next] = this.#waiting;
       if (next === undefined) {
         if (this.#source.isPaused()) this.#source.resume();
@@ -60,7 +58,7 @@ export class HeldPipe {
     }
   }
 
-  /** Discards what is waiting, and everything that follows. */
+  /** Discards buffered and future data. */
   close(): void {
     this.#isClosed = true;
     this.#timer?.cancel();
@@ -69,7 +67,7 @@ export class HeldPipe {
 
   #add(bytes: Buffer | undefined): void {
     if (this.#isClosed) return;
-    this.#waiting.push({ dueMs: this.#clock.monotonicMs() + this.#weather.delayMs, bytes });
+    this.#waiting.push({ dueMs: this.#clock.monotonicMs() + this.#conditions.delayMs, bytes });
     this.#waitingBytes += bytes?.length ?? 0;
     if (this.#waitingBytes > waitingBytesMax) this.#source.pause();
     this.pump();

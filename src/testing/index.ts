@@ -1,4 +1,4 @@
-/** What `quorate/testing` exports: a cluster for the tests of programs that use `quorate/client`. */
+/** The entry point of `quorate/testing`: an in-process cluster for application tests. */
 export type { RepairMode } from '../model/repair-mode.ts';
 export { TestCluster } from './test-cluster.ts';
 export type { TestClusterOptions } from './test-cluster-options.ts';

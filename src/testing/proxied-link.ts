@@ -2,7 +2,7 @@ import { connect, createServer, type Server, type Socket } from 'node:net';
 import type { Clock } from '../runtime/clock.ts';
 import { HeldPipe, type Weather } from './held-pipe.ts';
 
-/** Everything listens on this machine only. */
+/** The host of all test nodes and proxies. */
 export const loopback = '127.0.0.1';
 
 interface Connection {
@@ -10,9 +10,9 @@ interface Connection {
   readonly pipes: readonly [HeldPipe, HeldPipe];
 }
 
-/** The way from one node to another: a port in front of the other node's own port. */
+/** A TCP proxy that can delay, stall, reset and refuse connections. */
 export class ProxiedLink {
-  /** The port on which the other node currently listens. */
+  /** The port on which the target node currently listens. */
   targetPort: number;
   readonly #clock: Clock;
   readonly #server: Server;
@@ -29,7 +29,7 @@ export class ProxiedLink {
     this.#server = createServer({ noDelay: true }, (socket) => this.#accept(socket));
   }
 
-  /** Listens. @returns the port. */
+  /** Listens on a free port and returns it. */
   listen(): Promise<number> {
     return new Promise((resolve, reject) => {
       this.#server.once('error', reject);
@@ -40,12 +40,12 @@ export class ProxiedLink {
     });
   }
 
-  /** Applies a change of the weather. */
+  /** Applies changes to `forward` and `backward` to the open connections. */
   pump(): void {
     for (const { pipes } of this.#connections) for (const pipe of pipes) pipe.pump();
   }
 
-  /** Resets all connections, and loses what they hold. */
+  /** Resets all connections and discards their buffered data. */
   reset(): void {
     for (const { sockets, pipes } of this.#connections) {
       for (const pipe of pipes) pipe.close();
@@ -59,25 +59,25 @@ export class ProxiedLink {
     this.reset();
   }
 
-  #accept(near: Socket): void {
-    near.on('error', () => undefined);
+  #accept(downstream: Socket): void {
+    downstream.on('error', () => undefined);
     if (this.isRefusing) {
-      resetSocket(near);
+      resetSocket(downstream);
       return;
     }
-    const far = connect({ host: loopback, port: this.targetPort, noDelay: true });
-    far.on('error', () => near.destroy());
+    const upstream = connect({ host: loopback, port: this.targetPort, noDelay: true });
+    upstream.on('error', () => downstream.destroy());
     const pipes = [
-      new HeldPipe(this.#clock, near, far, this.forward),
-      new HeldPipe(this.#clock, far, near, this.backward),
+      new HeldPipe(this.#clock, downstream, upstream, this.forward),
+      new HeldPipe(this.#clock, upstream, downstream, this.backward),
     ] as const;
-    const connection = { sockets: [near, far], pipes } as const;
+    const connection = { sockets: [downstream, upstream], pipes } as const;
     this.#connections.add(connection);
     const forget = () => {
-      if (near.destroyed && far.destroyed) this.#connections.delete(connection);
+      if (downstream.destroyed && upstream.destroyed) this.#connections.delete(connection);
     };
-    near.on('close', forget);
-    far.on('close', forget);
+    downstream.on('close', forget);
+    upstream.on('close', forget);
   }
 }
 

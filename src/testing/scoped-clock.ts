@@ -1,6 +1,6 @@
 import type { Clock, Timer } from '../runtime/clock.ts';
 
-/** The clock of one run of a node: whatever the run has scheduled is cancelled when it ends. */
+/** A clock for one run of a node. Ending it cancels all of that run's timers. */
 export class ScopedClock implements Clock {
   readonly #clock: Clock;
   readonly #timers = new Set<Timer>();
@@ -34,7 +34,7 @@ export class ScopedClock implements Clock {
     return timer;
   }
 
-  /** Cancels all timers, and all that will be scheduled later. */
+  /** Cancels pending timers and ignores future ones. */
   end(): void {
     this.#isOver = true;
     for (const timer of [...this.#timers]) timer.cancel();

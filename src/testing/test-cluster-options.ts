@@ -3,22 +3,21 @@ import { type RepairMode, repairModes } from '../model/repair-mode.ts';
 
 /** Options of a test cluster. */
 export interface TestClusterOptions {
-  /** How many nodes, 1 to 16; 4 by default. They are called `replica0`, `replica1` and so on. */
+  /** Number of nodes, 1 to 16; 4 by default. They are named `replica0`, `replica1` and so on. */
   readonly nodes?: number | undefined;
   /**
-   * What heals copies that missed a write: 'READ-REPAIR', 'HINTED-HANDOFF', 'BOTH' or 'NONE';
-   * 'BOTH' by default.
+   * How replicas that missed a write are repaired: 'READ-REPAIR', 'HINTED-HANDOFF', 'BOTH' (the
+   * default) or 'NONE'.
    */
   readonly mode?: RepairMode | undefined;
   /**
-   * A folder, created if missing, in which each node keeps its data in a folder of its own name.
-   * A later cluster with the same number of nodes finds it there. Without this option, data is kept
-   * in memory.
+   * A directory, created if missing, with one subdirectory per node. A later cluster with the same
+   * number of nodes can reopen it. Without this option, data is stored in memory.
    */
   readonly dataDirectory?: string | undefined;
 }
 
-/** The options with their defaults. */
+/** Validated options with defaults applied. */
 export interface CheckedOptions {
   readonly names: readonly string[];
   readonly mode: RepairMode;

@@ -18,13 +18,13 @@ import {
 } from './test-cluster-options.ts';
 import { TestNode } from './test-node.ts';
 
-/** How long nodes may take to notice a fault, and how often to check whether they have. */
-const noticedMsMax = 15_000;
-const lookEveryMs = 2;
+/** How long the nodes may take to detect a fault. */
+const detectionMsMax = 15_000;
+const pollEveryMs = 2;
 
 /**
- * A cluster inside this process, for tests: real nodes that talk gRPC on free ports of 127.0.0.1,
- * and the faults that a service should survive.
+ * An in-process cluster with fault injection, for tests. The nodes are real and use gRPC on free
+ * ports of 127.0.0.1.
  *
  *     await using cluster = await TestCluster.start({ nodes: 4 });
  *     await using client = await cluster.connect();
@@ -32,9 +32,9 @@ const lookEveryMs = 2;
  *     await cluster.kill('replica0');
  *     await client.get('greeting'); // "hello"
  *
- * When the promise of a fault settles, the fault is in force and the nodes have noticed it. The
- * exception is a pause, which they notice after 1.5 s of silence. Faults injected at the same time
- * take effect one after the other. `await using`, or {@link TestCluster.stop}, ends everything.
+ * Each fault method resolves once the nodes have detected the fault, except that they detect a
+ * pause only after 1.5 s. Concurrent faults are applied in call order. `await using` or {@link
+ * TestCluster.stop} releases all resources.
  */
 export class TestCluster implements AsyncDisposable {
   readonly #clock: Clock = new SystemClock();
@@ -46,10 +46,10 @@ export class TestCluster implements AsyncDisposable {
   #stopping: Promise<void> | undefined;
 
   /**
-   * Starts all nodes; settles when all of them take requests and have met each other.
+   * Starts a cluster. Resolves when all nodes are connected and accept requests.
    *
-   * @throws QuorateError INVALID_ARGUMENT whose `details.field` names the wrong option, or
-   *   CONFIGURATION if a node refuses to start on the contents of `dataDirectory`.
+   * @throws QuorateError INVALID_ARGUMENT with the invalid option in `details.field`, or
+   * CONFIGURATION if a node rejects the contents of `dataDirectory`.
    */
   static async start(options: TestClusterOptions = {}): Promise<TestCluster> {
     const cluster = new TestCluster(checkOptions(options));
@@ -95,7 +95,7 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /**
-   * Where clients reach a node, as `host:port`. It survives restarts.
+   * A node's client address, as `host:port`. It is stable across restarts.
    *
    * @throws QuorateError INVALID_ARGUMENT if there is no such node.
    */
@@ -118,38 +118,38 @@ export class TestCluster implements AsyncDisposable {
 
   /** A client of the cluster. It is closed with the cluster, unless you close it earlier. */
   async connect(options: ConnectOptions = {}): Promise<QuorateClient> {
-    this.#requireGoingOn();
+    this.#requireRunning();
     const client = await QuorateClient.connect(this.connectionString, options);
     this.#clients.push(client);
     return client;
   }
 
   /**
-   * Kills a node, as SIGKILL does: its connections are reset, new ones are refused, and what it
-   * had in memory is gone. Whatever it had stored or acknowledged is there after {@link restart}.
-   * Killing a dead node does nothing.
+   * Kills a node, like SIGKILL: its connections are reset, new ones are refused, and its volatile
+   * state is lost. Stored and acknowledged writes survive a {@link restart}. Killing a dead node
+   * has no effect.
    */
   kill(node: string): Promise<void> {
     return this.#change(node, (found) => found.kill());
   }
 
   /**
-   * Starts a node again, at its old address and with its old data; a running node is killed
-   * first. Settles when it takes requests.
+   * Restarts a node with the same address and data, killing it first if it is running. Resolves
+   * when the node accepts requests.
    */
   restart(node: string): Promise<void> {
     return this.#change(node, async (found) => {
       await found.kill();
-      await this.#untilNoticed();
+      await this.#untilDetected();
       await this.#start([found]);
     });
   }
 
   /**
-   * Freezes a node, as SIGSTOP does: its connections stay open and new ones are accepted, but it
-   * hears and says nothing until {@link resume}. Other nodes and clients notice only its silence.
+   * Pauses a node, like SIGSTOP: its connections stay open and new ones are accepted, but no data
+   * flows until {@link resume}.
    *
-   * @throws QuorateError INVALID_ARGUMENT if it is not running.
+   * @throws QuorateError INVALID_ARGUMENT if the node is not running.
    */
   pause(node: string): Promise<void> {
     return this.#change(node, async (found) => {
@@ -159,7 +159,7 @@ export class TestCluster implements AsyncDisposable {
     });
   }
 
-  /** Resumes a node: what was sent to it and by it in the meantime arrives now. */
+  /** Resumes a paused node and delivers the buffered traffic in both directions. */
   resume(node: string): Promise<void> {
     return this.#change(node, async () => this.#network.setPaused(node, false));
   }
@@ -185,16 +185,15 @@ export class TestCluster implements AsyncDisposable {
     });
   }
 
-  /** Ends the partition; settles when the nodes have met again. */
+  /** Removes the partition. Resolves when the nodes have reconnected. */
   heal(): Promise<void> {
     return this.#exclusively(async () => this.#network.partition(new Map()));
   }
 
   /**
-   * Sets the clock of a node this many milliseconds ahead of the machine's, or behind it if
-   * negative; 0 sets it right. It stays that way until you set it again, even after a kill. A node
-   * that is more than 250 ms from the median of the others refuses to coordinate writes, with
-   * CLOCK_SKEW.
+   * Offsets a node's clock from the system clock: positive is ahead, negative is behind, and 0
+   * removes the skew. The offset survives restarts. A node that is more than 250 ms from the median
+   * of its peers refuses to coordinate writes, with CLOCK_SKEW.
    */
   skew(node: string, milliseconds: number): Promise<void> {
     return this.#change(node, async (found) => {
@@ -233,43 +232,43 @@ export class TestCluster implements AsyncDisposable {
   async #start(nodes: readonly TestNode[]): Promise<void> {
     await allSettled(nodes.map((node) => node.listen()));
     await allSettled(nodes.map((node) => node.start()));
-    await this.#untilNoticed();
+    await this.#untilDetected();
   }
 
   #change(node: string, change: (found: TestNode) => Promise<void>): Promise<void> {
     return this.#exclusively(() => change(this.#get(node)));
   }
 
-  /** Makes a change after all earlier ones, and waits until the nodes have noticed it. */
+  /** Applies changes one at a time, and waits until the nodes have detected each. */
   #exclusively(change: () => Promise<void>): Promise<void> {
     const changed = this.#last.then(async () => {
-      this.#requireGoingOn();
+      this.#requireRunning();
       await change();
-      await this.#untilNoticed();
+      await this.#untilDetected();
     });
     this.#last = changed.catch(() => undefined);
     return changed;
   }
 
-  async #untilNoticed(): Promise<void> {
-    const untilMs = this.#clock.monotonicMs() + noticedMsMax;
+  async #untilDetected(): Promise<void> {
+    const untilMs = this.#clock.monotonicMs() + detectionMsMax;
     for (;;) {
-      const missing = this.#unnoticed();
+      const missing = this.#findStaleView();
       if (missing === undefined) return;
       if (this.#clock.monotonicMs() > untilMs) throw new QuorateError('INTERNAL', {}, missing);
-      await sleep(this.#clock, lookEveryMs);
+      await sleep(this.#clock, pollEveryMs);
     }
   }
 
-  /** What some node has not noticed yet about another. */
-  #unnoticed(): string | undefined {
+  /** Describes a node whose view of a peer does not match the injected faults yet, if any. */
+  #findStaleView(): string | undefined {
     const awake = (name: string) => !this.#network.isPaused(name);
     const peers = this.nodes.filter(awake);
     for (const { name, node } of this.#running().filter((running) => awake(running.name))) {
       for (const peer of peers.filter((other) => other !== name)) {
         const isReached = this.#nodes.get(peer)?.node && this.#network.areJoined(name, peer);
-        if (isReached && !node.hasMet(peer)) return `${name} has not met ${peer}`;
-        if (!isReached && node.isLive(peer)) return `${name} still counts on ${peer}`;
+        if (isReached && !node.hasMet(peer)) return `${name} has not connected to ${peer}`;
+        if (!isReached && node.isLive(peer)) return `${name} still considers ${peer} live`;
       }
     }
     return undefined;
@@ -287,13 +286,13 @@ export class TestCluster implements AsyncDisposable {
     throw invalid(field, `names "${node}", but the nodes are ${this.nodes.join(', ')}`);
   }
 
-  #requireGoingOn(): void {
+  #requireRunning(): void {
     if (this.#stopping === undefined) return;
     throw new QuorateError('CANCELLED', {}, 'the test cluster has been stopped');
   }
 }
 
-/** Waits for all, even if one fails, so that none goes on unnoticed. @throws the first error. */
+/** Waits for all promises, so that no work outlives a failure, then throws the first error. */
 async function allSettled(promises: readonly Promise<void>[]): Promise<void> {
   await Promise.allSettled(promises);
   await Promise.all(promises);

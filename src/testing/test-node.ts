@@ -10,16 +10,14 @@ import type { ClusterNetwork } from './cluster-network.ts';
 import { loopback } from './proxied-link.ts';
 import { ScopedClock } from './scoped-clock.ts';
 
-/** One node over all its runs: its data, the error of its clock, and the current run. */
+/** Options of a {@link TestNode}. */
 export interface TestNodeOptions {
   readonly name: string;
   readonly mode: RepairMode;
   readonly dataDirectory: string | undefined;
-  /** The identity of the cluster, for nodes without a data directory. */
+  /** The cluster ID, for nodes without a data directory. */
   readonly clusterId: string;
-  /**
-   * Called when the run ends by itself: its disk failed, or is not the one that the others know.
-   */
+  /** Called when the node must stop because its disk failed or its peers rejected its data. */
   readonly onEnd: () => void;
 }
 
@@ -28,13 +26,14 @@ interface Run {
   readonly node: QuorateNode;
 }
 
+/** A node of a test cluster. Retains its data and clock skew across restarts. */
 export class TestNode {
   readonly name: string;
   readonly #network: ClusterNetwork;
   readonly #options: TestNodeOptions;
   readonly #memory: MemoryDirectory;
   #run: Run | undefined;
-  /** How far its clock is ahead, in milliseconds. */
+  /** The offset from the system clock; positive is ahead. */
   skewMs = 0;
 
   constructor(network: ClusterNetwork, options: TestNodeOptions) {
@@ -44,12 +43,12 @@ export class TestNode {
     this.#memory = new MemoryDirectory(options.clusterId, drawId(new SystemRandom()));
   }
 
-  /** The current run. */
+  /** The running node; `undefined` while it is down. */
   get node(): QuorateNode | undefined {
     return this.#run?.node;
   }
 
-  /** Begins a run: others can reach it, but it takes part only after {@link start}. */
+  /** Opens the node and binds its ports. It joins the cluster in {@link start}. */
   async listen(): Promise<void> {
     const { name, mode, dataDirectory, onEnd } = this.#options;
     const clock = new ScopedClock(new SystemClock(() => this.skewMs));
@@ -76,7 +75,7 @@ export class TestNode {
     this.#network.up(name, await node.listen());
   }
 
-  /** Settles when the node takes requests. */
+  /** Resolves when the node accepts requests. */
   async start(): Promise<void> {
     try {
       await this.#run?.node.start();
@@ -86,23 +85,23 @@ export class TestNode {
     }
   }
 
-  /** Ends the run as if its process were killed. */
+  /** Simulates a crash. */
   async kill(): Promise<void> {
     await this.#end((node) => node.kill());
   }
 
-  /** Ends the run in an orderly way, and leaves its directory accordingly. */
+  /** Shuts down cleanly. */
   async stop(): Promise<void> {
     await this.#end((node) => node.stop());
   }
 
-  async #end(how: (node: QuorateNode) => Promise<void>): Promise<void> {
+  async #end(shutDown: (node: QuorateNode) => Promise<void>): Promise<void> {
     const run = this.#run;
     this.#run = undefined;
     this.#network.down(this.name);
     if (run === undefined) return;
     try {
-      await how(run.node);
+      await shutDown(run.node);
     } finally {
       run.clock.end();
     }

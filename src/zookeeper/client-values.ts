@@ -11,9 +11,9 @@ import { asBuffer } from '../base/bytes.ts';
 import type { Stat, ZnodeMode, ZnodeOperation } from './connection.ts';
 
 /**
- * Converts between the client's values and ours: 64-bit numbers, stats, transactions. The client's
- * longs are Buffers, which `===` never finds equal, and its transactions take version 0 for "any
- * version".
+ * Converts 64-bit numbers, stats and transactions to and from the types of node-zookeeper-client.
+ * The library represents longs as Buffers, which `===` cannot compare, and its transactions treat
+ * version 0 as "any version".
  */
 export const anyVersion = -1;
 
@@ -48,7 +48,7 @@ export function fromClientStat(stat: ClientStat): Stat {
   };
 }
 
-/** Anyone may do anything: for znodes created without credentials. */
+/** Unrestricted access, for znodes created without credentials. */
 const openAccess = [new ACL(Permission.ALL, Id.ANYONE_ID_UNSAFE)];
 /** Anyone may read, but only clients with the same credentials may write. */
 const guardedAccess = [
@@ -83,7 +83,7 @@ export function toTransaction(
   return transaction;
 }
 
-/** Which operation made a transaction fail, for people. */
+/** Names the operation that failed a transaction, for error messages. */
 export function describeFailed(
   operations: readonly ZnodeOperation[],
   results: readonly ClientOperationResult[] | undefined,

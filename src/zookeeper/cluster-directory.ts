@@ -16,19 +16,15 @@ import {
 import { ZookeeperError } from './zookeeper-error.ts';
 import { ZookeeperSession } from './zookeeper-session.ts';
 
-/**
- * A cluster as ZooKeeper lists it, for clients that look for its nodes. It only reads, because a
- * client must not create the root of a cluster that does not exist. Each reading opens a session
- * and closes it again, so that nothing runs in between.
- */
+/** The state of a cluster as recorded in ZooKeeper. */
 export interface ClusterListing {
   /** Whether the root exists. */
   readonly hasRoot: boolean;
-  /** `undefined` if it is missing or not written by Quorate. */
+  /** `undefined` if the status znode is missing or malformed. */
   readonly status: ClusterStatus['state'] | undefined;
   /**
-   * The registered nodes, by name, without those whose registration cannot be read. A dead node is
-   * listed until its session times out.
+   * The registered nodes, sorted by name. Malformed registrations are skipped. A dead node remains
+   * listed until its session expires.
    */
   readonly nodes: readonly NodeAddress[];
 }
@@ -40,9 +36,13 @@ export interface ClusterDirectoryOptions {
 
 type Query<Result> = (session: ZookeeperSession) => Promise<Result>;
 
-/** Short, since all servers are tried within half of it. */
+/** Kept short, because trying all servers takes half a session timeout. */
 const sessionTimeoutMs = 3_000;
 
+/**
+ * Node discovery through ZooKeeper. It is read-only, because a client must not create the root of a
+ * nonexistent cluster. Each read uses its own session, so nothing runs between reads.
+ */
 export class ClusterDirectory {
   readonly #components: Omit<KeeperComponents, 'logger'>;
   readonly #options: ClusterDirectoryOptions;
@@ -53,10 +53,10 @@ export class ClusterDirectory {
   }
 
   /**
-   * Reads the current list; closing the session may take 1 s more.
+   * Reads the current listing. Closing the session can take up to 1 s beyond the timeout.
    *
-   * @returns `undefined` if no server answers within `timeoutMs`.
-   * @throws ZookeeperError if the server refuses to answer.
+   * @returns `undefined` if no server responds within `timeoutMs`.
+   * @throws ZookeeperError if the server rejects a read.
    */
   read(timeoutMs: number): Promise<ClusterListing | undefined> {
     return this.#query(timeoutMs, list);
@@ -90,7 +90,7 @@ export class ClusterDirectory {
     return new Promise((resolve, reject) => {
       const timer = this.#components.clock.schedule(timeoutMs, () => resolve(undefined));
       const onFailure = (error: unknown) => {
-        // Without an answer the session reconnects, and everything is read again.
+        // After a connection failure, the session reconnects and the query runs again.
         if (error instanceof ZookeeperError && !error.isAnswer) return;
         timer.cancel();
         reject(error);

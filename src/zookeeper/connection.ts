@@ -1,6 +1,6 @@
 /**
- * What a session needs of a connection to a ZooKeeper server. `zookeeper-connection.ts` makes the
- * real ones, tests make others.
+ * The interface between a session and its connection to one ZooKeeper server. Implemented by
+ * `zookeeper-connection.ts` and by test fakes.
  */
 export interface ServerAddress {
   readonly host: string;
@@ -9,20 +9,20 @@ export interface ServerAddress {
 
 /** A znode's metadata; 64-bit numbers are bigints. */
 export interface Stat {
-  /** The transaction that created it; changes when it is deleted and created again. */
+  /** The transaction that created the znode. Recreating the znode changes it. */
   readonly czxid: bigint;
   /** The transaction that last changed its data. */
   readonly mzxid: bigint;
   readonly version: number;
   readonly childrenVersion: number;
-  /** The session that it belongs to; 0 if it is persistent. */
+  /** The owning session; 0 for a persistent znode. */
   readonly ephemeralOwner: bigint;
   readonly childrenCount: number;
 }
 
 export type ZnodeMode = 'persistent' | 'ephemeral' | 'ephemeral-sequential';
 
-/** An operation in a transaction. Without a version it applies to any. */
+/** An operation in a transaction. An omitted version matches any version. */
 export type ZnodeOperation =
   | {
       readonly kind: 'create';
@@ -38,7 +38,7 @@ export type ZnodeOperation =
     }
   | { readonly kind: 'delete' | 'check'; readonly path: string; readonly version?: number };
 
-/** Proves to a server that a session is ours. */
+/** The credentials for resuming a session. */
 export interface SessionProof {
   readonly sessionId: bigint;
   readonly password: Buffer;
@@ -56,7 +56,7 @@ export interface ConnectionRequest {
 export interface OpenedSession {
   readonly sessionId: bigint;
   readonly password: Buffer;
-  /** What the server granted. */
+  /** The negotiated timeout. */
   readonly sessionTimeoutMs: number;
 }
 
@@ -84,7 +84,7 @@ export interface ZookeeperConnection {
   multi(operations: readonly ZnodeOperation[]): Promise<void>;
   /** Asks the server to end the session; `onEnd` follows if it does. */
   closeSession(): void;
-  /** Closes the connection at once; open calls fail. */
+  /** Closes the connection immediately and fails pending calls. */
   destroy(): void;
 }
 

@@ -1,6 +1,6 @@
 /**
- * What Quorate uses of node-zookeeper-client 1.1.3, which brings no types. `connectionManager` is
- * an internal of it: the version is pinned, and `zookeeper-connection.ts` says why it is needed.
+ * Types for the parts of node-zookeeper-client 1.1.3 that Quorate uses. `connectionManager` is
+ * internal to the library, so the version is pinned; see `zookeeper-connection.ts`.
  */
 declare module 'node-zookeeper-client' {
   import type { EventEmitter } from 'node:events';
@@ -52,7 +52,7 @@ declare module 'node-zookeeper-client' {
 
   type IdleTimer = (timeoutMs: number, callback?: () => void) => unknown;
 
-  /** What the client needs of a TCP connection. */
+  /** The socket methods that the library calls. */
   export interface ClientSocket extends Readonly<Record<'setTimeout', IdleTimer>> {
     write(bytes: Uint8Array): boolean;
     destroy(): unknown;
@@ -119,16 +119,16 @@ declare module 'node-zookeeper-client' {
     readonly sessionPassword?: Buffer;
   }
 
-  /** Who: a scheme and a name in it. */
+  /** An ACL identity: an authentication scheme and an ID within it. */
   export interface ClientId {
     readonly scheme: string;
     readonly id: string;
   }
 
-  /** `AUTH_IDS` is whoever makes the znode, by all names that it has proved. */
+  /** `AUTH_IDS` stands for all authenticated identities of the znode's creator. */
   export const Id: Readonly<Record<'ANYONE_ID_UNSAFE' | 'AUTH_IDS', ClientId>>;
 
-  /** What somebody may do: a set of bits. */
+  /** ACL permission bits. */
   export const Permission: Readonly<Record<'READ' | 'ALL', number>>;
 
   export class ACL {

@@ -5,9 +5,8 @@ const retryMsFirst = 100;
 const retryMsMax = 1_000;
 
 /**
- * Which server to try next, and when: at once after a good connection, otherwise after a pause that
- * doubles each time all servers have been tried. The client itself would stay with a server that
- * accepts connections but never answers.
+ * Round-robin server selection, with a backoff that doubles after each full round of failures. The
+ * client library would stay with a server that accepts connections but never responds.
  */
 export class ServerRotation {
   readonly #servers: readonly ServerAddress[];
@@ -16,7 +15,7 @@ export class ServerRotation {
   #failures = 0;
 
   constructor(servers: readonly ServerAddress[], random: Random) {
-    // In a random order, since all nodes have the same list and would all use its first server.
+    // Shuffle, so that nodes with the same list do not all pick the first server.
     const ranked = servers.map((server) => ({ server, rank: random.fraction() }));
     ranked.sort((left, right) => left.rank - right.rank);
     this.#servers = ranked.map(({ server }) => server);
@@ -33,7 +32,7 @@ export class ServerRotation {
     return server;
   }
 
-  /** The connection was a good one. */
+  /** Resets the backoff after a stable connection. */
   reset(): void {
     this.#failures = 0;
   }

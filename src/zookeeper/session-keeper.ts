@@ -15,27 +15,15 @@ import { ServerRotation } from './server-rotation.ts';
 import { SessionLease } from './session-lease.ts';
 import { ZookeeperError } from './zookeeper-error.ts';
 
-/**
- * Keeps a ZooKeeper session alive across connections, and says whether it can be trusted. The
- * client cannot do that: it never checks whether its pings are answered (with a silent server it
- * stayed "connected" for four and a half session timeouts), it waits for ever for a server that
- * accepts the connection but never answers, without trying the next one, and it is dead once its
- * session expires.
- *
- * So each connection is a new client object with one server, a time limit, and the id and password
- * of the session to resume. A cheap read every quarter of a session timeout renews the lease of
- * trust (`session-lease.ts`): a doubtful lease means `suspended`, an expired one `lost`. A lost
- * session is given up for good, and the next connection opens a new one. The server may keep the
- * old session and its ephemeral znodes for up to another session timeout.
- */
+/** `suspended` means that the session may still be alive; `lost` that it has been abandoned. */
 export type SessionState = 'connected' | 'suspended' | 'lost';
 
-/** Also reported when a new session replaces another while connected. */
+/** A state change. Also reported when a new session replaces a connected one. */
 export interface SessionChange {
   readonly state: SessionState;
   /** The session, while there is one. */
   readonly sessionId: bigint | undefined;
-  /** Whether this session is connected for the first time, so that nothing is registered in it. */
+  /** Whether this is the session's first connection, so it owns no ephemeral znodes yet. */
   readonly isNewSession: boolean;
 }
 
@@ -63,9 +51,20 @@ const probeShare = 1 / 4;
 const attemptShare = 1 / 2;
 const attemptMsMin = 250;
 /** After a connection that lasted this long, the next attempt is made at once. */
-const goodConnectionMs = 2_000;
+const stableConnectionMs = 2_000;
 const closeMsMax = 1_000;
 
+/**
+ * Keeps a ZooKeeper session alive across connections and tracks whether it can be trusted. The
+ * client library does neither: it ignores missing ping responses, waits forever on an unresponsive
+ * server, and is unusable after its session expires.
+ *
+ * Each connection therefore uses a new client object with one server, a timeout, and the
+ * credentials of the session to resume. A cheap read every quarter of the session timeout renews a
+ * SessionLease. A doubtful lease makes the session `suspended`, and an expired one `lost`. A lost
+ * session is never resumed, although the server may retain it and its ephemeral znodes for up to
+ * another session timeout.
+ */
 export class SessionKeeper {
   readonly #components: KeeperComponents;
   readonly #options: KeeperOptions;
@@ -83,7 +82,7 @@ export class SessionKeeper {
   #lease: SessionLease | undefined;
   #probedAtMs = 0;
   #tickTimer: Timer | undefined;
-  /** Ends an attempt that takes too long, or starts the next. */
+  /** The timeout of the current connection attempt, or the backoff before the next. */
   #attemptTimer: Timer | undefined;
   #onStopped: (() => void) | undefined;
   #isStopping = false;
@@ -97,7 +96,7 @@ export class SessionKeeper {
     this.#rotation = new ServerRotation(options.servers, components.random);
   }
 
-  /** Checks the clock, to be right even before any timer runs after a pause of the process. */
+  /** Checks the lease against the clock, so the state is accurate right after a process pause. */
   get state(): SessionState {
     if (this.#state !== 'connected') return this.#state;
     return this.#lease?.isValid(this.#nowMs()) ? 'connected' : 'suspended';
@@ -107,7 +106,7 @@ export class SessionKeeper {
     return this.#session?.sessionId;
   }
 
-  /** The timeout that the server has granted, or the one to ask for. */
+  /** The negotiated timeout, or the requested one while there is no session. */
   get sessionTimeoutMs(): number {
     return this.#session?.sessionTimeoutMs ?? this.#options.sessionTimeoutMs;
   }
@@ -117,7 +116,7 @@ export class SessionKeeper {
     this.#attempt();
   }
 
-  /** Closes the session if the server answers within 1 s, and the connection in any case. */
+  /** Waits up to 1 s for the server to close the session, then drops the connection. */
   async stop(): Promise<void> {
     if (this.#isStopping) return;
     this.#isStopping = true;
@@ -136,7 +135,7 @@ export class SessionKeeper {
     this.#session = undefined;
   }
 
-  /** Makes a call; any answer from the server, even a refusal, renews the lease. */
+  /** Makes a call. Any response from the server, including an error, renews the lease. */
   async call<T>(send: (connection: ZookeeperConnection) => Promise<T>): Promise<T> {
     const connection = this.#connection;
     if (connection === undefined || !this.#isOpen) throw new ZookeeperError('NOT_CONNECTED');
@@ -155,7 +154,7 @@ export class SessionKeeper {
   #attempt(): void {
     const server = this.#rotation.nextServer();
     const { sessionTimeoutMs } = this;
-    const resume = this.#proof();
+    const resume = this.#resumeCredentials();
     const startedAtMs = this.#nowMs();
     this.#components.logger.debug('connecting to zookeeper', describeServer(server));
     this.#connection = this.#components.connect(
@@ -185,12 +184,12 @@ export class SessionKeeper {
       this.#lease = new SessionLease(opened.sessionTimeoutMs, startedAtMs);
     } else this.#lease.validate(startedAtMs);
     this.#tick();
-    this.#trust();
+    this.#markConnected();
   }
 
   #onEnd(reason: 'ended' | 'expired', data: LogData): void {
-    const wasGood = this.#isOpen && this.#nowMs() - this.#openedAtMs >= goodConnectionMs;
-    if (wasGood) this.#rotation.reset();
+    const wasStable = this.#isOpen && this.#nowMs() - this.#openedAtMs >= stableConnectionMs;
+    if (wasStable) this.#rotation.reset();
     this.#drop();
     if (this.#isStopping) {
       this.#onStopped?.();
@@ -208,7 +207,7 @@ export class SessionKeeper {
     this.#attemptTimer = this.#components.clock.schedule(delayMs, () => this.#attempt());
   }
 
-  /** The watchdog. */
+  /** Checks the lease periodically and sends a probe when one is due. */
   #tick(): void {
     const lease = this.#lease;
     if (lease === undefined || this.#isStopping) return;
@@ -232,21 +231,24 @@ export class SessionKeeper {
 
   #probe(nowMs: number): void {
     this.#probedAtMs = nowMs;
-    // Only the fact that it was answered matters, and `call` has noted that.
+    // The result is irrelevant: `call` renews the lease on any response.
     this.call((connection) => connection.exists('/')).catch(() => undefined);
   }
 
   #onResponse(connection: ZookeeperConnection, sentAtMs: number): void {
     const lease = this.#lease;
     if (connection !== this.#connection || lease === undefined || this.#isStopping) return;
-    // Anyone who read the state since then saw `suspended`, and has to hear that it is over.
+    // Callers may have seen `suspended` through the getter. Record that state, so that listeners
+    // are notified of the return to `connected`.
     if (this.#state === 'connected' && this.state === 'suspended') this.#suspend('no answer', {});
     lease.validate(sentAtMs);
-    this.#trust();
+    this.#markConnected();
   }
 
-  /** Connected, unless the process was paused after the request: then with the next answer. */
-  #trust(): void {
+  /**
+   * Enters `connected` if the lease is valid. After a process pause, that takes another response.
+   */
+  #markConnected(): void {
     if (this.#state === 'connected' || !this.#lease?.isValid(this.#nowMs())) return;
     this.#components.logger.info('zookeeper session is connected', {
       session: this.#session?.sessionId.toString(16),
@@ -281,7 +283,7 @@ export class SessionKeeper {
   #drop(): void {
     const connection = this.#connection;
     if (connection === undefined) return;
-    // So that a server that is behind what this session has seen refuses to resume it.
+    // Prevents resuming on a server that lags behind what this session has read.
     if (this.#isOpen) this.#lastZxid = connection.lastZxid;
     this.#connection = undefined;
     this.#isOpen = false;
@@ -289,7 +291,7 @@ export class SessionKeeper {
     this.#listener.onConnectionGone();
   }
 
-  #proof(): SessionProof | undefined {
+  #resumeCredentials(): SessionProof | undefined {
     if (this.#session === undefined) return undefined;
     const { sessionId, password } = this.#session;
     return { sessionId, password, lastZxid: this.#lastZxid };

@@ -7,9 +7,8 @@ export type ZnodeListener = () => void;
 const listenersMax = 100;
 
 /**
- * The listeners for the watches of a connection. The client would add a listener for each read of a
- * znode and keep it until the watch fires, which may be never for a znode that is read every 10 s.
- * Here each function is kept only once, and all are dropped when the connection ends.
+ * The watch listeners of one connection, deduplicated by function. The client library retains a
+ * listener per read until the watch fires, which leaks for an unchanging znode that is polled.
  */
 export class WatchTable {
   readonly #listeners = new Map<string, Set<ZnodeListener>>();

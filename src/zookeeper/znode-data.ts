@@ -1,6 +1,6 @@
 import { decodeText, encodeText } from '../base/bytes.ts';
 
-/** What a node writes into its registration: where it is and which run of its process it is. */
+/** The contents of a node's registration znode. */
 export interface MemberRecord {
   readonly host: string;
   readonly port: number;
@@ -19,7 +19,7 @@ export function encodeMember(member: MemberRecord): Uint8Array {
   return encodeText(JSON.stringify(stored));
 }
 
-/** Reads a registration; `undefined` if no Quorate node can have written it. */
+/** Returns `undefined` for a malformed registration. */
 export function decodeMember(data: Uint8Array): MemberRecord | undefined {
   try {
     const read = JSON.parse(decodeText(data) ?? '') as Record<string, unknown>;
@@ -33,7 +33,7 @@ export function decodeMember(data: Uint8Array): MemberRecord | undefined {
   }
 }
 
-/** What the status znode holds: whether the cluster takes requests, and who leads in which term. */
+/** The contents of the status znode. */
 export interface ClusterStatus {
   readonly state: 'INITIALIZING' | 'READY';
   readonly term: number;
@@ -50,7 +50,7 @@ export function encodeStatus(status: ClusterStatus): Uint8Array {
   return encodeText(JSON.stringify(stored));
 }
 
-/** Reads a status; `undefined` if no Quorate node can have written it. */
+/** Returns `undefined` for a malformed status. */
 export function decodeStatus(data: Uint8Array): ClusterStatus | undefined {
   try {
     const { state, term, leader } = JSON.parse(decodeText(data) ?? '') as Record<string, unknown>;

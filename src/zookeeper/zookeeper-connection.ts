@@ -32,22 +32,22 @@ import type {
 import { ZookeeperError } from './zookeeper-error.ts';
 
 /**
- * Uses one client object of node-zookeeper-client for exactly one TCP connection, and works around
- * the client's bugs. Used as documented, the client has these:
+ * Wraps one node-zookeeper-client object per TCP connection, and works around these library
+ * defects:
  *
- * - half a frame in its buffer survives a reconnect, so that it misreads the first reply and never
- *   connects again: here each connection has a new client object;
- * - its data handler throws on error codes and events that it does not know (a session that has
- *   moved is enough), which ends the process: here that is caught, and ends the connection;
- * - it handles many frames in one chunk by recursion: here by a loop;
- * - calls that are queued when the session ends never call back: here all open calls fail at once;
- * - `close()` throws before there is a socket, and waits for ever for a server that hangs: here
- *   `destroy()` needs no server;
- * - a transaction takes version 0 for "any version": here versions are set afterwards;
- * - it splits addresses at colons: here it never sees them;
- * - 64-bit numbers are Buffers, which `===` never finds equal: here they are bigints.
+ * - A partial frame survives a reconnect and corrupts the next handshake. Each connection uses a
+ *   new client.
+ * - Unknown error codes and events, such as "session moved", throw in the data handler and crash
+ *   the process. The wrapper catches them and closes the connection.
+ * - Frames in one chunk are handled recursively. The wrapper uses a loop.
+ * - Calls that are queued when the session ends never complete. The wrapper fails them.
+ * - `close()` throws without a socket and hangs on an unresponsive server. `destroy()` needs
+ *   neither.
+ * - Transactions treat version 0 as "any version". Versions are set after adding the operation.
+ * - Addresses are split at colons, which breaks IPv6. The wrapper opens the socket itself.
+ * - 64-bit numbers are Buffers, which `===` cannot compare. They are converted to bigints.
  *
- * There are no timeouts here. The caller destroys a connection that takes too long.
+ * The caller enforces timeouts by destroying the connection.
  */
 const expiredState = 'EXPIRED';
 const connectedState = 'SYNC_CONNECTED';
@@ -64,11 +64,11 @@ const openTcpSocket: OpenSocket = ({ host, port }) =>
 const lookupMsMax = 1_000;
 
 /**
- * Makes connections that use the real client.
+ * Returns a factory of connections backed by the client library.
  *
- * @param openSocket TCP by default; tests pass their own.
- * @param auth `user:password`, without which nobody can change the znodes created here. By default
- * anyone can. Anyone can read them in any case.
+ * @param openSocket TCP by default; tests inject their own.
+ * @param auth `user:password` required to modify the znodes that these connections create. Without
+ * it they are world-writable. They are always world-readable.
  */
 export function clientConnections(openSocket: OpenSocket = openTcpSocket, auth?: string) {
   return (request: ConnectionRequest, listener: ConnectionListener): ZookeeperConnection =>
@@ -81,10 +81,10 @@ class ClientConnection implements ZookeeperConnection {
   readonly #listener: ConnectionListener;
   readonly #client: Client;
   readonly #access: ACL[];
-  /** Makes the open calls fail. */
-  readonly #open = new Set<(error: ZookeeperError) => void>();
-  readonly #onNodeEvent = ({ path }: { path: string }) => this.#tellChange('node', path);
-  readonly #onChildrenEvent = ({ path }: { path: string }) => this.#tellChange('children', path);
+  /** The rejection callbacks of pending calls. */
+  readonly #pending = new Set<(error: ZookeeperError) => void>();
+  readonly #onNodeEvent = ({ path }: { path: string }) => this.#notifyChange('node', path);
+  readonly #onChildrenEvent = ({ path }: { path: string }) => this.#notifyChange('children', path);
   #hasEnded = false;
 
   constructor(
@@ -173,18 +173,18 @@ class ClientConnection implements ZookeeperConnection {
   }
 
   closeSession(): void {
-    this.#contain(() => this.#client.close());
+    this.#runGuarded(() => this.#client.close());
   }
 
   destroy(): void {
     this.#hasEnded = true;
     this.#client.connectionManager.socket?.destroy();
-    for (const fail of [...this.#open]) fail(new ZookeeperError('CONNECTION_LOST'));
+    for (const fail of [...this.#pending]) fail(new ZookeeperError('CONNECTION_LOST'));
   }
 
   #end(reason: 'ended' | 'expired', detail?: string): void {
     if (this.#hasEnded) return;
-    // First, so that whoever reacts to the failing calls sees the new state.
+    // Notify first, so that handlers of the failed calls see the new state.
     queueMicrotask(() => this.#listener.onEnd(reason, detail));
     this.destroy();
   }
@@ -198,16 +198,16 @@ class ClientConnection implements ZookeeperConnection {
       const socket = this.#openSocket(this.#request.server);
       manager.socket = socket;
       let lastError: string | undefined;
-      socket.on('connect', () => this.#contain(() => manager.onSocketConnected()));
-      socket.on('drain', () => this.#contain(() => manager.onSocketDrain()));
+      socket.on('connect', () => this.#runGuarded(() => manager.onSocketConnected()));
+      socket.on('drain', () => this.#runGuarded(() => manager.onSocketDrain()));
       socket.on('error', (error) => {
         lastError = error.message;
       });
       socket.on('close', () => {
-        this.#contain(() => manager.onSocketClosed());
+        this.#runGuarded(() => manager.onSocketClosed());
         this.#end('ended', lastError);
       });
-      socket.on('data', (chunk) => this.#contain(() => manager.onSocketData(chunk)));
+      socket.on('data', (chunk) => this.#runGuarded(() => manager.onSocketData(chunk)));
     };
     // The client calls its own handler for each further frame; this makes it a loop.
     const handle = manager.onSocketData;
@@ -225,11 +225,13 @@ class ClientConnection implements ZookeeperConnection {
     };
   }
 
-  /** Catches what the client throws. After that the client cannot be trusted any more. */
-  #contain(act: () => void): void {
+  /**
+   * Runs library code. An exception leaves the client in an unknown state and ends the connection.
+   */
+  #runGuarded(action: () => void): void {
     if (this.#hasEnded) return;
     try {
-      act();
+      action();
     } catch (error: unknown) {
       this.#end('ended', `the client threw: ${error instanceof Error ? error.message : error}`);
     }
@@ -244,17 +246,17 @@ class ClientConnection implements ZookeeperConnection {
       password: this.#client.getSessionPassword(),
       sessionTimeoutMs: this.#client.getSessionTimeout(),
     };
-    this.#tell(() => this.#listener.onOpen(opened));
+    this.#notify(() => this.#listener.onOpen(opened));
   }
 
-  #tellChange(kind: 'node' | 'children', path: string): void {
-    this.#tell(() => this.#listener.onChange(kind, path));
+  #notifyChange(kind: 'node' | 'children', path: string): void {
+    this.#notify(() => this.#listener.onChange(kind, path));
   }
 
-  /** Calls listeners outside the data handler, so that their errors are not the client's. */
-  #tell(act: () => void): void {
+  /** Defers a listener, so that its exceptions are not mistaken for library failures. */
+  #notify(action: () => void): void {
     queueMicrotask(() => {
-      if (!this.#hasEnded) act();
+      if (!this.#hasEnded) action();
     });
   }
 
@@ -264,13 +266,13 @@ class ClientConnection implements ZookeeperConnection {
   ): Promise<Results> {
     return new Promise((resolve, reject) => {
       const fail = (error: ZookeeperError) => {
-        this.#open.delete(fail);
+        this.#pending.delete(fail);
         reject(error);
       };
       if (this.#hasEnded) return reject(new ZookeeperError('NOT_CONNECTED'));
-      this.#open.add(fail);
+      this.#pending.add(fail);
       send((error, ...results) => {
-        this.#open.delete(fail);
+        this.#pending.delete(fail);
         if (!error) return resolve(results);
         reject(ZookeeperError.fromNumber(error.code, describe(...results)));
         if (error.code === sessionExpiredNumber) this.#end('expired');

@@ -1,27 +1,27 @@
 /**
- * Why a call to ZooKeeper failed: a few codes, each of which says whether the change may have been
- * applied. The client's own errors are numbers, it throws on those that it does not know, and its
- * CONNECTION_LOSS may mean both "never sent" and "perhaps done".
+ * ZooKeeper errors, each of which says whether the change may have been applied. The client
+ * library's numeric codes do not: its CONNECTION_LOSS covers both "never sent" and "possibly
+ * applied".
  */
 
-/** What a code means by default. */
+/** The defaults for an error code. */
 interface CodeTraits {
   readonly mayHaveApplied: boolean;
-  readonly sentence: string;
+  readonly message: string;
 }
 
 const traits = {
-  NOT_CONNECTED: { mayHaveApplied: false, sentence: 'There is no valid session' },
-  OVERLOADED: { mayHaveApplied: false, sentence: 'Too many calls are open' },
-  CONNECTION_LOST: { mayHaveApplied: true, sentence: 'The connection ended before the answer' },
-  TIMEOUT: { mayHaveApplied: true, sentence: 'The answer did not come in time' },
-  SESSION_EXPIRED: { mayHaveApplied: false, sentence: 'The server has ended the session' },
-  NO_NODE: { mayHaveApplied: false, sentence: 'The znode does not exist' },
-  NODE_EXISTS: { mayHaveApplied: false, sentence: 'The znode exists already' },
-  BAD_VERSION: { mayHaveApplied: false, sentence: 'The znode has another version' },
-  NOT_EMPTY: { mayHaveApplied: false, sentence: 'The znode has children' },
-  NO_AUTH: { mayHaveApplied: false, sentence: 'The access list does not allow this' },
-  REFUSED: { mayHaveApplied: false, sentence: 'The server refused the call' },
+  NOT_CONNECTED: { mayHaveApplied: false, message: 'There is no valid session' },
+  OVERLOADED: { mayHaveApplied: false, message: 'Too many calls are open' },
+  CONNECTION_LOST: { mayHaveApplied: true, message: 'The connection ended before the answer' },
+  TIMEOUT: { mayHaveApplied: true, message: 'The answer did not come in time' },
+  SESSION_EXPIRED: { mayHaveApplied: false, message: 'The server has ended the session' },
+  NO_NODE: { mayHaveApplied: false, message: 'The znode does not exist' },
+  NODE_EXISTS: { mayHaveApplied: false, message: 'The znode exists already' },
+  BAD_VERSION: { mayHaveApplied: false, message: 'The znode has another version' },
+  NOT_EMPTY: { mayHaveApplied: false, message: 'The znode has children' },
+  NO_AUTH: { mayHaveApplied: false, message: 'The access list does not allow this' },
+  REFUSED: { mayHaveApplied: false, message: 'The server refused the call' },
 } as const satisfies Record<string, CodeTraits>;
 
 export type ZookeeperErrorCode = keyof typeof traits;
@@ -39,7 +39,7 @@ const codeOfNumber: ReadonlyMap<number, ZookeeperErrorCode> = new Map([
   [-115, 'NO_AUTH'],
 ]);
 
-const notAnswers: readonly ZookeeperErrorCode[] = [
+const inconclusiveCodes: readonly ZookeeperErrorCode[] = [
   'NOT_CONNECTED',
   'OVERLOADED',
   'CONNECTION_LOST',
@@ -54,21 +54,22 @@ export class ZookeeperError extends Error {
   readonly mayHaveApplied: boolean;
 
   /**
-   * @param detail for people: a path, the server's error number, or an operation of a transaction.
-   * @param mayHaveApplied by default as the code says; false if a later read has ruled it out.
+   * @param detail appended to the message: a path, an error number or a transaction's operation.
+   * @param mayHaveApplied overrides the code's default, for example after a read ruled the change
+   * out.
    */
   constructor(code: ZookeeperErrorCode, detail?: string, mayHaveApplied?: boolean) {
-    super(detail === undefined ? traits[code].sentence : `${traits[code].sentence} (${detail})`);
+    super(detail === undefined ? traits[code].message : `${traits[code].message} (${detail})`);
     this.code = code;
     this.mayHaveApplied = mayHaveApplied ?? traits[code].mayHaveApplied;
   }
 
   /** Whether a server sent this error, which proves that the session was alive. */
   get isAnswer(): boolean {
-    return !notAnswers.includes(this.code);
+    return !inconclusiveCodes.includes(this.code);
   }
 
-  /** Converts what the client passes to a callback. */
+  /** Converts a numeric protocol error code. */
   static fromNumber(number: number, detail?: string): ZookeeperError {
     const code = codeOfNumber.get(number);
     const details = [code === undefined ? `code ${number}` : undefined, detail];

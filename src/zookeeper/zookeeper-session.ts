@@ -15,24 +15,12 @@ import {
 import { WatchTable, type ZnodeListener } from './watch-table.ts';
 import { ZookeeperError } from './zookeeper-error.ts';
 
-/**
- * A ZooKeeper session: calls that always end, state changes, and watches. All paths are relative to
- * the configured root, which is `/`.
- *
- * Calls fail unless the state is `connected`. The client would put them into an unbounded queue and
- * send them when it connects again, perhaps a registration from minutes ago. It would also repeat a
- * create whose answer was lost. Here nothing is sent twice: if the answer to the create of an
- * ephemeral znode is lost, the znode is read, and if this session owns it, the create has
- * succeeded.
- *
- * A watch carries no data, it is a hint to read again. It fires at most once and ends with its
- * connection, so read and watch again on every event, on every `connected`, and from time to time.
- */
+/** Options of a {@link ZookeeperSession}. */
 export interface SessionOptions {
   readonly servers: readonly ServerAddress[];
   /** The prefix of all paths, such as `/quorate`; may be empty. `ensure('/')` creates it. */
   readonly root: string;
-  /** The timeout to ask for; the server may grant another. */
+  /** The requested timeout. The server may negotiate a different one. */
   readonly sessionTimeoutMs: number;
 }
 
@@ -45,6 +33,18 @@ const callsOpenMax = 1_000;
 const callShare = 1 / 2;
 const unknown: readonly string[] = ['CONNECTION_LOST', 'TIMEOUT'];
 
+/**
+ * A ZooKeeper session with call timeouts, state notifications and watches. Paths are relative to
+ * the configured root.
+ *
+ * Calls fail unless the state is `connected`, and are never retried. The client library would queue
+ * them without limit, send them minutes later, and repeat a create whose response was lost. If the
+ * response to an ephemeral create is lost, this class reads the znode instead: the create succeeded
+ * if this session owns it.
+ *
+ * A watch carries no data, fires at most once and ends with its connection. Callers must read and
+ * watch again on every event, on every `connected`, and periodically.
+ */
 export class ZookeeperSession {
   readonly #components: KeeperComponents;
   readonly #keeper: SessionKeeper;
@@ -66,18 +66,20 @@ export class ZookeeperSession {
     });
   }
 
-  /** Starts to connect; returns at once. */
+  /** Starts connecting in the background. */
   start(): void {
     this.#keeper.start();
   }
 
-  /** Ends the session; its ephemeral znodes go at once if ZooKeeper answers within 1 s. */
+  /**
+   * Closes the session. Its ephemeral znodes are deleted at once if ZooKeeper responds within 1 s.
+   */
   stop(): Promise<void> {
     this.#listeners.clear();
     return this.#keeper.stop();
   }
 
-  /** Right even after a pause of this process, before any listener was called. */
+  /** Accurate right after a process pause, even before listeners are notified. */
   get state(): SessionState {
     return this.#keeper.state;
   }
@@ -87,7 +89,7 @@ export class ZookeeperSession {
     return this.#keeper.sessionId;
   }
 
-  /** The timeout that the server has granted, or the one to ask for. */
+  /** The negotiated timeout, or the requested one while there is no session. */
   get sessionTimeoutMs(): number {
     return this.#keeper.sessionTimeoutMs;
   }
@@ -121,8 +123,8 @@ export class ZookeeperSession {
   }
 
   /**
-   * Creates a znode that ends with this session. Succeeds also if an earlier call of this session
-   * has created it and the answer was lost.
+   * Creates an ephemeral znode. Also succeeds if this session already owns it, as after a lost
+   * response.
    *
    * @throws ZookeeperError NODE_EXISTS if another session owns it; `mayHaveApplied` is exact.
    */
@@ -138,10 +140,9 @@ export class ZookeeperSession {
   }
 
   /**
-   * Creates a znode that ends with this session. Its name is the prefix, 32 random digits, `-` and
-   * an increasing number. The random digits identify it if the answer is lost.
-   *
-   * @returns its path.
+   * Creates an ephemeral sequential znode and returns its path. The name consists of the prefix, 32
+   * random hex digits, `-` and the sequence number. The digits identify the znode if the response
+   * is lost.
    */
   async createSequential(prefix: string, data: Uint8Array): Promise<string> {
     const { random } = this.#components;
@@ -155,8 +156,8 @@ export class ZookeeperSession {
       created = await connection.create(absolute, data, 'ephemeral-sequential');
     });
     if (created === undefined) {
-      const folder = absolute.slice(0, slash) || '/';
-      const names = await this.#call((connection) => connection.children(folder, false));
+      const parent = absolute.slice(0, slash) || '/';
+      const names = await this.#call((connection) => connection.children(parent, false));
       const name = names.find((candidate) => candidate.startsWith(absolute.slice(slash + 1)));
       if (name === undefined) throw new ZookeeperError(failure?.code ?? 'NO_NODE', prefix, false);
       created = `${absolute.slice(0, slash)}/${name}`;
@@ -172,7 +173,9 @@ export class ZookeeperSession {
     );
   }
 
-  /** `undefined` if the znode does not exist; then nothing is watched: use {@link exists}. */
+  /**
+   * Returns `undefined` and sets no watch if the znode is missing; {@link exists} can watch for it.
+   */
   get(path: string, onChange?: ZnodeListener): Promise<ZnodeValue | undefined> {
     const absolute = this.#absolute(path);
     return orUndefined(
@@ -182,7 +185,10 @@ export class ZookeeperSession {
     );
   }
 
-  /** The names, in no order; `undefined`, and nothing is watched, if the znode does not exist. */
+  /**
+   * Returns the unordered child names. Returns `undefined` and sets no watch if the znode is
+   * missing.
+   */
   children(path: string, onChange?: ZnodeListener): Promise<readonly string[] | undefined> {
     const absolute = this.#absolute(path);
     return orUndefined(
@@ -209,14 +215,17 @@ export class ZookeeperSession {
     return (await orUndefined(deleted)) ?? false;
   }
 
-  /** All or nothing. @throws ZookeeperError with the code of the first operation that failed. */
+  /**
+   * Runs a transaction. @throws ZookeeperError with the code of the first operation that failed.
+   */
   multi(operations: readonly ZnodeOperation[]): Promise<void> {
     const absolute = operations.map((part) => ({ ...part, path: this.#absolute(part.path) }));
     return this.#call((connection) => connection.multi(absolute));
   }
 
   /**
-   * Creates a znode; if the answer is lost, waits until the same session can read what has happened.
+   * Runs a create. If the response is lost, waits for the session to reconnect, so that the caller
+   * can read the outcome.
    *
    * @returns the error, unless the create is known to have succeeded.
    */
@@ -241,17 +250,17 @@ export class ZookeeperSession {
       await new Promise<void>((resolve) => {
         const done = () => {
           timer.cancel();
-          forget();
+          unsubscribe();
           resolve();
         };
         const timer = this.#components.clock.schedule(this.sessionTimeoutMs * callShare, done);
-        const forget = this.onState(done);
+        const unsubscribe = this.onState(done);
       });
     }
     return this.state === 'connected';
   }
 
-  /** Adds the listener before the call, since an event may come in the same turn as the answer. */
+  /** Adds the listener before the call, because an event can arrive together with the response. */
   async #watched<T>(
     kind: ChangeKind,
     path: string,
@@ -259,11 +268,11 @@ export class ZookeeperSession {
     send: (connection: ZookeeperConnection) => Promise<T>,
   ): Promise<T> {
     if (onChange === undefined) return this.#call(send);
-    const forget = this.#watches.add(kind, path, onChange);
+    const unsubscribe = this.#watches.add(kind, path, onChange);
     try {
       return await this.#call(send);
     } catch (error: unknown) {
-      forget();
+      unsubscribe();
       throw error;
     }
   }
@@ -277,8 +286,7 @@ export class ZookeeperSession {
         reject(new ZookeeperError('TIMEOUT')),
       );
       const done = () => {
-        // Not at the timeout, since the client holds the call until the answer comes or the
-        // connection ends.
+        // A timed-out call still counts: the library holds it until a response or a disconnect.
         this.#callsOpen--;
         timer.cancel();
       };
@@ -292,9 +300,9 @@ export class ZookeeperSession {
   }
 }
 
-async function orUndefined<T>(answer: Promise<T>): Promise<T | undefined> {
+async function orUndefined<T>(response: Promise<T>): Promise<T | undefined> {
   try {
-    return await answer;
+    return await response;
   } catch (error: unknown) {
     if (error instanceof ZookeeperError && error.code === 'NO_NODE') return undefined;
     throw error;

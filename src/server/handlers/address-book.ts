@@ -3,8 +3,8 @@ import { formatHostPort, type NodeAddress } from '../../model/node-address.ts';
 import type { RingView } from '../../model/ring.ts';
 
 /**
- * Where the nodes of the ring are. For those that the replicas file names the file counts, so that an operator
- * can correct it; the others have joined later, and the ring knows them.
+ * Resolves node names to addresses. The replicas file takes precedence, so that an operator can
+ * correct an address. The ring supplies the addresses of nodes that joined later.
  */
 export class AddressBook {
   readonly #file: readonly NodeAddress[];
@@ -17,7 +17,7 @@ export class AddressBook {
     this.#ring = ring;
   }
 
-  /** All nodes, in the order in which they came. */
+  /** The addresses of all members, in ring order. */
   get all(): readonly NodeAddress[] {
     return this.#ring.current.nodes.map((node) => this.of(node));
   }
@@ -28,12 +28,12 @@ export class AddressBook {
     return address;
   }
 
-  /** `undefined` for a node that is not of the ring. */
+  /** Returns `undefined` for a node that is not in the ring. */
   find(node: string): NodeAddress | undefined {
     return this.#ring.current.nodes.includes(node) ? this.#find(node) : undefined;
   }
 
-  /** What the replicas file says of a node, whether that is of the ring or not. */
+  /** The node's entry in the replicas file, even if it has left the ring. */
   inFile(node: string): NodeAddress | undefined {
     return this.#file.find(({ name }) => name === node);
   }

@@ -10,20 +10,20 @@ interface BacklogComponents {
   readonly ring: RingView;
 }
 
-/** What a node may lack, as far as all nodes know that can be reached. */
+/** The repair backlog for one replica, aggregated over all reachable nodes. */
 export interface KnownBacklog {
-  /** How many missed writes are kept for it. */
+  /** The number of hints stored for the replica. */
   readonly missedWrites: number;
-  /** Of how many keys it may lack the newest value, at most. */
+  /** Estimated upper bound on the keys whose latest value the replica is missing. */
   readonly mayLack: number;
-  /** Since when, in milliseconds since 1970; `undefined` if it lacks nothing. */
+  /** Unix time of the oldest backlog entry; `undefined` if the backlog is empty. */
   readonly sinceMs: number | undefined;
 }
 
 /**
- * Puts together what this node and the others know.
+ * Combines the local backlog for `target` with those in the heartbeats of live peers.
  *
- * @param entries how many keys the node holds: of a dirty token it may lack all.
+ * @param entries the target's key count. Every key of a dirty token counts as possibly missing.
  */
 export function knownBacklog(
   { ledger, links, ring }: BacklogComponents,
@@ -35,13 +35,14 @@ export function knownBacklog(
     const link = links.linkTo(node);
     if (link?.isLive() === true) debts.push(...(link.news?.debts ?? []));
   }
-  const own = debts.filter(({ node }) => node === target);
-  const missedWrites = own.reduce((total, { count }) => total + count, 0);
-  const dirty = Math.max(0, ...own.map(({ dirtyTokens }) => dirtyTokens));
+  const forTarget = debts.filter(({ node }) => node === target);
+  const missedWrites = forTarget.reduce((total, { count }) => total + count, 0);
+  const dirty = Math.max(0, ...forTarget.map(({ dirtyTokens }) => dirtyTokens));
   const held = ring.current.tokensHeld(target).tokens().length || tokenCount;
   return {
     missedWrites,
     mayLack: missedWrites + Math.ceil((entries * Math.min(dirty, held)) / held),
-    sinceMs: own.length === 0 ? undefined : Math.min(...own.map(({ sinceMs }) => sinceMs)),
+    sinceMs:
+      forTarget.length === 0 ? undefined : Math.min(...forTarget.map(({ sinceMs }) => sinceMs)),
   };
 }

@@ -45,7 +45,7 @@ import { type ImportComponents, importEntries } from './import-handler.ts';
 import { obstaclesOf, type RingComponents, ringHandlers } from './ring-handlers.ts';
 import { type SnapshotWriter, snapshot } from './snapshot-handler.ts';
 
-/** What the cluster service reports on. */
+/** The components that ClusterService uses. */
 export interface ClusterComponents extends RingComponents {
   readonly baseline: ImportComponents['baseline'];
   readonly clockMonitor: ClockMonitor;
@@ -68,9 +68,8 @@ export interface ClusterOptions {
   readonly mode: RepairMode;
   readonly addresses: Pick<AddressBook, 'all'>;
   readonly storageKind: string;
-  /** Whether the node serves now. */
   readonly status: () => NodeStatus;
-  /** What an operator has to see to, a sentence each. */
+  /** Messages about conditions that need an operator's attention. */
   readonly warnings: () => readonly string[];
 }
 
@@ -80,7 +79,7 @@ export type NodeStatus = 'initializing' | 'ready' | 'draining';
 const sliceEntriesMax = 256;
 const sliceBytesMax = 512 * 1024;
 
-/** ClusterService: describes what this node sees. */
+/** The handlers of ClusterService. Responses reflect this node's view of the cluster. */
 export function clusterHandlers(
   components: ClusterComponents,
   options: ClusterOptions,
@@ -176,7 +175,7 @@ function describeNode(
   const link = links.linkTo(name);
   const entries = name === node ? storage.entryCount() : link?.news?.entries;
   const incarnation = view.incarnations.get(name);
-  const debt = knownBacklog({ ledger, links, ring }, name, entries ?? storage.entryCount());
+  const backlog = knownBacklog({ ledger, links, ring }, name, entries ?? storage.entryCount());
   return {
     name,
     host,
@@ -194,9 +193,9 @@ function describeNode(
     registered: view.registered?.has(name),
     ...links.replicaStatusOf(name),
     entries: entries === undefined ? undefined : BigInt(entries),
-    missedWrites: BigInt(debt.missedWrites),
-    mayLack: BigInt(debt.mayLack),
-    mayLackSince: timestampToWire(debt.sinceMs),
+    missedWrites: BigInt(backlog.missedWrites),
+    mayLack: BigInt(backlog.mayLack),
+    mayLackSince: timestampToWire(backlog.sinceMs),
     health: healthMonitor.healthOf(name),
     downForMs: healthMonitor.downForMs(name),
   };
@@ -217,10 +216,10 @@ function* listEntries(
   { storage, ring }: ClusterComponents,
   request: ListEntriesRequest,
 ): Iterable<ListEntriesResponse> {
-  let left = request.limit === 0 ? Number.POSITIVE_INFINITY : request.limit;
+  let remaining = request.limit === 0 ? Number.POSITIVE_INFINITY : request.limit;
   let start: Uint8Array = request.pageToken;
-  while (left > 0) {
-    const limit = Math.min(left, sliceEntriesMax);
+  while (remaining > 0) {
+    const limit = Math.min(remaining, sliceEntriesMax);
     const slice = firstMessageOf(storage.range({ start, limit, bytesMax: sliceBytesMax }));
     const last = slice.at(-1);
     const next = last && firstKeyFrom(storage, keyAfter(last.key));
@@ -229,7 +228,7 @@ function* listEntries(
     yield { entries: request.numberKeys ? entries.map(withNumberKey) : entries, nextPageToken };
     if (next === undefined) return;
     start = next;
-    left -= slice.length;
+    remaining -= slice.length;
   }
 }
 

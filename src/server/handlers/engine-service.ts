@@ -8,7 +8,7 @@ import { keyHandlers } from './key-handlers.ts';
 import { rangeHandlers } from './range-handlers.ts';
 import { reportingFailures } from './reporting-failures.ts';
 
-/** The engine as the door sees it, inside the engine's process. */
+/** The in-process implementation of the engine interface that the API server calls. */
 export class NodeEngineService implements EngineService {
   readonly node: string;
   readonly handlers: Handlers;
@@ -41,7 +41,7 @@ export class NodeEngineService implements EngineService {
     this.#listeners.push(listener);
   }
 
-  /** Changes what it says of the node's health. */
+  /** Updates the node's health and notifies the listeners. */
   report(change: Partial<EngineHealth>): void {
     this.#health = { ...this.#health, ...change };
     for (const listener of this.#listeners) listener(this.#health);

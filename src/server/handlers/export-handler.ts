@@ -20,10 +20,10 @@ export async function* exportEntries(
 ): AsyncIterable<ExportEntriesResponse> {
   const start = keyForm === undefined ? new Uint8Array() : keyAfter(keyFromWire(keyForm));
   for await (const records of coordinator.records({ start, end: undefined })) {
-    for (let rest = records; rest.length > 0; ) {
-      const sent = firstMessageOf(rest);
+    for (let remaining = records; remaining.length > 0; ) {
+      const sent = firstMessageOf(remaining);
       yield { entries: sent.map((keyed) => entryToWire(keyed, ring.current)) };
-      rest = rest.slice(sent.length);
+      remaining = remaining.slice(sent.length);
     }
   }
 }

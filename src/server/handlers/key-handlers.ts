@@ -18,29 +18,29 @@ interface KeyCoordinator {
   writeIf(request: ConditionalRequest): Promise<ConditionalResult>;
 }
 
-/** Has the coordinator answer a request for one key. */
-function answerKeyRequest(
+/** Dispatches a single-key request to the coordinator. */
+function handleKeyRequest(
   coordinator: KeyCoordinator,
   request: KeyRequest,
   { timeoutMs, onCancel }: CallContext,
 ): Promise<KeyResult> {
-  // On Node.js 20 a literal that begins with a spread slows down all that reads it.
+  // On Node.js 20, an object literal that starts with a spread has slow property access.
   if ('change' in request) return coordinator.writeIf({ timeoutMs, ...request });
   if (request.kind !== 'get') return coordinator.write({ timeoutMs, ...request });
-  // Even in this order a spread costs a get some 5 %.
+  // Even a trailing spread slows a get by about 5%.
   const { key, level, isExplained } = request;
   return coordinator.get({ key, level, isExplained, timeoutMs, onCancel });
 }
 
-/** KeyValueService, but for lists and watches. */
+/** The single-key handlers of KeyValueService. */
 export function keyHandlers(
   coordinator: KeyCoordinator,
 ): Omit<Handlers<'KeyValueService'>, 'list' | 'watch'> {
-  const answer = (request: KeyRequest, context: CallContext) =>
-    answerKeyRequest(coordinator, request, context);
+  const handle = (request: KeyRequest, context: CallContext) =>
+    handleKeyRequest(coordinator, request, context);
   const increment = (request: KeyRequest, { timeoutMs }: CallContext) => {
-    assert('change' in request, 'an increment depends on what is there');
+    assert('change' in request, 'an increment is a conditional write');
     return coordinator.writeIf({ timeoutMs, ...request });
   };
-  return { get: answer, put: answer, delete: answer, increment };
+  return { get: handle, put: handle, delete: handle, increment };
 }

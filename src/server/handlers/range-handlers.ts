@@ -11,52 +11,56 @@ interface RangeComponents {
   readonly watches: Pick<Watches, 'watch'>;
 }
 
-/** Lists and watches. */
+/** The list and watch handlers of KeyValueService. */
 export function rangeHandlers(
   components: RangeComponents,
 ): Pick<Handlers<'KeyValueService'>, 'list' | 'watch'> {
   return {
-    list: (query, { onCancel }) => inParts(components.coordinator.list(query, onCancel), query),
+    list: (query, { onCancel }) => splitList(components.coordinator.list(query, onCancel), query),
     watch: (query, { onCancel }) => {
       // Reject an invalid position before the response starts, while HTTP can still report 400.
       if (query.position !== undefined) decodePosition(query.range, query.position);
-      return inMessages(components.watches.watch(query, onCancel), query.position);
+      return splitEvents(components.watches.watch(query, onCancel), query.position);
     },
   };
 }
 
-/** As many keys in a message as fit. */
-async function* inParts(
+/** Splits list results to fit the message size limit. */
+async function* splitList(
   list: AsyncIterable<readonly PackedRecord[]>,
   { isKeysOnly }: ListQuery,
 ): AsyncIterable<ListPart> {
   for await (const listed of list) {
-    for (let rest = listed; rest.length > 0; ) {
-      const entries = firstMessageOf(rest);
+    for (let remaining = listed; remaining.length > 0; ) {
+      const entries = firstMessageOf(remaining);
       yield { entries, isKeysOnly };
-      rest = rest.slice(entries.length);
+      remaining = remaining.slice(entries.length);
     }
   }
 }
 
-/** Takes news apart that is too much for one message. Its position is that of the last part. */
-async function* inMessages(
+/** Splits event batches to fit the message size limit. Only the last part advances the position. */
+async function* splitEvents(
   watch: AsyncIterable<WatchEvents>,
   start: Uint8Array | undefined,
 ): AsyncIterable<WatchEvents> {
   let position: Uint8Array = start ?? new Uint8Array();
-  for await (const news of watch) {
-    if (news.isRestart) position = new Uint8Array();
-    for (let rest = news; ; ) {
-      const changes = firstMessageOf(rest.changes);
-      // Who watches with others gets the same object as they do.
-      if (changes.length === rest.changes.length) {
-        yield rest;
+  for await (const events of watch) {
+    if (events.isRestart) position = new Uint8Array();
+    for (let remaining = events; ; ) {
+      const changes = firstMessageOf(remaining.changes);
+      // Pass an unsplit batch through, so that watchers of one feed keep sharing the same object.
+      if (changes.length === remaining.changes.length) {
+        yield remaining;
         break;
       }
-      yield { ...rest, changes, position, isCurrent: false };
-      rest = { ...rest, changes: rest.changes.slice(changes.length), isRestart: false };
+      yield { ...remaining, changes, position, isCurrent: false };
+      remaining = {
+        ...remaining,
+        changes: remaining.changes.slice(changes.length),
+        isRestart: false,
+      };
     }
-    ({ position } = news);
+    ({ position } = events);
   }
 }

@@ -32,7 +32,7 @@ import { planZones, requireZoneSupport, zoneWarning } from '../ring/zone-plan.ts
 import type { LoadMeter } from '../topology/load-meter.ts';
 import type { RingChanges } from '../topology/ring-changes.ts';
 
-/** What operators do to the ring: they see a plan first, and the nodes carry it out. */
+/** The components that ChangeRing uses. */
 export interface RingComponents extends NodeContext {
   readonly links: LinkSet;
   readonly ringChanges: RingChanges;
@@ -41,7 +41,7 @@ export interface RingComponents extends NodeContext {
 
 const actions = enumWords(ChangeRingRequest_Action).words;
 
-/** Plans changes of the ring, begins them and steers them. */
+/** ChangeRing: previews, starts, pauses, resumes and aborts ring changes. */
 export function ringHandlers(
   components: RingComponents,
   { storageKind }: { readonly storageKind: string },
@@ -56,8 +56,8 @@ export function ringHandlers(
         );
       }
       if (action === 'pause' || action === 'resume' || action === 'abort') {
-        await steer(components, action, request.without);
-        return answer(components.ring.current, undefined, false);
+        await controlChange(components, action, request.without);
+        return toResponse(components.ring.current, undefined, false);
       }
       if (storageKind === 'memory') {
         const message = 'nodes that keep all in memory forget the ring too: it cannot change';
@@ -80,13 +80,13 @@ export function ringHandlers(
   };
 }
 
-/** What there is of each token and how often it is called, as far as the nodes have told. */
+/** The size and request rate of each token, from local measurements and heartbeats. */
 function loadsOf({ links, loadMeter, ring }: RingComponents): readonly TokenLoad[] {
   const others = ring.current.nodes.flatMap((node) => links.linkTo(node)?.news?.loads ?? []);
   return mergeLoads([loadMeter.packed, ...others].map(unpackLoads));
 }
 
-/** Shows a plan, or begins to carry it out if the request has its id. */
+/** Returns a plan, and also starts it if the request carries the plan's ID. */
 async function change(
   components: RingComponents,
   { planId, without }: { readonly planId: string; readonly without: readonly string[] },
@@ -94,48 +94,48 @@ async function change(
 ): Promise<ChangeRingResponse> {
   const { logger, ring, ringChanges } = components;
   const { current } = ring;
-  // Whoever repeats the command has not heard that it was done.
-  if (planId !== '' && current.change?.id === planId) return answer(current, undefined, true);
-  refuseSecond(current);
+  // A retry after a lost response succeeds without starting a second change.
+  if (planId !== '' && current.change?.id === planId) return toResponse(current, undefined, true);
+  requireNoChange(current);
   const plan = planOf(current);
   if (plan.zones !== undefined) requireZoneSupport(current, components.links.capabilities);
-  if (planId === '') return answer(current, plan, false);
+  if (planId === '') return toResponse(current, plan, false);
   if (planId !== plan.id) throw stalePlan(current);
   const { id, command, leaver, owners, zones } = plan;
   const wanted = { id, command, owners, isPaused: false, without, leaver, zones };
   const begun = beginChange(current, wanted);
-  for (const gone of without) requireGone(components, begun, gone);
-  requireOthers(components, begun);
+  for (const gone of without) requireDispensable(components, begun, gone);
+  requireAllReachable(components, begun);
   await ringChanges.decide((now) => {
     if (now.change?.id === id) return undefined;
-    refuseSecond(now);
+    requireNoChange(now);
     if (now.epoch !== current.epoch) throw stalePlan(now);
     return beginChange(now, wanted);
   });
   logger.info('a change of the ring has begun', { command, id });
-  return answer(ring.current, plan, true);
+  return toResponse(ring.current, plan, true);
 }
 
-/** The nodes that hold a change up, and those of them that may be given up. */
+/** The unreachable nodes that block a change, and the subset that it can proceed without. */
 export function obstaclesOf({ links }: Pick<RingComponents, 'links'>, ring: Ring) {
   const without = ring.change?.without ?? [];
   const waitsFor = ring.nodes.filter((node) => !links.isLive(node) && !without.includes(node));
   return { waitsFor, dispensable: waitsFor.filter((node) => canDoWithout(ring, node)) };
 }
 
-/** A change copies from every old replica, so it would wait for a node that is down now. */
-function requireOthers(components: RingComponents, ring: Ring): void {
+/** A change streams from every old replica, so an unreachable node would block it. */
+function requireAllReachable(components: RingComponents, ring: Ring): void {
   const { waitsFor, dispensable } = obstaclesOf(components, ring);
   if (waitsFor.length === 0) return;
   const [gone] = dispensable;
   const all = [...(ring.change?.without ?? []), gone].join();
   const way = gone === undefined ? '' : `, or if it is gone for good, add --without ${all}`;
-  const sentence = `${waitsFor.join(', ')} cannot be reached, and a change needs every node: start it first${way}`;
+  const message = `${waitsFor.join(', ')} cannot be reached, and a change needs every node: start it first${way}`;
   const details = { alive: ring.nodes.length - waitsFor.length, mayHaveApplied: false };
-  throw new QuorateError('NOT_ENOUGH_REPLICAS', details, sentence);
+  throw new QuorateError('NOT_ENOUGH_REPLICAS', details, message);
 }
 
-function refuseSecond({ change }: Ring): void {
+function requireNoChange({ change }: Ring): void {
   if (change === undefined) return;
   const message = `another change is under way: ${change.command} (${change.id}); wait for it, or abort it`;
   throw QuorateError.invalid('action', message);
@@ -146,7 +146,7 @@ function stalePlan({ epoch }: Ring): QuorateError {
   return QuorateError.invalid('plan_id', message);
 }
 
-async function steer(
+async function controlChange(
   components: RingComponents,
   action: 'pause' | 'resume' | 'abort',
   gone: string,
@@ -154,22 +154,24 @@ async function steer(
   await components.ringChanges.decide((ring) => {
     if (ring.change === undefined) throw QuorateError.invalid('action', 'no change is under way');
     if (action === 'pause') return pauseChange(ring);
-    if (action === 'abort') return turnBack(ring);
+    if (action === 'abort') return abort(ring);
     if (gone === '') return resumeChange(ring);
-    requireGone(components, ring, gone);
+    requireDispensable(components, ring, gone);
     return resumeChange(ring, gone);
   });
 }
 
-function turnBack(ring: Ring): Ring | undefined {
+function abort(ring: Ring): Ring | undefined {
   if (isTurnedBack(ring)) return undefined;
   if (!areTokensSettled(ring)) return abortChange(ring);
   const message = `all tokens have moved: ${ring.change?.leaver} only hands over what others may lack`;
   throw QuorateError.invalid('action', message);
 }
 
-/** Giving a node up is for those that never come back: what only they had is gone with them. */
-function requireGone({ links }: RingComponents, ring: Ring, node: string): void {
+/**
+ * Validates `--without`, which is for permanently failed nodes: data that only they held is lost.
+ */
+function requireDispensable({ links }: RingComponents, ring: Ring, node: string): void {
   const refuse = (message: string) => QuorateError.invalid('without', message);
   requireNode(ring, node, 'without');
   if (links.isLive(node)) throw refuse(`${node} answers: nothing has to go on without it`);
@@ -179,7 +181,7 @@ function requireGone({ links }: RingComponents, ring: Ring, node: string): void 
   );
 }
 
-function answer(ring: Ring, plan: RingPlan | undefined, isBegun: boolean): ChangeRingResponse {
+function toResponse(ring: Ring, plan: RingPlan | undefined, isBegun: boolean): ChangeRingResponse {
   return {
     ringEpoch: ring.epoch,
     planId: plan?.id ?? ring.change?.id ?? '',

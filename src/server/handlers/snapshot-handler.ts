@@ -4,10 +4,10 @@ import type { RingView } from '../../model/ring.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Logger } from '../../runtime/logger.ts';
 
-/** Writes what the node keeps into a directory. */
+/** Writes a snapshot of the node's data into a directory. */
 export interface SnapshotWriter {
   write(directory: string): Promise<void>;
-  /** How many bytes are written so far. */
+  /** Bytes written so far. */
   bytesIn(directory: string): number;
 }
 
@@ -15,11 +15,11 @@ interface SnapshotComponents {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly ring: RingView;
-  /** `undefined` for a node in memory. */
+  /** `undefined` for an in-memory node. */
   readonly snapshots: SnapshotWriter | undefined;
 }
 
-const tellEveryMs = 500;
+const progressEveryMs = 500;
 
 /** Writes a snapshot and reports progress. */
 export async function* snapshot(
@@ -49,10 +49,10 @@ export async function* snapshot(
   yield { bytes: BigInt(snapshots.bytesIn(directory)), done: true };
 }
 
-/** Waits until it is settled, or for a short while. */
+/** Resolves to true when `promise` resolves, or to false after one progress interval. */
 function isSettled(promise: Promise<void>, clock: Clock): Promise<boolean> {
   return new Promise((resolve) => {
-    const timer = clock.schedule(tellEveryMs, () => resolve(false));
+    const timer = clock.schedule(progressEveryMs, () => resolve(false));
     void promise.then(() => {
       timer.cancel();
       resolve(true);

@@ -4,7 +4,7 @@ import { decodeStatus, encodeStatus, statusPath } from '../../zookeeper/znode-da
 import type { ZookeeperSession } from '../../zookeeper/zookeeper-session.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 
-/** Who leads, as of the last reading. */
+/** The election result as of the last read. */
 export interface Leadership {
   readonly leader: string | undefined;
   readonly standby: string | undefined;
@@ -20,14 +20,16 @@ interface Candidate {
 const electionPath = '/election';
 
 /**
- * Elects a leader for the cluster's duties, and its successor. Requests never depend on either.
+ * Elects a leader, which declares the cluster ready, and a standby. Requests depend on neither.
  *
- * Each node creates a sequential ephemeral znode. The node with the lowest one leads, the next is
- * the standby, and each node watches only the znode before its own (the recipe in ZooKeeper's
- * documentation, which avoids a herd). Two nodes may both think that they lead, since a node that
- * was paused does not know yet that its session has expired. So a new leader raises the term in the
- * status znode by compare-and-set, and an action counts only under the highest term. We number the
- * terms ourselves, because transaction numbers start over when ZooKeeper loses its data.
+ * Follows the ZooKeeper recipe: each node creates an ephemeral sequential znode and watches only
+ * its predecessor, which avoids the herd effect. The lowest znode is the leader and the next is the
+ * standby.
+ *
+ * A paused leader may not know that its session has expired, so two nodes can both act as leader. A
+ * new leader therefore increments the term in the status znode by compare-and-set, and only actions
+ * under the highest term count. A zxid cannot serve as the term, because zxids restart when
+ * ZooKeeper loses its data.
  */
 export class LeaderElection {
   readonly #logger: Logger;
@@ -54,21 +56,22 @@ export class LeaderElection {
   }
 
   /**
-   * Takes part in the election and reads who leads; the leader does its duties.
+   * Enters the election and reads the result. The leader also updates the status znode.
    *
    * @param isComplete whether the leader may declare the cluster ready.
-   * @param onChange called when the candidate before this node is gone.
-   * @throws ZookeeperError when ZooKeeper cannot be asked, or another leader was first: read again.
+   * @param onChange called when the preceding candidate disappears.
+   * @throws ZookeeperError if ZooKeeper is unavailable or another leader wrote first; the caller
+   * retries.
    */
   async refresh(isComplete: boolean, onChange: () => void): Promise<void> {
     await this.#session.ensure(electionPath);
     await this.#ensureCandidate();
     const candidates = await this.#readCandidates();
     const own = candidates.findIndex(({ path }) => path === this.#ownPath);
-    const before = candidates[own - 1];
-    if (before !== undefined) await this.#session.exists(before.path, onChange);
+    const predecessor = candidates[own - 1];
+    if (predecessor !== undefined) await this.#session.exists(predecessor.path, onChange);
     const term = own === 0 ? await this.#lead(isComplete) : await this.#follow();
-    this.#tell({
+    this.#setLeadership({
       leader: candidates[0]?.node,
       standby: candidates[1]?.node,
       term: Math.max(term, this.#leadership.term),
@@ -88,7 +91,7 @@ export class LeaderElection {
   /** The candidates in order. Removes those from earlier sessions of this node. */
   async #readCandidates(): Promise<readonly Candidate[]> {
     const names = (await this.#session.children(electionPath)) ?? [];
-    // Any other znode has no sequence number.
+    // Ignore unrelated znodes, which have no sequence number.
     const numbered = names.filter((name) => /-\d+$/.test(name));
     const ordered = numbered.sort((left, right) => sequenceOf(left) - sequenceOf(right));
     const candidates = await Promise.all(ordered.map((name) => this.#readCandidate(name)));
@@ -133,7 +136,7 @@ export class LeaderElection {
     return status?.term ?? 0;
   }
 
-  #tell(leadership: Leadership): void {
+  #setLeadership(leadership: Leadership): void {
     const { leader, standby } = this.#leadership;
     if (leadership.leader !== leader || leadership.standby !== standby) {
       this.#logger.info('leader elected', { ...leadership });

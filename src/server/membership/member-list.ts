@@ -1,23 +1,22 @@
 import type { RingView } from '../../model/ring.ts';
 
 /**
- * Decides what a fresh list of registrations means. Pure: callers read the list and pass it in.
+ * Computes membership changes from successive lists of registrations. Performs no I/O.
  *
- * A node has recovered if its registration is new, which the czxid shows: the name is the same if a
- * node registers again between two readings. A list that is empty or has suddenly lost most of its
- * members says more about ZooKeeper than about the nodes, and services have gone down because they
- * believed one. So such a list changes nothing and raises an alarm.
+ * Recovery is detected by a new czxid, because a node that re-registers between two reads keeps its
+ * name. A list that is empty, or has lost most members at once, more likely indicates a ZooKeeper
+ * fault than node failures. Such a list is ignored and raises an alarm.
  */
 
 /** The registration of a live node. */
 export interface Registration {
   readonly node: string;
-  /** The transaction that created it, different for each registration. */
+  /** The ID of the creating transaction, unique to each registration. */
   readonly czxid: bigint;
   readonly incarnation: bigint;
 }
 
-/** What has changed with a list. */
+/** The difference from the previous list. */
 export interface MemberListChange {
   /** Nodes whose registration is new. */
   readonly recovered: readonly Registration[];
@@ -28,15 +27,15 @@ export interface MemberListChange {
 }
 
 /** A list with less than this share of the known members is ignored. */
-const keptShareMin = 1 / 2;
-/** With fewer members than this, any number of them may really leave at once. */
-const believedShrinkFrom = 3;
+const retainedShareMin = 1 / 2;
+/** The shrink check applies only from this many members. */
+const shrinkCheckMembersMin = 3;
 
 export class MemberList {
   readonly #ring: RingView;
   #members = new Map<string, Registration>();
 
-  /** @param ring whose nodes count; other registrations are ignored. */
+  /** @param ring registrations of nodes outside this ring are ignored. */
   constructor(ring: RingView) {
     this.#ring = ring;
   }
@@ -46,11 +45,11 @@ export class MemberList {
     return this.#members;
   }
 
-  /** Takes a complete list, as it was read. */
+  /** Applies a complete list of registrations. */
   update(registrations: readonly Registration[]): MemberListChange {
     const { nodes } = this.#ring.current;
     const known = registrations.filter(({ node }) => nodes.includes(node));
-    const alarm = this.#doubt(known);
+    const alarm = this.#checkPlausible(known);
     if (alarm !== undefined) return { recovered: [], gone: [], alarm };
     const before = this.#members;
     this.#members = new Map(known.map((registration) => [registration.node, registration]));
@@ -61,11 +60,13 @@ export class MemberList {
     };
   }
 
-  #doubt(known: readonly Registration[]): MemberListChange['alarm'] {
+  #checkPlausible(known: readonly Registration[]): MemberListChange['alarm'] {
     const before = this.#members.size;
     if (before === 0) return undefined;
     if (known.length === 0) return 'empty';
-    const kept = known.filter(({ node }) => this.#members.has(node)).length;
-    return before >= believedShrinkFrom && kept < before * keptShareMin ? 'shrunk' : undefined;
+    const retained = known.filter(({ node }) => this.#members.has(node)).length;
+    return before >= shrinkCheckMembersMin && retained < before * retainedShareMin
+      ? 'shrunk'
+      : undefined;
   }
 }

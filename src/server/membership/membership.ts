@@ -1,18 +1,17 @@
 import type { RingView } from '../../model/ring.ts';
 
 /**
- * Which nodes are registered, and in which incarnation. The ring says who owns what, and the links
- * who can be reached.
+ * Tracks which nodes are registered, and their incarnations. Token ownership is the ring's concern,
+ * and reachability that of the links.
  *
- * A node has recovered if its incarnation or its registration is new, not if its name reappears: a
- * node that restarts between two looks has the same name both times.
+ * Recovery is detected by a new incarnation or registration. Comparing names would miss a node that
+ * restarts between two reads.
  */
 export interface Membership {
-  /** The current state. */
   view(): MembershipView;
   /** Calls back with the name of each node that has recovered. */
   onRecovered(listener: (node: string) => void): void;
-  /** Reports the incarnation that a link has met. */
+  /** Reports an incarnation seen in a handshake. */
   reportIncarnation(node: string, incarnation: bigint): void;
 }
 
@@ -23,12 +22,12 @@ export interface MembershipView {
    * last known ones remain. Always `static` without ZooKeeper.
    */
   readonly state: 'static' | 'connected' | 'suspended' | 'lost';
-  /** The node with the cluster's duties, and its successor; `undefined` where none is elected. */
+  /** The elected leader; `undefined` if there is none. */
   readonly leader: string | undefined;
   readonly standby: string | undefined;
   /** The registered nodes; `undefined` without ZooKeeper. */
   readonly registered: ReadonlySet<string> | undefined;
-  /** Every node of the ring with its last known incarnation; `undefined` if never met. */
+  /** The last known incarnation of each ring member; `undefined` if none has been seen. */
   readonly incarnations: ReadonlyMap<string, bigint | undefined>;
 }
 
@@ -38,7 +37,7 @@ export class Incarnations {
   readonly #known = new Map<string, bigint>();
   readonly #listeners: ((node: string) => void)[] = [];
 
-  /** @param ring whose nodes count; others are ignored. */
+  /** @param ring nodes outside this ring are ignored. */
   constructor(ring: RingView) {
     this.#ring = ring;
   }
@@ -65,7 +64,7 @@ export class Incarnations {
   }
 }
 
-/** The nodes of the ring. Their incarnations come from the links. */
+/** Membership without ZooKeeper: members come from the ring, and incarnations from handshakes. */
 export class StaticMembership implements Membership {
   readonly #incarnations: Incarnations;
 

@@ -7,17 +7,16 @@ import type { ZnodeValue, ZookeeperSession } from '../../zookeeper/zookeeper-ses
 import type { NodeContext } from '../protocol/node-context.ts';
 
 /**
- * Keeps a node registered: an ephemeral znode of its session, checked at each reading.
+ * Maintains a node's registration, an ephemeral znode that is verified on every refresh.
  *
- * The znode of a killed process lives until its session times out, so a node that restarts sooner
- * finds its name taken. It must not take that znode for its own: when it disappears later, a live
- * node would count as dead. So an earlier registration of this node, recognised by its address, is
- * replaced in one transaction. Another node's registration is left alone, with an alarm, until it
- * is gone.
+ * A killed process's znode survives until its session expires, so a node that restarts quickly
+ * finds its name taken. Reusing that znode would make the node appear dead at the expiry. A
+ * previous registration with this node's address is therefore replaced in one transaction. A
+ * registration with another address is logged and left in place.
  *
- * Two processes with the same name also have the same address, that of the replicas file. So if
- * this node's registration is replaced within its session, another live process has the name, and
- * this node waits for it to stop: if each took the name from the other, they would never end.
+ * Two processes with the same name also register the same address, from the replicas file. If the
+ * registration is replaced during this node's session, another live process has the name. This node
+ * then waits for it to stop, because the two would otherwise replace each other forever.
  */
 export class RegistrationKeeper {
   readonly #logger: Logger;
@@ -40,11 +39,11 @@ export class RegistrationKeeper {
   }
 
   /**
-   * Makes sure that the node is registered in this session.
+   * Ensures that the node is registered in the current session.
    *
-   * @param onChange called when the registration that is in the way has changed.
-   * @returns whether it is; not while another process has the name.
-   * @throws ZookeeperError when ZooKeeper cannot be asked.
+   * @param onChange called when the existing registration changes.
+   * @returns false while another process holds the name.
+   * @throws ZookeeperError if ZooKeeper is unavailable.
    */
   async ensure(onChange: () => void): Promise<boolean> {
     const current = await this.#session.get(this.#path, onChange);
@@ -56,11 +55,11 @@ export class RegistrationKeeper {
       this.#registeredIn = this.#session.sessionId;
       return true;
     }
-    if (this.#isFormer(current)) {
+    if (this.#isReplaceable(current)) {
       await this.#replace(current);
       return true;
     }
-    if (!this.#isTaken) this.#alarm(decodeMember(current.data));
+    if (!this.#isTaken) this.#logConflict(decodeMember(current.data));
     this.#isTaken = true;
     return false;
   }
@@ -70,8 +69,10 @@ export class RegistrationKeeper {
     return isOwn && decodeMember(data)?.incarnation === this.#own.incarnation;
   }
 
-  /** Whether it is from an earlier run or session of this node, or its own with changed data. */
-  #isFormer({ data, stat }: ZnodeValue): boolean {
+  /**
+   * Whether the znode is from an earlier run or session of this node, or is its own but modified.
+   */
+  #isReplaceable({ data, stat }: ZnodeValue): boolean {
     const { sessionId } = this.#session;
     if (stat.ephemeralOwner === sessionId) return true;
     const found = decodeMember(data);
@@ -79,7 +80,7 @@ export class RegistrationKeeper {
     return found.incarnation === this.#own.incarnation || this.#registeredIn !== sessionId;
   }
 
-  #alarm(found: MemberRecord | undefined): void {
+  #logConflict(found: MemberRecord | undefined): void {
     this.#logger.error('another process is registered under this name', {
       registered: found === undefined ? 'unreadable' : describe(found),
       own: describe(this.#own),
@@ -88,7 +89,7 @@ export class RegistrationKeeper {
 
   async #create(): Promise<void> {
     const { czxid } = await this.#session.createEphemeral(this.#path, encodeMember(this.#own));
-    this.#tell(czxid);
+    this.#onRegistered(czxid);
   }
 
   async #replace({ stat }: ZnodeValue): Promise<void> {
@@ -99,14 +100,14 @@ export class RegistrationKeeper {
         { kind: 'create', path, data: encodeMember(this.#own), mode: 'ephemeral' },
       ]);
     } catch (error: unknown) {
-      // The old one has just expired by itself.
+      // The old registration expired after it was read.
       if (!(error instanceof ZookeeperError) || error.code !== 'NO_NODE') throw error;
       await this.#create();
     }
-    this.#tell(undefined);
+    this.#onRegistered(undefined);
   }
 
-  #tell(czxid: bigint | undefined): void {
+  #onRegistered(czxid: bigint | undefined): void {
     this.#isTaken = false;
     this.#registeredIn = this.#session.sessionId;
     this.#logger.info('registered in ZooKeeper', { czxid: czxid?.toString(16) });

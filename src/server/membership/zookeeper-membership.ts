@@ -12,17 +12,11 @@ import { MemberList, type Registration } from './member-list.ts';
 import { Incarnations, type Membership, type MembershipView } from './membership.ts';
 import { RegistrationKeeper } from './registration-keeper.ts';
 
-/**
- * Membership in ZooKeeper: this node registers itself and reads who else is registered.
- *
- * An event is only a hint to read everything again. That also happens with each connection and
- * every 10 s, since events may be merged or lost. If ZooKeeper is lost, only the state changes: the
- * last list remains, the links still report incarnations, and the node serves as before.
- */
+/** Dependencies of {@link ZookeeperMembership}. */
 export interface ZookeeperMembershipContext extends NodeContext {
   readonly session: ZookeeperSession;
   readonly own: MemberRecord;
-  /** The id of this node's cluster; empty while it is in none. */
+  /** This node's cluster ID; empty until it has joined. */
   readonly clusterId: () => string;
   /** How long a new cluster waits for all its nodes before it starts without some, in ms. */
   readonly startupWindowMs: number;
@@ -32,6 +26,13 @@ const rereadMs = 10_000;
 const retryMs = 500;
 const clusterPath = '/cluster';
 
+/**
+ * Registers this node in ZooKeeper and tracks the registrations of its peers.
+ *
+ * A watch event only triggers a full read. Events can be merged or lost, so a full read also runs
+ * on every connection and every 10 s. During a ZooKeeper outage the last member list stays in
+ * effect, links still report incarnations, and the node keeps serving.
+ */
 export class ZookeeperMembership implements Membership {
   readonly #context: ZookeeperMembershipContext;
   readonly #incarnations: Incarnations;
@@ -41,12 +42,12 @@ export class ZookeeperMembership implements Membership {
   #reading: Promise<void> | undefined;
   #isReadingStale = false;
   #timer: Timer | undefined;
-  /** The timers that end the waiting in `start`. */
-  readonly #limits: Timer[] = [];
+  /** The timeouts of `start`. */
+  readonly #startTimers: Timer[] = [];
   #isStopped = false;
   #alarm: string | undefined;
   #problem: string | undefined;
-  /** The transaction that wrote the ring, once it was read. */
+  /** The czxid of the ring znode at the last read. */
   #ringCzxid: bigint | undefined;
   #onReady: (() => void) | undefined;
   #windowEndsMs = Number.POSITIVE_INFINITY;
@@ -63,9 +64,9 @@ export class ZookeeperMembership implements Membership {
   }
 
   /**
-   * Connects and registers; resolves when the cluster is ready. A new cluster waits for all its
-   * nodes, or until the startup window ends. If ZooKeeper does not answer within `waitMs`, or
-   * refuses, this resolves too, and the node registers when ZooKeeper is back.
+   * Connects and registers. Resolves when the cluster is ready, which for a new cluster means that
+   * all nodes have registered or the startup window has ended. Also resolves after `waitMs` if
+   * ZooKeeper is unreachable or denies access; the node then registers later.
    */
   start(waitMs: number): Promise<void> {
     const { clock, logger, session } = this.#context;
@@ -76,38 +77,37 @@ export class ZookeeperMembership implements Membership {
     });
     session.start();
     return new Promise((resolve) => {
-      const goOn = (why: string | undefined) => {
-        if (why !== undefined) logger.warn(why);
-        for (const limit of this.#limits.splice(0)) limit.cancel();
+      const proceed = (warning: string | undefined) => {
+        if (warning !== undefined) logger.warn(warning);
+        for (const timer of this.#startTimers.splice(0)) timer.cancel();
         resolve();
       };
-      this.#onReady = () => goOn(undefined);
-      const lookWhetherAway = () => {
+      this.#onReady = () => proceed(undefined);
+      const checkReachable = () => {
         if (this.#hasRead) return;
-        // ZooKeeper answers: the cluster is just not ready yet.
-        if (session.state === 'connected' && !this.#isDenied) lookLater();
-        else goOn('cannot reach ZooKeeper: serving with the ring from the replicas file');
+        // Keep waiting while ZooKeeper is reachable.
+        if (session.state === 'connected' && !this.#isDenied) scheduleCheck();
+        else proceed('cannot reach ZooKeeper: serving with the ring from the replicas file');
       };
-      const lookLater = () => this.#limits.push(clock.schedule(waitMs, lookWhetherAway));
-      lookLater();
-      // The node that should have declared the cluster ready, or ZooKeeper, has gone in the
-      // meantime.
-      const isForgotten = clock.schedule(this.#context.startupWindowMs + waitMs, () =>
-        goOn('no node has declared the cluster ready: serving anyway'),
+      const scheduleCheck = () => this.#startTimers.push(clock.schedule(waitMs, checkReachable));
+      scheduleCheck();
+      // The leader or ZooKeeper may fail before the cluster is declared ready.
+      const readyTimeout = clock.schedule(this.#context.startupWindowMs + waitMs, () =>
+        proceed('no node has declared the cluster ready: serving anyway'),
       );
-      this.#limits.push(isForgotten);
+      this.#startTimers.push(readyTimeout);
     });
   }
 
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#timer?.cancel();
-    for (const limit of this.#limits.splice(0)) limit.cancel();
+    for (const timer of this.#startTimers.splice(0)) timer.cancel();
     await this.#reading;
     await this.#context.session.stop();
   }
 
-  /** How the ring or cluster in ZooKeeper differs from this node's, for people. */
+  /** An error message if the ring or cluster ID in ZooKeeper differs from this node's. */
   get problem(): string | undefined {
     return this.#problem;
   }
@@ -150,7 +150,7 @@ export class ZookeeperMembership implements Membership {
     this.#incarnations.report(node, incarnation);
   }
 
-  /** Reads everything, now or right after the current reading. */
+  /** Starts a full read, or queues one behind the read in progress. */
   readonly #refresh = (): void => {
     if (this.#isStopped) return;
     this.#isReadingStale = true;
@@ -171,7 +171,7 @@ export class ZookeeperMembership implements Membership {
     this.#timer = this.#context.clock.schedule(delayMs, this.#refresh);
   }
 
-  /** There is no event when the cluster becomes ready, or when a second candidate appears. */
+  /** Whether fast polling can stop. No watch reports cluster readiness or a second candidate. */
   #isSettled(): boolean {
     if (this.#problem !== undefined) return true;
     const isAlone = this.#list.members.size < 2;
@@ -208,8 +208,8 @@ export class ZookeeperMembership implements Membership {
     const isRegistered = await this.#registration.ensure(this.#refresh);
     const names = (await session.children(membersPath, this.#refresh)) ?? [];
     const registrations = await Promise.all(names.map((name) => this.#readMember(name)));
-    this.#take(registrations.filter((registration) => registration !== undefined));
-    // If another process has this name, taking part would remove that process from the election.
+    this.#applyRegistrations(registrations.filter((registration) => registration !== undefined));
+    // Entering the election would delete the candidate znode of the process that holds this name.
     if (!isRegistered) return;
     const isWindowOver = this.#context.clock.monotonicMs() >= this.#windowEndsMs;
     const isComplete = this.#list.members.size === this.#context.ring.current.nodes.length;
@@ -223,7 +223,7 @@ export class ZookeeperMembership implements Membership {
     return { node, czxid: znode.stat.czxid, incarnation: record.incarnation };
   }
 
-  #take(registrations: readonly Registration[]): void {
+  #applyRegistrations(registrations: readonly Registration[]): void {
     const { logger } = this.#context;
     const { recovered, gone, alarm } = this.#list.update(registrations);
     if (alarm !== undefined && alarm !== this.#alarm) {
@@ -245,10 +245,10 @@ export class ZookeeperMembership implements Membership {
   }
 
   async #compareRing(): Promise<string | undefined> {
-    // The first ring tells one cluster from another; the nodes themselves know what has changed since.
+    // ZooKeeper holds only the initial ring, to identify the cluster. The nodes store later rings.
     const own = this.#context.ring.current.origin;
     const { text, czxid, isNew } = await this.#readOrPut(ringPath, own);
-    // The node that writes it again sees that it was gone; the others see that it is a new znode.
+    // After data loss, one node recreates the znode and the others see a new czxid.
     if (this.#ringCzxid !== undefined && (isNew || this.#ringCzxid !== czxid)) {
       this.#context.logger.error(
         'ZooKeeper has lost its data: this node keeps the ring that it has',

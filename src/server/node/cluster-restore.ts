@@ -51,10 +51,10 @@ export class ClusterRestore {
       if (!everyHost.includes(host)) addresses.relocate({ name: node, host, port });
     } else if (through !== undefined) {
       // Like a node that rebuilds, this one claims an existing name without a cluster id.
-      const wish = { node, host, port, clusterName, clusterId: '', isRebuilding: true };
-      await this.#announceTo({ ...wish, through });
+      const params = { node, host, port, clusterName, clusterId: '', isRebuilding: true };
+      await this.#announceTo({ ...params, through });
       const founder = formatHostPort(addresses.of(first));
-      if (founder !== through) await this.#announceTo({ ...wish, through: founder });
+      if (founder !== through) await this.#announceTo({ ...params, through: founder });
     }
   }
 
@@ -79,21 +79,21 @@ export class ClusterRestore {
     }
   }
 
-  async #announceTo(wish: JoinWish, attempt = 1): Promise<void> {
+  async #announceTo(params: JoinWish, attempt = 1): Promise<void> {
     const { addresses, clock, identity, logger } = this.#context;
     try {
-      const { ring } = await joinCluster(this.#context, wish, identity?.credentialsFor());
+      const { ring } = await joinCluster(this.#context, params, identity?.credentialsFor());
       for (const address of ring.addresses) addresses.relocate(address);
     } catch (error: unknown) {
       if (QuorateError.from(error).code !== 'CONNECTION_FAILED') throw error;
-      const old = addresses.of(wish.node);
-      const isAtOldAddress = old.host === wish.host && old.port === wish.port;
-      const isPeerAtOldAddress = addresses.all.map(formatHostPort).includes(wish.through);
+      const old = addresses.of(params.node);
+      const isAtOldAddress = old.host === params.host && old.port === params.port;
+      const isPeerAtOldAddress = addresses.all.map(formatHostPort).includes(params.through);
       if (isAtOldAddress && isPeerAtOldAddress && !addresses.hasRelocations) return;
       if (attempt === announceAttemptsMax) throw error;
-      if (attempt === 1) logger.info('waiting for a restored node', { address: wish.through });
+      if (attempt === 1) logger.info('waiting for a restored node', { address: params.through });
       await sleep(clock, retryMs);
-      await this.#announceTo(wish, attempt + 1);
+      await this.#announceTo(params, attempt + 1);
     }
   }
 

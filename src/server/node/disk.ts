@@ -30,14 +30,14 @@ import { BootstrapStates } from '../topology/bootstrap-states.ts';
 import { DurableWriteGuard } from './durable-write-guard.ts';
 
 /**
- * Everything a node keeps: records, debts and what it knows of its peers in tables, and in a small
- * file of its own what must be writable while the disk is full. Where tables and file come from is
- * another's concern, so a node in memory and a simulated one keep the same in the same way.
+ * A node's persistent state. Records, the repair backlog and peer history live in tables. State
+ * that must stay writable on a full disk lives in a small separate file. The caller supplies both,
+ * so durable, in-memory and simulated nodes run the same code.
  */
 export interface Disk {
   readonly kind: 'memory' | 'durable';
   readonly ring: DurableRing;
-  /** No version made before this run has a greater clock; `undefined` if nothing remembers. */
+  /** Upper bound on the clocks of versions issued by earlier runs; `undefined` if unknown. */
   readonly clockCeiling: bigint | undefined;
   readonly storage: Storage;
   readonly ledger: RepairBacklog;
@@ -47,24 +47,25 @@ export interface Disk {
   readonly bootstrapStates: BootstrapStates;
   readonly promises: Promises;
   readonly outcomes: Outcomes;
-  /** See AntiEntropy. */
+  /** When anti-entropy last completed. */
   readonly comparedAt: StoredTimestamps;
   readonly restoreMarker: RestoreMarker;
   readonly ownData: OwnData;
   readonly peerData: PeerDataBook;
   readonly writeGuard: WriteGuard;
-  /** While the disk does not yet hold what a lost one held. */
+  /** Set if a rebuild was in progress when the disk was opened. */
   readonly rebuild?: RebuildProgress;
-  /** Makes copies of all that while the node serves. */
+  /** Writes snapshots while the node serves requests. */
   readonly snapshots?: Snapshots;
-  /** Measures it; `undefined` for one in memory. */
+  /** Returns disk usage; `undefined` for in-memory storage. */
   measure(): Promise<DiskStats | undefined>;
   /** Reports each change of the disk space, and the current state at once unless space is available. */
   onSpace(listener: (space: DiskSpace) => void): void;
   /**
-   * Closes it once everything asked for is durable.
+   * Flushes pending writes and closes the disk.
    *
-   * @param isClean whether every write of this node is known to its replicas or kept for them.
+   * @param isClean whether every write that this node coordinated has reached its replicas or the
+   * repair backlog.
    */
   close(isClean: boolean): Promise<void>;
 }
@@ -72,39 +73,40 @@ export interface Disk {
 /** Whether a disk has space for all writes, only for deletes, or for none. */
 export type DiskSpace = 'available' | 'reserve-only' | 'exhausted';
 
-/** Writes copies of what a node keeps. */
 interface Snapshots {
-  /** See DataDirectory. */
+  /** Writes a snapshot into `directory`. */
   write(directory: string): Promise<void>;
-  /** How many bytes of a copy are written so far. */
+  /** Bytes written so far to the snapshot in `directory`. */
   bytesIn(directory: string): number;
 }
 
-/** What a node finds when it starts: an open DataDirectory, or what stands in for one. */
+/** An open DataDirectory, or an in-memory or simulated substitute. */
 export interface OpenDirectory {
-  /** How the peers know the data; empty if it ends with the process. */
+  /** The ID by which peers recognize this data; empty if the data does not survive a restart. */
   readonly dataId: string;
   readonly identity?: { readonly lineage?: string };
   readonly tables: Tables;
   readonly stateFile: StateFile<NodeState>;
   readonly ringFile: StateFile<StoredRing>;
-  /** Whether it does not yet hold what a lost one held. */
+  /** Whether lost data is still being rebuilt from other replicas. */
   readonly isRebuilding: boolean;
   finishRebuild(): Promise<void>;
   measure?(): Promise<DiskStats>;
-  writeSnapshot?(path: string, kept: () => SnapshotState): Promise<void>;
+  writeSnapshot?(path: string, snapshotState: () => SnapshotState): Promise<void>;
   close(): Promise<void>;
 }
 
 interface DiskOptions {
-  /** The first ring of the cluster, which is the current one unless the directory has a newer one. */
+  /** The cluster's initial ring, used unless the directory holds a newer one. */
   readonly firstRing: Ring;
   readonly limits: HintLimits;
-  /** The disk has failed: what it holds is unknown until the process has started again. */
+  /** Called on a disk failure. The disk's contents are then unknown until the process restarts. */
   readonly onFailure: (reason: unknown) => void;
 }
 
-/** Begins to use a directory; settles when what an unclean stop left undone is marked. */
+/**
+ * Opens the stores of a directory. After a crash, first marks recently written tokens for repair.
+ */
 export async function openDisk(
   runtime: Omit<NodeContext, 'ring'>,
   directory: OpenDirectory,
@@ -125,11 +127,11 @@ export async function openDisk(
   tables.onState((tablesState, error) => {
     if (tablesState === 'failed') onFailure(error);
   });
-  const kept = () => ({ state: state.latest, ring: directory.ringFile.read().ring });
+  const snapshotState = () => ({ state: state.latest, ring: directory.ringFile.read().ring });
   return {
     kind: dataId === '' ? 'memory' : 'durable',
     ring,
-    // If no earlier run is known, an unknown one may have made versions.
+    // Without a stored ceiling, an unknown earlier run may have issued versions.
     clockCeiling: state.durable.ceiling === 0n ? undefined : state.durable.ceiling,
     storage,
     ledger,
@@ -152,7 +154,7 @@ export async function openDisk(
     ...(directory.isRebuilding && { rebuild: new RebuildProgress(directory) }),
     ...(directory.writeSnapshot && {
       snapshots: {
-        write: async (path) => directory.writeSnapshot?.(path, () => kept()),
+        write: async (path) => directory.writeSnapshot?.(path, () => snapshotState()),
         bytesIn: snapshotBytes,
       },
     }),

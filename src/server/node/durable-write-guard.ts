@@ -10,31 +10,30 @@ import type { NodeState } from '../storage/state/node-state.ts';
 const ceilingAheadMs = 250;
 const renewEveryMs = 100;
 
-interface Waiting {
+interface PendingWrite {
   readonly token: Token;
   readonly clock: bigint;
   readonly onCovered: (isCovered: boolean) => void;
 }
 
 /**
- * The write guard of a node with a disk. It makes durable what the next run must know if this one
- * crashes: a ceiling above the clocks of all its versions, and the tokens it may have been writing.
- * The next run makes versions only above the ceiling, and assumes that every replica of those
- * tokens lacks a write for which nobody kept a hint.
+ * Before a write is sent, persists what crash recovery needs: a ceiling above the clocks of all
+ * versions issued, and the tokens that may have writes in flight. After a crash, the next run
+ * issues versions only above the ceiling, and assumes that every replica of those tokens missed a
+ * write for which no hint was stored.
  *
- * During writes the ceiling is raised before it is reached, so that only the first write after a
- * pause, or to another token, waits for a flush. A token is forgotten once no write to it can be in
- * flight.
+ * Under load the ceiling is raised in advance, so only the first write after an idle period, or to
+ * a new token, waits for a flush. A token is dropped once no write to it can still be in flight.
  */
 export class DurableWriteGuard implements WriteGuard {
   readonly #clock: Clock;
   readonly #state: DurableState<NodeState>;
-  /** The tokens written since the last turn of generations, and in the one before. */
-  #young = noTokens;
-  #old = noTokens;
-  #turnsAtMs: number;
-  #waiting: Waiting[] = [];
-  /** The greatest clock that had to be covered. */
+  /** Tokens written in the current and the previous generation. */
+  #currentTokens = noTokens;
+  #previousTokens = noTokens;
+  #rotatesAtMs: number;
+  #waiting: PendingWrite[] = [];
+  /** The highest clock passed to `cover`. */
   #newest = 0n;
   #isUsed = false;
   #isFailed = false;
@@ -43,21 +42,22 @@ export class DurableWriteGuard implements WriteGuard {
   constructor(clock: Clock, state: DurableState<NodeState>) {
     this.#clock = clock;
     this.#state = state;
-    this.#turnsAtMs = clock.monotonicMs() + requestLifeMsMax;
+    this.#rotatesAtMs = clock.monotonicMs() + requestLifeMsMax;
   }
 
   cover(token: Token, clock: bigint, onCovered: (isCovered: boolean) => void): void {
     this.#isUsed = true;
     this.#newest = laterClock(this.#newest, clock);
     this.#timer ??= this.#clock.schedule(renewEveryMs, () => this.#renew());
-    if (!this.#young.has(token)) this.#young = this.#young.union(TokenSet.of([token]));
+    if (!this.#currentTokens.has(token))
+      this.#currentTokens = this.#currentTokens.union(TokenSet.of([token]));
     if (this.#isCovered(token, clock)) return onCovered(true);
     if (this.#isFailed) return onCovered(false);
     this.#waiting.push({ token, clock, onCovered });
     if (this.#waiting.length === 1) this.#save();
   }
 
-  /** @param isClean whether no write is in flight: then the next run finds a clean stop. */
+  /** @param isClean true if no write is in flight, in which case a clean shutdown is recorded. */
   async stop(isClean: boolean): Promise<void> {
     this.#timer?.cancel();
     if (!isClean || this.#isFailed) return;
@@ -72,15 +72,15 @@ export class DurableWriteGuard implements WriteGuard {
     this.#timer = this.#clock.schedule(renewEveryMs, () => this.#renew());
   }
 
-  /** Makes everything asked for so far durable, and some time ahead. */
+  /** Persists the recently written tokens and a ceiling slightly ahead of the newest version. */
   #save(): void {
-    this.#turn();
-    // Trusts the time of day no further than the versions, which the peers have judged: a ceiling
-    // from a clock that jumped for a moment would block writes after the next start.
+    this.#rotateGenerations();
+    // Cap the wall clock by the newest version, which has passed the skew check. A ceiling derived
+    // from a brief clock jump would block writes after the next restart.
     const newestMs = clockToMs(this.#newest);
     const pacedMs = Math.min(this.#clock.realtimeMs(), newestMs + renewEveryMs);
     const ceiling = clockAtMs(Math.max(newestMs, pacedMs) + ceilingAheadMs);
-    const writing = this.#young.union(this.#old);
+    const writing = this.#currentTokens.union(this.#previousTokens);
     this.#state
       .update((state) => ({
         ...state,
@@ -94,25 +94,25 @@ export class DurableWriteGuard implements WriteGuard {
       );
   }
 
-  #turn(): void {
-    if (this.#clock.monotonicMs() < this.#turnsAtMs) return;
-    this.#turnsAtMs = this.#clock.monotonicMs() + requestLifeMsMax;
-    this.#old = this.#young;
-    this.#young = TokenSet.of(this.#waiting.map(({ token }) => token));
+  #rotateGenerations(): void {
+    if (this.#clock.monotonicMs() < this.#rotatesAtMs) return;
+    this.#rotatesAtMs = this.#clock.monotonicMs() + requestLifeMsMax;
+    this.#previousTokens = this.#currentTokens;
+    this.#currentTokens = TokenSet.of(this.#waiting.map(({ token }) => token));
   }
 
   #onSaved(): void {
-    const covered: Waiting[] = [];
-    const left: Waiting[] = [];
+    const covered: PendingWrite[] = [];
+    const uncovered: PendingWrite[] = [];
     for (const waiting of this.#waiting) {
-      (this.#isCovered(waiting.token, waiting.clock) ? covered : left).push(waiting);
+      (this.#isCovered(waiting.token, waiting.clock) ? covered : uncovered).push(waiting);
     }
-    this.#waiting = left;
+    this.#waiting = uncovered;
     if (this.#waiting.length > 0) this.#save();
     for (const { onCovered } of covered) onCovered(true);
   }
 
-  /** The latest state matters too: a token about to be forgotten is no longer covered. */
+  /** Also checks the unflushed state, because a token about to be dropped is no longer covered. */
   #isCovered(token: Token, clock: bigint): boolean {
     const { durable, latest } = this.#state;
     return clock <= durable.ceiling && durable.writing.has(token) && latest.writing.has(token);

@@ -4,8 +4,8 @@ import type { EngineStats, PeerActivity } from '../api/request/engine.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';
 import type { TombstoneGc } from '../gc/tombstone-gc.ts';
 import type { HealthMonitor } from '../handlers/health-monitor.ts';
-import { Healer } from '../hinted-handoff/healer.ts';
 import type { RepairBacklog } from '../hinted-handoff/repair-backlog.ts';
+import { Healer } from '../hinted-handoff/healer.ts';
 import type { Membership } from '../membership/membership.ts';
 import type { LinkSet } from '../peers/link-set.ts';
 import type { Activity } from '../protocol/activity.ts';
@@ -49,7 +49,7 @@ export class Engine {
   readonly storage: Storage;
   readonly context: NodeContext;
   readonly copier: RangeStreamer;
-  /** Set if the node started on a lost disk, even after the rebuild is over. */
+  /** Set if the node started with a rebuild, and remains set after the rebuild completes. */
   readonly rebuild: Rebuild | undefined;
   readonly corruptionRepair: CorruptionRepair;
   readonly antiEntropy: AntiEntropy;
@@ -63,8 +63,8 @@ export class Engine {
   readonly #parts: EngineParts;
   readonly #options: EngineOptions;
   readonly #disk: Disk;
-  /** One for each node, this one included: a full disk misses writes like any other replica. */
-  readonly #healers = new Map<string, Healer>();
+  /** One per node, including this one: the local replica misses writes while its disk is full. */
+  readonly #repairSchedulers = new Map<string, Healer>();
   #activity: readonly Activity[] = [];
   #isOutdated = false;
   #markTimer: Timer | undefined;
@@ -109,21 +109,21 @@ export class Engine {
     disk.onSpace((space) => this.#onSpace(space));
   }
 
-  /** Starts everything; settles when the node is able to take requests, within about 2 s. */
+  /** Starts all components. Resolves, typically within 2 s, when {@link open} may be called. */
   async start(): Promise<void> {
     const { node } = this.context;
     this.membership.reportIncarnation(node, this.#options.incarnation);
     this.ring.onChange((ring, before) => {
       this.#parts.changes.followRing(node, ring, before);
-      this.#followNodes(ring.nodes);
+      this.#onRingMembers(ring.nodes);
     });
-    this.membership.onRecovered(() => this.#heal());
+    this.membership.onRecovered(() => this.#wakeRepairSchedulers());
     this.links.onLive((node) => {
       this.#parts.readRepair.forget(node);
-      this.#heal();
+      this.#wakeRepairSchedulers();
       void this.#parts.thresholdExchange.ask(node);
     });
-    this.#followNodes(this.ring.current.nodes);
+    this.#onRingMembers(this.ring.current.nodes);
     this.#parts.bootstrap.start({ replicas: this.#parts.replicas, copier: this.copier });
     this.ringChanges.start();
     this.baseline.start();
@@ -148,14 +148,14 @@ export class Engine {
     );
   }
 
-  /** Takes requests from now on. */
+  /** Starts accepting client requests. */
   open(): void {
     if (this.#isStopped) return;
     this.coordinator.accept(true);
     this.#markHourly();
   }
 
-  /** Why a lost disk cannot be rebuilt now, as a sentence; `undefined` if nothing is in the way. */
+  /** An error message if clock skew prevents a pending rebuild. */
   get rebuildProblem(): string | undefined {
     if (this.rebuild?.status().isOver !== false) return undefined;
     if (this.#parts.clocks.verdict !== 'apart') return undefined;
@@ -164,7 +164,7 @@ export class Engine {
     return `${this.context.node} cannot rebuild its data, for its clock is ${distance} the others: set it right, then start again`;
   }
 
-  /** What is counted and measured here and nowhere else. */
+  /** Statistics for the metrics endpoint. */
   async numbers(): Promise<EngineStats> {
     const { inFlight, writeBacks } = this.coordinator;
     return {
@@ -177,7 +177,7 @@ export class Engine {
     };
   }
 
-  /** See EngineService. */
+  /** Publishes this node's request activity in heartbeats and returns that of its peers. */
   exchangeActivity(recent: readonly Activity[]): readonly PeerActivity[] {
     this.#activity = recent;
     return this.context.ring.current.nodes.map((node) => {
@@ -185,7 +185,7 @@ export class Engine {
     });
   }
 
-  /** Takes no more requests; settles when those that are in flight have ended. */
+  /** Rejects new requests and waits for those in flight. */
   async drain(): Promise<void> {
     this.#isStopped = true;
     this.watches.stop();
@@ -194,9 +194,9 @@ export class Engine {
   }
 
   /**
-   * Ends all of it.
+   * Stops all components and closes the disk.
    *
-   * @param isKilled whether to leave the disk as after the death of a process.
+   * @param isKilled whether to leave the disk as a crash would.
    */
   async stop(isKilled = false): Promise<void> {
     this.#isStopped = true;
@@ -206,9 +206,11 @@ export class Engine {
     this.#parts.clocks.stop();
     this.healthMonitor.stop();
     this.#markTimer?.cancel();
-    const healed = [...this.#healers.values()].map((healer) => healer.stop());
+    const schedulersStopped = [...this.#repairSchedulers.values()].map((scheduler) =>
+      scheduler.stop(),
+    );
     this.links.stop();
-    // What waits for tokens that this node was entering gets an answer now.
+    // Releases requests that are waiting for a token to finish bootstrapping.
     this.#parts.replica.setStatus({
       servesReads: false,
       takesWrites: false,
@@ -217,7 +219,7 @@ export class Engine {
     this.#parts.readRepair.stop();
     this.scrubber.stop();
     await Promise.all([
-      ...healed,
+      ...schedulersStopped,
       this.copier.stop(),
       this.#parts.bootstrap.stop(),
       this.ringChanges.stop(),
@@ -253,25 +255,25 @@ export class Engine {
         `the disk is full: this node answers reads${takesOnlyDeletes ? ' and deletes' : ''} only`,
       );
     this.#parts.replica.setStatus({ takesWrites, takesOnlyDeletes });
-    if (takesWrites) this.#heal();
+    if (takesWrites) this.#wakeRepairSchedulers();
   }
 
-  /** Nodes have joined the ring, or left it. */
-  #followNodes(nodes: readonly string[]): void {
+  /** Updates the clock monitor, and starts a repair scheduler for each new ring member. */
+  #onRingMembers(nodes: readonly string[]): void {
     if (this.#isStopped) return;
     this.clockMonitor.followRing(nodes, this.ring.current.preferenceList(0).length);
     for (const target of nodes) {
-      if (this.#healers.has(target)) continue;
+      if (this.#repairSchedulers.has(target)) continue;
       const { replicas } = this.#parts;
-      const healer = new Healer({ ...this.context, ledger: this.ledger, replicas }, target);
-      this.#healers.set(target, healer);
-      healer.start();
+      const scheduler = new Healer({ ...this.context, ledger: this.ledger, replicas }, target);
+      this.#repairSchedulers.set(target, scheduler);
+      scheduler.start();
     }
   }
 
-  /** Something has changed that debts may have waited for. */
-  #heal(): void {
-    for (const healer of this.#healers.values()) healer.wake();
+  /** Called when a replica may have become able to accept repairs. */
+  #wakeRepairSchedulers(): void {
+    for (const scheduler of this.#repairSchedulers.values()) scheduler.wake();
   }
 
   #onDeparting(): void {
@@ -284,12 +286,12 @@ export class Engine {
     if (this.#isOutdated) return;
     this.#isOutdated = true;
     const { node, logger } = this.context;
-    const sentence = `the data of ${node} is an older copy: the others have purged tombstones since that it never saw, so deleted keys could return; start it with --rebuild`;
-    logger.error(sentence);
-    this.#options.onOutdated?.(sentence);
+    const message = `the data of ${node} is an older copy: the others have purged tombstones since that it never saw, so deleted keys could return; start it with --rebuild`;
+    logger.error(message);
+    this.#options.onOutdated?.(message);
   }
 
-  /** The marks reveal an old copy of the disk: it lacks the latest ones. */
+  /** Peers detect a stale copy of the disk by its missing marks; see data-history.ts. */
   #markHourly(): void {
     this.#disk.ownData.mark(this.context.random.uint64());
     this.#markTimer = this.context.clock.schedule(markEveryMs, () => this.#markHourly());

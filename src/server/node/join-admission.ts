@@ -18,10 +18,7 @@ import { requireZoneSupport } from '../ring/zone-plan.ts';
 import type { RingChanges } from '../topology/ring-changes.ts';
 import { dial } from './joining.ts';
 
-/**
- * Lets nodes into the ring that are not in the replicas file. Each must be the only one of its name, and the
- * others must be able to call it: it shows a sign at the address that it gives, before anything is changed.
- */
+/** Dependencies of {@link JoinAdmission}. */
 export interface AdmissionComponents extends NodeContext {
   readonly addresses: AddressBook;
   readonly clusterName: string;
@@ -33,8 +30,14 @@ export interface AdmissionComponents extends NodeContext {
   readonly ringChanges: RingChanges;
 }
 
-const reachMsMax = 2_000;
+const probeMsMax = 2_000;
 
+/**
+ * Admits nodes that are not in the replicas file to the ring. A joining node needs a unique name
+ * and a reachable address. It proves the address by serving a nonce (`sign` on the wire) on its
+ * peer port, which is checked before the ring changes. The `#check` methods return a refusal
+ * message, or `undefined` on success.
+ */
 export class JoinAdmission {
   readonly #components: AdmissionComponents;
 
@@ -42,7 +45,7 @@ export class JoinAdmission {
     this.#components = components;
   }
 
-  /** @param proven the node that the caller's certificate names, where certificates are asked for. */
+  /** @param proven the node name in the caller's certificate, if it presented one. */
   async admit(request: JoinRequest, proven: string | undefined): Promise<JoinResponse> {
     const { addresses, logger, ownData, ring } = this.#components;
     const { node: name, host, port, zone } = request;
@@ -50,9 +53,9 @@ export class JoinAdmission {
     try {
       if (zone !== undefined) parseZoneName(zone);
       const refusal =
-        this.#refuseStranger(request, proven) ??
-        (await this.#refuseUnreachable(address, request.sign)) ??
-        (await this.#enter(address, request));
+        this.#checkIdentity(request, proven) ??
+        (await this.#checkReachable(address, request.sign)) ??
+        (await this.#addToRing(address, request));
       if (refusal !== undefined) {
         logger.warn('a node may not join', { node: name, reason: refusal });
         return { refusal, ring: '', clusterId: '' };
@@ -70,8 +73,8 @@ export class JoinAdmission {
     }
   }
 
-  /** Whether it means this cluster, and is who it says. */
-  #refuseStranger(request: JoinRequest, proven: string | undefined): string | undefined {
+  /** Checks the caller's protocol version, identity and cluster. */
+  #checkIdentity(request: JoinRequest, proven: string | undefined): string | undefined {
     const { clusterName, isDurable, node, ownData } = this.#components;
     const { node: name } = request;
     if (request.protocolVersion !== protocolVersion) {
@@ -93,8 +96,8 @@ export class JoinAdmission {
     return 'the nodes of this cluster keep all in memory and would forget who has joined: it cannot grow';
   }
 
-  /** Has the others decide on it. @returns why its name or address is not free, even if only since just now. */
-  async #enter(address: NodeAddress, request: JoinRequest): Promise<string | undefined> {
+  /** Adds the node by consensus. Each attempt rechecks for conflicts and returns any refusal. */
+  async #addToRing(address: NodeAddress, request: JoinRequest): Promise<string | undefined> {
     const { addresses, links, ringChanges } = this.#components;
     if (this.#isRestoredPeer(request)) {
       addresses.relocate(address);
@@ -105,10 +108,10 @@ export class JoinAdmission {
       const isLabelling = address.zone !== undefined && !now.nodes.includes(address.name);
       if (isLabelling) requireZoneSupport(now, links.capabilities);
       refusal =
-        this.#refuseName(address, request) ??
+        this.#checkNameAndAddress(address, request) ??
         refuseWithoutZones(now, address.name, request.capabilities)?.message;
-      const isThere = isSamePlace(addresses.find(address.name), address);
-      return refusal !== undefined || isThere ? undefined : withNode(now, address, addresses.all);
+      const isMember = isSameAddress(addresses.find(address.name), address);
+      return refusal !== undefined || isMember ? undefined : withNode(now, address, addresses.all);
     });
     return refusal;
   }
@@ -118,56 +121,56 @@ export class JoinAdmission {
     return isRebuilding && isRestoring() && addresses.find(node) !== undefined;
   }
 
-  /** Whether the name and the address are free, or its own. */
-  #refuseName(address: NodeAddress, request: JoinRequest): string | undefined {
+  /** Checks that the name and the address are unused or already belong to the caller. */
+  #checkNameAndAddress(address: NodeAddress, request: JoinRequest): string | undefined {
     const { addresses, links } = this.#components;
     const { name } = address;
     if (!isNodeName(name)) {
       return `"${name}" cannot be the name of a node; use 1 to 63 of the characters A-Z a-z 0-9 . _ -`;
     }
-    const neighbour = addresses.all.find((each) => isSamePlace(each, address));
-    if (neighbour !== undefined && neighbour.name !== name) {
-      return `${formatHostPort(address)} is the address of ${neighbour.name}: give ${name} another port`;
+    const occupant = addresses.all.find((each) => isSameAddress(each, address));
+    if (occupant !== undefined && occupant.name !== name) {
+      return `${formatHostPort(address)} is the address of ${occupant.name}: give ${name} another port`;
     }
     const known = addresses.find(name);
     if (known === undefined && addresses.all.length >= tokenCount) {
       return `the ring has ${tokenCount} nodes, the most that it can have: take one out first, with quorate ring leave`;
     }
-    // At the same address only one process can show the sign.
-    if (neighbour !== undefined) return undefined;
-    const isItself = request.clusterId !== '' || request.isRebuilding;
-    if (known !== undefined && (!isItself || links.isLive(name))) {
+    // The caller served the nonce at this node's known address, so no other process is there.
+    if (occupant !== undefined) return undefined;
+    const isRejoining = request.clusterId !== '' || request.isRebuilding;
+    if (known !== undefined && (!isRejoining || links.isLive(name))) {
       return `there is a node ${name} already, at ${formatHostPort(known)}: choose another name, or stop that one and start ${name} with its data directory, or with --rebuild if that is lost`;
     }
-    // The others would look for it where the file says, even if it had left.
+    // The replicas file overrides the ring's address, even for a node that left and rejoins.
     const listed = addresses.inFile(name);
-    if (listed === undefined || isSamePlace(listed, address)) return undefined;
+    if (listed === undefined || isSameAddress(listed, address)) return undefined;
     return `the replicas file has ${name} at ${formatHostPort(listed)}: correct it there, on every node, or choose another name`;
   }
 
-  /** Whether it can be called at the address that it gives. */
-  async #refuseUnreachable(address: NodeAddress, sign: string): Promise<string | undefined> {
-    const problem = await this.#look(address, sign);
+  /** Checks that the caller serves the nonce at its advertised address. */
+  async #checkReachable(address: NodeAddress, sign: string): Promise<string | undefined> {
+    const problem = await this.#probe(address, sign);
     if (problem === undefined) return undefined;
-    const place = formatHostPort({ host: address.host, port: peerPortOf(address) });
-    return `${this.#components.node} cannot reach ${address.name} at ${place} (${problem}): open that port for the other nodes, or say with --host by which name or address they reach the machine`;
+    const endpoint = formatHostPort({ host: address.host, port: peerPortOf(address) });
+    return `${this.#components.node} cannot reach ${address.name} at ${endpoint} (${problem}): open that port for the other nodes, or say with --host by which name or address they reach the machine`;
   }
 
-  #look(address: NodeAddress, sign: string): Promise<string | undefined> {
+  #probe(address: NodeAddress, sign: string): Promise<string | undefined> {
     return new Promise((resolve) => {
-      let heard = '';
-      const place = { host: address.host, port: peerPortOf(address) };
-      const socket = dial(this.#components.clock, place, reachMsMax);
+      let received = '';
+      const endpoint = { host: address.host, port: peerPortOf(address) };
+      const socket = dial(this.#components.clock, endpoint, probeMsMax);
       socket.on('data', (bytes) => {
-        heard += bytes.toString('latin1');
-        if (heard.length >= sign.length) socket.destroy();
+        received += bytes.toString('latin1');
+        if (received.length >= sign.length) socket.destroy();
       });
       socket.on('error', ({ message }) => resolve(connectionProblem(message)));
-      socket.on('close', () => resolve(heard === sign ? undefined : 'another process answers'));
+      socket.on('close', () => resolve(received === sign ? undefined : 'another process answers'));
     });
   }
 }
 
-function isSamePlace(left: NodeAddress | undefined, right: NodeAddress): boolean {
+function isSameAddress(left: NodeAddress | undefined, right: NodeAddress): boolean {
   return left?.host === right.host && left.port === right.port;
 }

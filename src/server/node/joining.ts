@@ -19,23 +19,19 @@ import { protocolVersion } from '../peers/handshake.ts';
 import { parseRing } from '../ring/ring-text.ts';
 import { askToJoin } from './peer-stream.ts';
 
-/**
- * How a node gets into a running cluster that no replicas file names: it asks one of the nodes, before it runs
- * itself. While it asks, it shows a sign at its own port for peers, by which that node knows that the others
- * will reach it.
- */
+/** Parameters for joining a running cluster through a seed node. */
 export interface JoinWish
   extends Pick<JoinRequest, 'clusterName' | 'clusterId' | 'isRebuilding' | 'zone'> {
   readonly node: string;
-  /** A node of the cluster, by its port for clients, as `host:port`. */
+  /** The seed node's client address, as `host:port`. */
   readonly through: string;
-  /** Where it listens, and where the others reach it unless it listens everywhere. */
+  /** The host to listen on. It is also advertised to peers, unless it is a wildcard. */
   readonly host: string | undefined;
-  /** Its port for clients; by default the one that the other node has. */
+  /** The client port; defaults to the seed node's port. */
   readonly port: number | undefined;
 }
 
-/** What it learns. */
+/** The result of a successful join. */
 export interface JoinedCluster {
   readonly ring: Ring;
   readonly clusterId: string;
@@ -43,26 +39,28 @@ export interface JoinedCluster {
 
 const lookupMsMax = 15_000;
 const connectMsMax = 3_000;
-/** The nodes decide on the new ring in this time. */
-const answerMsMax = 15_000;
+/** Allows time for consensus on the new ring. */
+const responseMsMax = 15_000;
 
 /**
- * @throws QuorateError CONNECTION_FAILED if no node answers, CONFIGURATION if the node may not join; both say
- *   what to do.
+ * Asks a seed node to add this node to the ring, before this node starts. During the request it
+ * serves a nonce (`sign` on the wire) on its peer port, so the seed can verify the address.
+ *
+ * @throws QuorateError CONNECTION_FAILED if the seed is unreachable, CONFIGURATION if it refuses.
  */
 export async function joinCluster(
   { clock, random }: { readonly clock: Clock; readonly random: Random },
-  wish: JoinWish,
+  params: JoinWish,
   credentials: SecureCredentials | undefined,
 ): Promise<JoinedCluster> {
-  const target = splitAddress(wish.through);
+  const target = splitAddress(params.through);
   const localHost = await localHostTowards(clock, target);
-  const { node, clusterName, clusterId, isRebuilding } = wish;
-  const isNamed = wish.host !== undefined && !everyHost.includes(wish.host);
-  const host = isNamed ? (wish.host ?? localHost) : localHost;
-  const address = { name: node, host, port: wish.port ?? target.port };
+  const { node, clusterName, clusterId, isRebuilding } = params;
+  const isNamed = params.host !== undefined && !everyHost.includes(params.host);
+  const host = isNamed ? (params.host ?? localHost) : localHost;
+  const address = { name: node, host, port: params.port ?? target.port };
   const sign = drawId(random);
-  const shown = await showSign(wish.host ?? host, address, sign);
+  const nonceServer = await serveNonce(params.host ?? host, address, sign);
   try {
     const { port } = address;
     const request = {
@@ -74,20 +72,20 @@ export async function joinCluster(
       port,
       sign,
       isRebuilding,
-      zone: wish.zone,
+      zone: params.zone,
       capabilities: [...capabilities],
     };
     const peer = { host: target.host, port: peerPortOf(target) };
     const deadline =
       clock.realtimeMs() +
-      answerMsMax +
+      responseMsMax +
       (isIP(target.host) === 0 || isIP(host) === 0 ? lookupMsMax : 0);
-    const answer = await askToJoin(formatHostPort(peer), { request, deadline }, credentials);
-    const ring = parseRing(answer.ring);
-    if (answer.refusal !== '' || ring === undefined) throw refused(answer.refusal);
-    return { ring, clusterId: answer.clusterId };
+    const response = await askToJoin(formatHostPort(peer), { request, deadline }, credentials);
+    const ring = parseRing(response.ring);
+    if (response.refusal !== '' || ring === undefined) throw refused(response.refusal);
+    return { ring, clusterId: response.clusterId };
   } finally {
-    await new Promise((resolve) => shown.close(resolve));
+    await new Promise((resolve) => nonceServer.close(resolve));
   }
 }
 
@@ -96,7 +94,7 @@ function splitAddress(text: string): Pick<NodeAddress, 'host' | 'port'> {
   return { host: parseHost(host) ?? host, port: Number(port) };
 }
 
-/** The address of this machine on the way to another: the one by which the other reaches it, as a rule. */
+/** The local address of a connection to `target`, at which `target` can usually reach this host. */
 function localHostTowards(
   clock: Clock,
   target: Pick<NodeAddress, 'host' | 'port'>,
@@ -115,21 +113,21 @@ function localHostTowards(
   });
 }
 
-/** Answers everybody with the sign, at the port for peers. */
-function showSign(host: string, address: NodeAddress, sign: string): Promise<Server> {
+/** Listens on the peer port and sends the nonce on every connection. */
+function serveNonce(host: string, address: NodeAddress, sign: string): Promise<Server> {
   const port = peerPortOf(address);
   return new Promise((resolve, reject) => {
     const server = createServer((socket) => {
       socket.on('error', () => undefined);
-      // Nobody who stays on the line may hold up the start.
+      // A client that keeps its connection open must not delay startup.
       socket.resume().end(sign, () => socket.destroy());
     });
     server.once('error', (error) => {
-      const place = formatHostPort({ host, port });
+      const endpoint = formatHostPort({ host, port });
       const advice = `give the node another port, as in: quorate replica ${address.name} ${address.port + 1} --join …`;
       reject(
         refused(
-          `cannot listen on ${place} (${'code' in error ? error.code : error.message}): ${advice}`,
+          `cannot listen on ${endpoint} (${'code' in error ? error.code : error.message}): ${advice}`,
         ),
       );
     });
@@ -137,7 +135,7 @@ function showSign(host: string, address: NodeAddress, sign: string): Promise<Ser
   });
 }
 
-/** A connection that ends with an error if it is not over in time. */
+/** Opens a TCP connection that fails with an error unless it closes within `limitMs`. */
 export function dial(
   clock: Clock,
   target: Pick<NodeAddress, 'host' | 'port'>,
@@ -150,7 +148,7 @@ export function dial(
   let limit = failAfter(lookupMsMax, `DNS lookup of ${target.host} timed out`);
   const startLimit = (): void => {
     limit.cancel();
-    if (!socket.destroyed) limit = failAfter(limitMs, 'it does not answer');
+    if (!socket.destroyed) limit = failAfter(limitMs, 'connection timed out');
   };
   if (isIP(target.host) === 0) socket.once('lookup', startLimit);
   else startLimit();

@@ -6,8 +6,8 @@ import { MemoryTables } from '../storage/tables/memory-tables.ts';
 import type { OpenDirectory } from './disk.ts';
 
 /**
- * A data directory in memory: everything is where a disk would have it. It lasts as long as its
- * owner holds it, so a test can start a node again on what the last run acknowledged.
+ * An in-memory data directory. Its contents live as long as this object, so a test can restart a
+ * node with the writes that the previous run acknowledged.
  */
 export class MemoryDirectory {
   readonly #dataId: string;
@@ -16,18 +16,19 @@ export class MemoryDirectory {
   #tables: MemoryTables | undefined;
 
   /**
-   * @param clusterId the identity of its cluster, if the nodes need not agree on one first.
-   * @param dataId how the peers know the data; empty if the next run of the node loses it.
+   * @param clusterId a preassigned cluster ID, which skips cluster formation.
+   * @param dataId the ID by which peers recognize the data; empty if a restart loses the data.
    */
   constructor(clusterId = '', dataId = '') {
     this.#dataId = dataId;
     const provenance = { ...noProvenance, clusterId };
-    // No version is older than data that lasts, so its first run need not wait for the clock.
+    // Data that survives restarts has no unknown earlier run, so startup need not wait out clock
+    // drift.
     const ceiling = dataId === '' ? 0n : 1n;
     this.#stateFile = new MemoryStateFile({ ...initialNodeState, ceiling, provenance });
   }
 
-  /** Opens it for a run of the node; the previous run must have closed it. */
+  /** Opens the directory. The node's previous run must have closed it. */
   open(clock: Clock): OpenDirectory {
     const tables = new MemoryTables({ clock }, { ...(this.#tables && { from: this.#tables }) });
     this.#tables = tables;

@@ -5,61 +5,63 @@ import type { IdentityFiles } from '../../tls/identity-files.ts';
 import type { OpenDirectory } from './disk.ts';
 import type { HomeOptions } from './open-node-storage.ts';
 
-/** How a node is set up; the defaults are those of the command line. */
+/** The configuration of a node. Defaults match those of the command line. */
 export interface QuorateNodeOptions extends HomeOptions {
-  /** Where to listen to the other nodes; as its own line says by default, a free port if 0. */
+  /** The peer port; defaults to the one in the replicas file. 0 picks a free port. */
   readonly peerPort?: number;
-  /** Names by which browsers reach this node, besides the hosts of all nodes. */
+  /** Host names that browsers may use, in addition to the hosts of all nodes. */
   readonly allowedHosts?: readonly string[];
   readonly mode: RepairMode;
   readonly clusterName?: string;
-  /** How long tombstones are kept, and values after they have expired; 10 days by default. */
+  /** Retention of tombstones and expired values; 10 days by default. */
   readonly tombstoneAgeMs?: number;
-  /** Whether to go on with the newest record left where several replicas have lost theirs. */
+  /** Whether to accept the newest surviving record when several replicas have lost theirs. */
   readonly acceptsLoss?: boolean;
-  /** How it speaks TLS, on both ports; without it, it does not. */
+  /** Enables TLS on the client and peer ports. */
   readonly tls?: TlsOptions;
-  /** The file that says who may do what; without it, everybody may do everything. */
+  /** The file of users and permissions. Without it, access is unrestricted. */
   readonly usersFile?: string;
-  /** How many processes of their own speak with clients; 0 by default: the node's does. */
+  /**
+   * Number of worker processes for client connections. With 0, the default, the node handles them.
+   */
   readonly doors?: number;
-  /** Where ZooKeeper is; without it, membership is what the replicas file and the links say. */
+  /** Enables ZooKeeper membership instead of static membership. */
   readonly zookeeper?: ZookeeperOptions;
 }
 
 export interface TlsOptions extends IdentityFiles {
   readonly certificate: string;
-  /** Whether those are sent away who come without TLS. */
+  /** Whether plaintext connections are rejected. */
   readonly isRequired: boolean;
 }
 
 interface ZookeeperOptions {
   readonly servers: readonly { readonly host: string; readonly port: number }[];
-  /** Where the cluster's znodes are, as `/quorate`. */
+  /** The cluster's root znode, such as `/quorate`. */
   readonly root: string;
-  /** `user:password` that protects the znodes; without it anybody can change them. */
+  /** `user:password` for the znode ACLs. Without it, the znodes are world-writable. */
   readonly auth?: string;
   /** How long a new cluster waits for all its nodes; 10,000 ms by default. */
   readonly startupWindowMs?: number;
-  /** 6,000 ms by default; the server may grant another. */
+  /** The requested timeout, 6,000 ms by default. The server may negotiate a different one. */
   readonly sessionTimeoutMs?: number;
 }
 
 export interface QuorateNodeComponents {
   readonly logger: Logger;
-  /** The node's clock; the machine's by default. Tests use wrong ones. */
+  /** Defaults to the system clock. Tests inject skewed clocks. */
   readonly clock?: Clock;
-  /** What the node finds in place of a data directory. */
+  /** Replaces the data directory. */
   readonly directory?: OpenDirectory;
   /**
-   * Called when the disk has failed: nothing is acknowledged any more, and the process should end.
+   * Called on a disk failure. The node acknowledges no more writes, and the process should exit.
    */
   readonly onDiskFailure?: (reason: unknown) => void;
   /**
-   * Called with what to do if the disk is not the one this node had: an older copy of it or, once
-   * the node was ready, a different one than a peer knows.
+   * Called with advice for the operator if the data is a stale copy, or if a peer rejects the data
+   * after the node became ready.
    */
-  readonly onOutdated?: (sentence: string) => void;
+  readonly onOutdated?: (message: string) => void;
 }
 
 export const clusterNameDefault = 'quorate';

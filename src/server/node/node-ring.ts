@@ -4,7 +4,7 @@ import { alternateZones } from '../../model/placement.ts';
 import { evenOwners, Ring } from '../../model/ring.ts';
 import { type Zones, zonesOf } from '../../model/zones.ts';
 
-/** What decides who holds which key; it must be the same for all nodes. */
+/** The settings that determine replica placement. They must match on all nodes. */
 export interface NodeRingOptions {
   /** All nodes, in the order of the replicas file. */
   readonly replicas: readonly NodeAddress[];
@@ -16,7 +16,7 @@ export interface NodeRingOptions {
 
 const ringEpochFirst = 1;
 
-/** The ring of nodes with these options. */
+/** Builds the initial ring of a cluster. */
 export function nodeRing(options: NodeRingOptions, zones: Zones = zonesOf(options.replicas)): Ring {
   const names = options.replicas.map(({ name }) => name);
   return new Ring({

@@ -8,10 +8,10 @@ import { DiskStateFile } from '../storage/state/disk-state-file.ts';
 import { ringFormat } from '../storage/state/stored-ring.ts';
 
 /**
- * The nodes of a cluster that ran here before. A replicas file says how it began; since then nodes may have
- * joined and left, which the data of all of them tells.
+ * Returns the members of a local cluster according to the newest stored ring. The replicas file
+ * lists only the founding nodes, and nodes may have joined or left since.
  *
- * @param root where each node has a folder of its name.
+ * @param root the directory with one subdirectory per node.
  */
 export function nodesOnDisk(
   root: string,

@@ -15,38 +15,31 @@ import { type NodeRingOptions, nodeRing } from './node-ring.ts';
 import type { PeerIdentity } from './peer-identity.ts';
 import { type ZookeeperRoot, zookeeperPartitioner } from './zookeeper-partitioner.ts';
 
-/**
- * What a node begins with: its disk, and the ring that it belongs to. The first ring of the cluster comes from
- * the replicas file, from the node's own data, or from the cluster that it joins. It tells how that cluster
- * began; what has changed since is on the disk.
- */
+/** The settings that locate a node's data and its cluster. */
 export interface HomeOptions extends NodeRingOptions {
   readonly node: string;
-  /** Where to listen to clients; the port of the node's own line by default, a free one if 0. */
+  /** The client port; defaults to the one in the replicas file. 0 picks a free port. */
   readonly port?: number;
-  /** Where to listen; the host of the node's own line by default. */
+  /** The host to listen on; defaults to the one in the replicas file. */
   readonly host?: string;
-  /**
-   * The nodes of the replicas file, in its order. None for a node that knows its cluster from its data, or
-   * joins one.
-   */
+  /** The nodes of the replicas file, in order. Empty if the node joins or uses its stored ring. */
   readonly replicas: readonly NodeAddress[];
-  /** A node of the cluster that this one joins or has joined, as `host:port`. */
+  /** The seed node to join through, as `host:port`. */
   readonly join?: string | undefined;
   /** The zone of a node that joins for the first time. */
   readonly zone?: string | undefined;
   readonly zookeeper?: ZookeeperRoot;
   readonly hintLimits?: Partial<HintLimits>;
-  /** Where the node keeps its data; without it, in memory. */
+  /** Without a data directory, the node stores its data in memory. */
   readonly dataDirectory?: string;
-  /** Whether to start without data on purpose, because it was lost. */
+  /** Whether to start empty and rebuild lost data from the other replicas. */
   readonly rebuild?: boolean;
-  /** Whether a snapshot may become the data, as when a whole cluster is restored. */
+  /** Whether the data directory may be a snapshot, as in a full cluster restore. */
   readonly restore?: boolean;
 }
 
-interface HomeComponents extends Omit<NodeContext, 'ring'> {
-  /** What it finds in place of a data directory. */
+interface StorageComponents extends Omit<NodeContext, 'ring'> {
+  /** Replaces the data directory. */
   readonly directory: OpenDirectory | undefined;
   readonly identity: PeerIdentity | undefined;
   readonly onFailure: (reason: unknown) => void;
@@ -54,11 +47,19 @@ interface HomeComponents extends Omit<NodeContext, 'ring'> {
 
 type NamedOptions = HomeOptions & { readonly clusterName: string };
 
-/** @throws QuorateError that says what to do. */
-export async function openHome(components: HomeComponents, options: NamedOptions): Promise<Disk> {
+/**
+ * Opens a node's storage, joining a cluster first if requested. The cluster's initial ring comes
+ * from the seed node, the replicas file or the data directory. Later rings are read from disk.
+ *
+ * @throws QuorateError if the join fails or the directory is unusable.
+ */
+export async function openHome(
+  components: StorageComponents,
+  options: NamedOptions,
+): Promise<Disk> {
   const { clock, directory, node, onFailure } = components;
   const { dataDirectory } = options;
-  refuseHomeless(options);
+  requireCluster(options);
   const limits = { ...defaultHintLimits, ...options.hintLimits };
   if (directory !== undefined || dataDirectory === undefined) {
     const partitioner =
@@ -67,15 +68,15 @@ export async function openHome(components: HomeComponents, options: NamedOptions
     const found = directory ?? new MemoryDirectory().open(clock);
     return openDisk(components, found, { limits, firstRing, onFailure });
   }
-  // A node that may not join leaves nothing behind.
-  const early = existsSync(dataDirectory) ? undefined : await join(components, options);
+  // Join before creating the directory, so that a refused node leaves no files behind.
+  const joinedEarly = existsSync(dataDirectory) ? undefined : await join(components, options);
   const { clusterName, rebuild = false, restore = false } = options;
   const place = { node, clusterName, rebuild, restore };
   const opened = await DataDirectory.open(components, dataDirectory, place);
   let joined: JoinedCluster | undefined;
   let firstRing: Ring;
   try {
-    joined = early ?? (await join(components, options, opened));
+    joined = joinedEarly ?? (await join(components, options, opened));
     firstRing =
       (joined && foundingRing(joined.ring)) ?? (await firstRingOf(components, options, opened));
   } catch (error: unknown) {
@@ -84,11 +85,11 @@ export async function openHome(components: HomeComponents, options: NamedOptions
   }
   await opened.belongTo(firstRing.origin);
   const disk = await openDisk(components, opened, { limits, firstRing, onFailure });
-  if (joined !== undefined) await follow(disk, joined);
+  if (joined !== undefined) await adoptCluster(disk, joined);
   const known = [...options.replicas, ...disk.ring.current.addresses];
   if (known.some(({ name }) => name === node)) return disk;
   await disk.close(false);
-  throw unlisted(options);
+  throw notListedError(options);
 }
 
 /** The origin alone does not preserve the node order of a ring that was founded with zones. */
@@ -97,18 +98,21 @@ function foundingRing(ring: Ring): Ring | undefined {
   return ring.hasZones && ring.epoch === first?.epoch ? ring : first;
 }
 
-/** Takes the ring that the cluster has now. */
-async function follow({ ownData, peerData, ring }: Disk, joined: JoinedCluster): Promise<void> {
+/** Adopts the ring and the cluster ID that the seed node returned. */
+async function adoptCluster(
+  { ownData, peerData, ring }: Disk,
+  joined: JoinedCluster,
+): Promise<void> {
   const { nodes } = ring.current;
-  // Who has left and joined again while this node was away comes with other data.
+  // A peer that left and rejoined while this node was down has a new data ID.
   for (const peer of joined.ring.nodes) if (!nodes.includes(peer)) peerData.forget(peer);
   await ring.adopt(joined.ring);
   if (ownData.clusterId === '') await ownData.joinCluster(joined.clusterId);
 }
 
-/** Asks for the ring, if the node is to join; one that has joined before can do without an answer. */
+/** Contacts the seed node, if there is one. An existing member tolerates an unreachable seed. */
 async function join(
-  components: HomeComponents,
+  components: StorageComponents,
   { clusterName, host, join: through, port, rebuild = false, zone }: NamedOptions,
   opened?: DataDirectory,
 ): Promise<JoinedCluster | undefined> {
@@ -121,10 +125,10 @@ async function join(
   const addresses = opened?.ringFile.read().ring?.addresses ?? [];
   const known = addresses.find(({ name }) => name === node);
   const place = { host: host ?? known?.host, port: port ?? known?.port };
-  const wish = { node, through, clusterName, clusterId, isRebuilding, zone, ...place };
+  const params = { node, through, clusterName, clusterId, isRebuilding, zone, ...place };
   try {
-    return await retryJoin(components, wish, known !== undefined, () =>
-      joinCluster(components, wish, identity?.credentialsFor()),
+    return await retryJoin(components, params, known !== undefined, () =>
+      joinCluster(components, params, identity?.credentialsFor()),
     );
   } catch (error: unknown) {
     const { code, message } = QuorateError.from(error);
@@ -135,41 +139,41 @@ async function join(
 }
 
 async function firstRingOf(
-  components: HomeComponents,
+  components: StorageComponents,
   options: HomeOptions,
   opened: DataDirectory,
 ): Promise<Ring> {
   const { node, replicas } = options;
-  const kept = opened.firstRing;
+  const storedRing = opened.firstRing;
   if (replicas.length > 0) {
     // An unused directory may remember the default from a start that ZooKeeper then rejected.
     const isUnused = opened.isEmpty && opened.ringFile.read().ring === undefined;
     const partitioner =
       options.partitioner ??
       (isUnused ? await zookeeperPartitioner(components, options.zookeeper) : undefined) ??
-      kept?.partitioner.name;
+      storedRing?.partitioner.name;
     // Editing zones in the file must not move the replicas of an existing cluster.
     const isNew = isUnused && opened.stateFile.read().provenance.clusterId === '';
-    return nodeRing({ ...options, partitioner }, isNew ? undefined : kept?.zones);
+    return nodeRing({ ...options, partitioner }, isNew ? undefined : storedRing?.zones);
   }
-  if (kept !== undefined) return kept;
-  throw homeless(node);
+  if (storedRing !== undefined) return storedRing;
+  throw noClusterError(node);
 }
 
-/** @throws QuorateError CONFIGURATION if nothing can say which cluster the node belongs to. */
-function refuseHomeless({ dataDirectory, join: through, node, replicas }: HomeOptions): void {
+/** @throws QuorateError CONFIGURATION if no seed, replicas file or data identifies the cluster. */
+function requireCluster({ dataDirectory, join: through, node, replicas }: HomeOptions): void {
   if (through !== undefined) {
     if (dataDirectory !== undefined) return;
     const message = `${node} has to keep its data on disk to join a cluster: it would forget the ring`;
     throw new QuorateError('CONFIGURATION', { node }, message);
   }
-  // A node that has joined before knows its cluster from its data.
+  // An existing member reads the ring from its data directory.
   if (dataDirectory !== undefined && existsSync(dataDirectory)) return;
-  if (replicas.length === 0) throw homeless(node);
-  if (!replicas.some(({ name }) => name === node)) throw unlisted({ node, replicas });
+  if (replicas.length === 0) throw noClusterError(node);
+  if (!replicas.some(({ name }) => name === node)) throw notListedError({ node, replicas });
 }
 
-function unlisted({ node, replicas }: Pick<HomeOptions, 'node' | 'replicas'>): QuorateError {
+function notListedError({ node, replicas }: Pick<HomeOptions, 'node' | 'replicas'>): QuorateError {
   if (replicas.length === 0) {
     const message = `${node} is no node of its cluster any more: to let it join again, delete its data directory and say --join host:port`;
     return new QuorateError('CONFIGURATION', { node }, message);
@@ -179,7 +183,7 @@ function unlisted({ node, replicas }: Pick<HomeOptions, 'node' | 'replicas'>): Q
   return new QuorateError('CONFIGURATION', { node }, message);
 }
 
-function homeless(node: string): QuorateError {
+function noClusterError(node: string): QuorateError {
   const message = `${node} is of no cluster yet: name the replicas file of a new one, or join a running one with --join host:port`;
   return new QuorateError('CONFIGURATION', { node }, message);
 }

@@ -3,8 +3,8 @@ import type { ReplicaClient } from '../protocol/ports.ts';
 import type { ReplicaReply, ReplicaRequest } from '../protocol/replica-messages.ts';
 
 /**
- * The node's own replica, called without a link. Reads are answered at once; stores wait for others
- * that follow from the same message, since one batch costs far less than many single stores.
+ * A client that calls the local replica directly. Reads run immediately. Writes are batched until
+ * the next microtask, because one batch costs far less than many single writes.
  */
 export class OwnReplica implements ReplicaClient {
   readonly #service: ReplicaService;

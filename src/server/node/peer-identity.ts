@@ -6,11 +6,11 @@ import { SecureCredentials } from '../../tls/secure-credentials.ts';
 import type { PortTls } from '../api/request/tls-sockets.ts';
 
 /**
- * How nodes prove to each other who they are: each shows a certificate with its name, the one that calls
- * as well as the one that is called. Addresses do not count, so nodes may move.
+ * Mutual TLS between nodes. Certificates identify a node by name rather than by address, so nodes
+ * can move.
  *
- * A certificate that has run out is still good enough here. Otherwise a cluster could not start again after
- * a long rest, and the new certificates that end this state come from outside.
+ * Expired certificates are accepted between peers. Nodes cannot renew their own certificates, so a
+ * cluster would otherwise be unable to restart after a long shutdown.
  */
 export class PeerIdentity {
   readonly tls: PortTls;
@@ -21,30 +21,32 @@ export class PeerIdentity {
     this.#cluster = cluster;
   }
 
-  /** The node that has proved to be at the other end; `undefined` for everybody else. */
+  /**
+   * The authenticated node name; `undefined` unless the certificate is for a node of this cluster.
+   */
   nodeIn(proof: Proof | undefined): string | undefined {
     const name = proof?.name;
     return name?.kind === 'node' && name.cluster === this.#cluster ? name.name : undefined;
   }
 
-  /** Has a call reach that one node, or any node of the cluster, and nobody else. */
+  /** Credentials that accept only `node` as the server, or any node of the cluster if omitted. */
   credentialsFor(node?: string): SecureCredentials {
     return new SecureCredentials(async (socket, serverName) => {
-      // A socket forgets them when it is closed.
+      // Read the address now, because a closed socket no longer reports it.
       const { remoteAddress: host = '', remotePort: port = 0 } = socket;
       try {
-        const objection = (proof: Proof) => this.#objection(proof, node);
-        const secure = await secured(socket, this.tls.identity.current, objection, serverName);
+        const verify = (proof: Proof) => this.#verifyPeer(proof, node);
+        const secure = await secured(socket, this.tls.identity.current, verify, serverName);
         return { socket: secure, secure: true };
       } catch (error: unknown) {
-        // While a cluster changes over, some nodes do not speak it yet.
+        // During a rolling migration to TLS, some peers still use plaintext.
         if (this.tls.isRequired || !(error instanceof NoTls)) throw error;
-        return { socket: await connectAgain(host, port), secure: false };
+        return { socket: await connectPlaintext(host, port), secure: false };
       }
     });
   }
 
-  #objection(proof: Proof, node: string | undefined): string | undefined {
+  #verifyPeer(proof: Proof, node: string | undefined): string | undefined {
     const proven = this.nodeIn(proof);
     if (proven !== undefined && proven === (node ?? proven)) return undefined;
     const found = proof.name === undefined ? proof.problem : formatCertificateName(proof.name);
@@ -52,8 +54,8 @@ export class PeerIdentity {
   }
 }
 
-/** The same place once more: a connection on which TLS was tried is of no further use. */
-function connectAgain(host: string, port: number): Promise<Socket> {
+/** Opens a new connection, because a failed TLS handshake leaves the socket unusable. */
+function connectPlaintext(host: string, port: number): Promise<Socket> {
   return new Promise((resolve, reject) => {
     const socket = connect({ host, port, noDelay: true }, () => resolve(socket));
     socket.on('error', reject);

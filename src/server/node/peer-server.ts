@@ -54,40 +54,43 @@ function nodeCheck({
 
 /** The dedicated peer port, which serves nothing to clients. */
 export class PeerServer {
-  readonly #front: ClientListener;
+  readonly #listener: ClientListener;
 
   constructor(components: PeerComponents) {
     const server = createServer({});
     const { logger, transportClock: clock, identity } = components;
-    const provenNode = (peer: string) => identity?.nodeIn(this.#front.proofOf(peer));
+    const provenNode = (peer: string) => identity?.nodeIn(this.#listener.proofOf(peer));
     server.addService(peerService, peerHandlers({ ...components, provenNode }));
-    this.#front = new ClientListener({
+    this.#listener = new ClientListener({
       clock,
       logger,
       server,
-      onRequest: sendAway,
+      onRequest: rejectHttpRequest,
       tls: identity?.tls,
       admits: nodeCheck(components),
     });
   }
 
-  /** Listens. @returns the port. @throws QuorateError CONFIGURATION if it cannot. */
+  /**
+   * @returns the bound port.
+   * @throws QuorateError CONFIGURATION if the port cannot be bound.
+   */
   listen(host: string, port: number): Promise<number> {
     const advice = 'give the node another peer port, the fourth column of its line in replicas.txt';
-    return this.#front.listen(host, port, advice);
+    return this.#listener.listen(host, port, advice);
   }
 
   kill(): void {
-    this.#front.kill();
+    this.#listener.kill();
   }
 
-  /** The links are over by now, so nobody needs time. */
+  /** Stops without a grace period, because the engine has already closed all links. */
   stop(): Promise<void> {
-    return this.#front.stop(0);
+    return this.#listener.stop(0);
   }
 }
 
-const sendAway: RequestListener = (_request, response) => {
+const rejectHttpRequest: RequestListener = (_request, response) => {
   response.writeHead(404, { 'content-type': 'text/plain' });
   response.end(
     'This port is for the other nodes of the cluster. Clients have a port of their own.\n',

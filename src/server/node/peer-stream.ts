@@ -34,11 +34,11 @@ import type {
 } from '../peers/codecs/frames.ts';
 import type { LinkSet } from '../peers/link-set.ts';
 
-/** PeerService over gRPC: frames in and out of a bidirectional stream, and nothing more. */
+/** The gRPC transport of PeerService. Carries frames over a bidirectional stream. */
 
 const { path } = PeerServiceService.connect;
 
-/** The service as gRPC sees it, with frames instead of generated messages. */
+/** The service definition, with frame codecs in place of the generated ones. */
 export const peerService = {
   connect: {
     path,
@@ -52,15 +52,15 @@ export const peerService = {
   join: PeerServiceService.join,
 } as const satisfies ServiceDefinition;
 
-/** Hands the streams that peers open to the links. */
+/** Passes incoming streams to the link set, and join requests to admission. */
 export function peerHandlers(components: {
   readonly admission: {
-    /** @param proven as below. */
+    /** @param proven the result of `provenNode` for the caller. */
     admit(request: JoinRequest, proven: string | undefined): Promise<JoinResponse>;
   };
   readonly links: LinkSet;
   readonly logger: Logger;
-  /** The node that has proved to be at an `address:port`; `undefined` where no proof is asked for. */
+  /** The node that TLS authenticated at `address:port`, if any. */
   readonly provenNode: (peer: string) => string | undefined;
   /** Whether `address:port` may call the service; by default the listener has already decided. */
   readonly admits?: (peer: string) => boolean;
@@ -77,7 +77,9 @@ export function peerHandlers(components: {
     ) => {
       if (!admits(call.getPeer())) return respond(denied);
       const proven = components.provenNode(call.getPeer());
-      void components.admission.admit(call.request, proven).then((answer) => respond(null, answer));
+      void components.admission
+        .admit(call.request, proven)
+        .then((response) => respond(null, response));
     },
     connect: (call: ServerDuplexStream<RequestFrame, ResponseFrame>) => {
       if (!admits(call.getPeer())) return void call.emit('error', denied);
@@ -105,7 +107,7 @@ export function peerHandlers(components: {
   };
 }
 
-/** Asks a node to let another one join. @throws QuorateError CONNECTION_FAILED if it does not answer. */
+/** Sends a join request. @throws QuorateError CONNECTION_FAILED if the call fails. */
 export function askToJoin(
   address: string,
   { request, deadline }: { readonly request: JoinRequest; readonly deadline: number },
@@ -114,11 +116,11 @@ export function askToJoin(
   const { join } = PeerServiceService;
   const client = new Client(address, credentials, connectionOptions);
   return new Promise((resolve, reject) => {
-    const onResponse = (error: ServiceError | null, answer?: JoinResponse) => {
+    const onResponse = (error: ServiceError | null, response?: JoinResponse) => {
       client.close();
-      if (answer !== undefined) return resolve(answer);
+      if (response !== undefined) return resolve(response);
       const reason = connectionProblem(error?.details ?? '');
-      const message = `the node does not answer at ${address}, its port for peers (${reason}): open it between the nodes`;
+      const message = `no response from the peer port at ${address} (${reason}): allow traffic to it between the nodes`;
       reject(new QuorateError('CONNECTION_FAILED', { reason }, message));
     };
     const { path, requestSerialize, responseDeserialize } = join;
@@ -134,14 +136,14 @@ export function askToJoin(
 }
 
 /**
- * Dials one peer. Each stream has a connection of its own, which ends with it: gRPC would reconnect by
- * itself, but without a time limit for each attempt, and with a second back-off on top of ours.
+ * Dials one peer, using a new connection for each stream. gRPC's own reconnection has no timeout
+ * per attempt and would add a second backoff to that of PeerLink.
  */
 export class GrpcDialer implements FrameDialer {
   readonly #address: () => string;
   readonly #credentials: ChannelCredentials;
 
-  /** @param address where the peer is now, as `host:port`. */
+  /** @param address returns the peer's current address, as `host:port`. */
   constructor(address: () => string, credentials = ChannelCredentials.createInsecure()) {
     this.#address = address;
     this.#credentials = credentials;

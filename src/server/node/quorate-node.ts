@@ -16,20 +16,20 @@ import { type NodeResources, openNodeResources } from './node-resources.ts';
 import type { PeerServer } from './peer-server.ts';
 import type { Warnings } from './warnings.ts';
 
-/** How long requests in flight may take once the node is told to stop. */
+/** Grace period for in-flight requests during shutdown. */
 const drainMsMax = 5_000;
 
 const joinedCheckMs = 20;
-/** How long a start waits for ZooKeeper before it goes on without it. */
+/** How long startup waits for ZooKeeper before continuing without it. */
 const zookeeperWaitMsMax = 5_000;
 
-/** Where a node listens. */
+/** The ports that a node has bound. */
 export interface NodePorts {
   readonly port: number;
   readonly peerPort: number;
 }
 
-/** A node: the engine, the door for clients, and a port for the other nodes. */
+/** The lifecycle of a node: starts and stops its engine, API server and peer server in order. */
 export class QuorateNode {
   readonly #context: NodeContext;
   readonly #options: QuorateNodeOptions;
@@ -43,29 +43,29 @@ export class QuorateNode {
   readonly #zookeeper: ZookeeperMembership | undefined;
   readonly #warnings: Warnings;
   #status: NodeStatus = 'initializing';
-  #isClockApart = false;
-  #outcastFor: Refusal | undefined;
+  #isClockSkewed = false;
+  #dataRefusal: Refusal | undefined;
   #listening: Promise<NodePorts> | undefined;
   #stopping: Promise<void> | undefined;
 
   /**
-   * Opens what the node keeps.
+   * Opens the node's storage and constructs the node without starting it.
    *
-   * @throws QuorateError CONFIGURATION if it is of no cluster, or if its data directory is not whole, not its
-   * own, or in use.
+   * @throws QuorateError CONFIGURATION if the node belongs to no cluster, or its data directory is
+   * incomplete, in use or owned by another node.
    */
   static async open(
     components: QuorateNodeComponents,
     options: QuorateNodeOptions,
   ): Promise<QuorateNode> {
     const resources = await openNodeResources(components, options);
-    return new QuorateNode(resources, options, (sentence) => components.onOutdated?.(sentence));
+    return new QuorateNode(resources, options, (message) => components.onOutdated?.(message));
   }
 
   private constructor(
     resources: NodeResources,
     options: QuorateNodeOptions,
-    onOutdated: (sentence: string) => void,
+    onOutdated: (message: string) => void,
   ) {
     const { context, addresses, restore } = resources;
     this.#restore = restore;
@@ -77,11 +77,11 @@ export class QuorateNode {
       onOutdated,
       onDeparting: () => {
         this.#status = 'draining';
-        this.#tellHealth();
+        this.#reportHealth();
       },
       onClockVerdict: (verdict) => {
-        this.#isClockApart = verdict === 'apart';
-        this.#tellHealth();
+        this.#isClockSkewed = verdict === 'apart';
+        this.#reportHealth();
       },
     });
     this.#engine = parts.engine;
@@ -95,7 +95,7 @@ export class QuorateNode {
   }
 
   #reportMembership(): void {
-    // Without ZooKeeper the replicas file says who takes part, and that is never out of date.
+    // Static membership cannot become stale.
     if (this.#zookeeper === undefined) this.#service.report({ isMembershipCurrent: true });
     this.#zookeeper?.onState((state) =>
       this.#service.report({ isMembershipCurrent: state !== 'lost' }),
@@ -103,9 +103,9 @@ export class QuorateNode {
   }
 
   /**
-   * Listens, if it does not yet.
+   * Binds the client and peer ports. Idempotent.
    *
-   * @throws QuorateError CONFIGURATION if a port is taken.
+   * @throws QuorateError CONFIGURATION if a port is in use.
    */
   listen(): Promise<NodePorts> {
     this.#listening ??= this.#listen();
@@ -120,10 +120,10 @@ export class QuorateNode {
   }
 
   /**
-   * Listens, meets the peers, and takes requests. Settles when the node is ready.
+   * Listens and connects to the peers. Resolves when the node accepts requests.
    *
-   * @throws QuorateError CONFIGURATION if the port is taken, if every peer that answers refuses
-   * this node, or if one refuses it for its data.
+   * @throws QuorateError CONFIGURATION if a port is in use, if every responding peer refuses this
+   * node, or if any peer rejects its data.
    */
   async start(): Promise<void> {
     try {
@@ -132,13 +132,14 @@ export class QuorateNode {
       await this.stop();
       throw error;
     }
-    // Its doors take a moment to begin.
+    // The node may have been stopped while its worker processes were starting.
     if (this.#stopping !== undefined) return;
     await Promise.all([this.#engine.start(), this.#zookeeper?.start(zookeeperWaitMsMax)]);
     const rejection = await this.#untilJoined();
-    const isEnding = () => Boolean(this.#stopping ?? this.#outcastFor ?? this.#zookeeper?.problem);
-    if (rejection === undefined) await this.#restore.commit(this.#engine, isEnding);
-    const { message } = rejection ?? this.#outcastFor ?? {};
+    const isAborted = () =>
+      Boolean(this.#stopping ?? this.#dataRefusal ?? this.#zookeeper?.problem);
+    if (rejection === undefined) await this.#restore.commit(this.#engine, isAborted);
+    const { message } = rejection ?? this.#dataRefusal ?? {};
     const refusal = this.#zookeeper?.problem ?? message ?? this.#engine.rebuildProblem;
     if (refusal !== undefined) {
       await this.stop();
@@ -148,13 +149,14 @@ export class QuorateNode {
     this.#engine.open();
     this.#warnings.start();
     this.#status = 'ready';
-    this.#tellHealth();
+    this.#reportHealth();
   }
 
   /**
-   * Waits until this node has joined its cluster; one that had joined before is in at once.
-   * @returns why no peer talks to it, if that is so. Peers may still believe in the last run of
-   * this node if its connections ended without a word, until it has been silent for a while.
+   * Waits until this node has a cluster ID. A `duplicate-node` refusal is tolerated briefly,
+   * because peers with half-open connections consider the previous run live until it times out.
+   *
+   * @returns the refusal, if no peer accepts this node.
    */
   async #untilJoined(): Promise<Refusal | undefined> {
     const { clock } = this.#context;
@@ -163,77 +165,77 @@ export class QuorateNode {
     while (this.#status !== 'draining') {
       const [refusal, ...others] = links.outcastFor();
       const isDuplicate = [refusal, ...others].some((one) => one?.reason === 'duplicate-node');
-      const mayPass = isDuplicate && clock.monotonicMs() < untilMs;
-      if (refusal !== undefined && !mayPass) return refusal;
-      if (this.#outcastFor !== undefined || (links.isJoined && !mayPass)) return undefined;
+      const isTransient = isDuplicate && clock.monotonicMs() < untilMs;
+      if (refusal !== undefined && !isTransient) return refusal;
+      if (this.#dataRefusal !== undefined || (links.isJoined && !isTransient)) return undefined;
       await sleep(clock, joinedCheckMs);
     }
     return undefined;
   }
 
-  /** Where clients reach this node. */
+  /** The client address, as `host:port`. */
   get address(): string {
     return formatHostPort(this.#own);
   }
 
-  /** Whether another node can be asked now. */
+  /** Whether a peer is currently reachable. */
   isLive(peer: string): boolean {
     return this.#engine.links.isLive(peer);
   }
 
-  /** Whether another node can be asked now, and how its clock differs is known. */
+  /** Whether a peer is reachable and its clock offset has been measured. */
   hasMet(peer: string): boolean {
     return this.isLive(peer) && this.#engine.clockMonitor.aheadMs(peer) !== undefined;
   }
 
-  /** Compares its clock with another node's again; {@link hasMet} says when that is done. */
+  /** Measures a peer's clock offset again. {@link hasMet} is false until the sample arrives. */
   compareClock(peer: string): void {
     this.#engine.clockMonitor.forget(peer);
     this.#engine.links.linkTo(peer)?.ping();
   }
 
   /**
-   * Ends at once, as if the process were killed: it answers nothing more, and leaves its disk as
-   * after a crash. Settles when the node may be started again.
+   * Simulates a crash: stops responding immediately and records no clean shutdown. Resolves when
+   * the node can be restarted.
    */
   kill(): Promise<void> {
     this.#status = 'draining';
     this.#apiServer.kill();
     this.#peerServer?.kill();
-    this.#stopping ??= this.#die();
+    this.#stopping ??= this.#kill();
     return this.#stopping;
   }
 
-  /** Refuses new requests, finishes those in flight, and stops, once. Settles within about 8 s. */
+  /** Drains requests and shuts down, within about 8 s. Idempotent. */
   stop(): Promise<void> {
     this.#stopping ??= this.#stop();
     return this.#stopping;
   }
 
-  async #die(): Promise<void> {
+  async #kill(): Promise<void> {
     this.#warnings.stop();
     await Promise.all([this.#engine.stop(true), this.#zookeeper?.stop()]);
   }
 
   async #stop(): Promise<void> {
     this.#status = 'draining';
-    this.#tellHealth();
+    this.#reportHealth();
     this.#warnings.stop();
     await this.#drain();
     await this.#zookeeper?.stop();
-    // What was asked before still needs the disk.
+    // Stop the API server before the engine, because its remaining requests need the disk.
     await this.#apiServer.stop();
     await this.#engine.stop();
     await this.#peerServer?.stop();
   }
 
-  /** One peer is enough, or two nodes that lost their disks would make a quorum of nothing. */
-  #onDataRefused(refusal: Refusal, onOutdated: (sentence: string) => void): void {
-    const isKnown = this.#outcastFor !== undefined;
-    this.#outcastFor = refusal;
+  /** One peer's refusal is final. Otherwise two nodes that lost their data could form a quorum. */
+  #onDataRefused(refusal: Refusal, onOutdated: (message: string) => void): void {
+    const isKnown = this.#dataRefusal !== undefined;
+    this.#dataRefusal = refusal;
     if (isKnown || this.#status !== 'ready') return;
     this.#status = 'draining';
-    this.#tellHealth();
+    this.#reportHealth();
     void this.#engine.drain();
     onOutdated(refusal.message);
   }
@@ -248,7 +250,7 @@ export class QuorateNode {
     });
   }
 
-  #tellHealth(): void {
-    this.#service.report({ isReady: this.#status === 'ready' && !this.#isClockApart });
+  #reportHealth(): void {
+    this.#service.report({ isReady: this.#status === 'ready' && !this.#isClockSkewed });
   }
 }

@@ -4,7 +4,7 @@ import type { ReplicaClient, ReplicaDirectory } from '../protocol/ports.ts';
 import { canStore, refused } from '../protocol/replica-messages.ts';
 import { OwnReplica } from './own-replica.ts';
 
-/** The replicas as the coordinator sees them: the node's own, called directly, and the peers. */
+/** Gives the coordinator uniform access to the local replica and to remote replicas. */
 export class NodeReplicaDirectory implements ReplicaDirectory {
   readonly #node: string;
   readonly #own: ReplicaClient;
@@ -35,7 +35,7 @@ export class NodeReplicaDirectory implements ReplicaDirectory {
   }
 }
 
-/** A node that has left the ring since a request was planned. */
+/** Stands in for a node that left the ring after the request was planned. */
 const goneReplica: ReplicaClient = {
   send: (_request, _deadlineMs, onReply) => onReply(refused('not-sent')),
   hasCapacity: () => true,

@@ -5,40 +5,39 @@ import { expiryWarning } from '../../tls/expiry.ts';
 import type { TlsIdentity } from '../../tls/tls-identity.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 
-/** What warnings depend on. */
-interface Sight {
-  /** Where clients reach the node. */
+interface SecuritySettings {
+  /** The client address. */
   readonly address: { readonly host: string; readonly port: number };
   /** The node's certificate, if it has one. */
   readonly identity: { readonly current: TlsIdentity } | undefined;
-  /** Whether everybody may do everything. */
+  /** Whether access control is disabled. */
   readonly isOpen: boolean;
 }
 
 const repeatMs = 86_400_000;
 
-/** What an operator has to see to before it does harm, a sentence each. The log has them once a day. */
+/** Operator warnings about certificate expiry and unauthenticated access, logged once a day. */
 export class Warnings {
   readonly #context: NodeContext;
-  readonly #sight: Sight;
+  readonly #settings: SecuritySettings;
   #timer: Timer | undefined;
 
-  constructor(context: NodeContext, sight: Sight) {
+  constructor(context: NodeContext, settings: SecuritySettings) {
     this.#context = context;
-    this.#sight = sight;
+    this.#settings = settings;
   }
 
   get sentences(): readonly string[] {
     const { node, clock } = this.#context;
-    const { identity, address, isOpen } = this.#sight;
-    const ends = identity && expiryWarning(identity.current, node, clock.realtimeMs());
-    return [ends, isOpen ? opennessWarning(address) : undefined].filter(
-      (sentence) => sentence !== undefined,
+    const { identity, address, isOpen } = this.#settings;
+    const expiry = identity && expiryWarning(identity.current, node, clock.realtimeMs());
+    return [expiry, isOpen ? openAccessWarning(address) : undefined].filter(
+      (message) => message !== undefined,
     );
   }
 
   start(): void {
-    for (const sentence of this.sentences) this.#context.logger.warn(sentence);
+    for (const message of this.sentences) this.#context.logger.warn(message);
     this.#timer = this.#context.clock.schedule(repeatMs, () => this.start());
   }
 
@@ -47,8 +46,8 @@ export class Warnings {
   }
 }
 
-/** Says that a node is open to everybody, if others than this machine can reach it. */
-function opennessWarning({ host, port }: Sight['address']): string | undefined {
+/** Warns about unauthenticated access, unless the node listens only on loopback. */
+function openAccessWarning({ host, port }: SecuritySettings['address']): string | undefined {
   const isLocal =
     host === 'localhost' || host === '::1' || (isIP(host) === 4 && /^127\./.test(host));
   if (isLocal) return undefined;

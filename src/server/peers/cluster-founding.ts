@@ -1,42 +1,41 @@
 /**
- * How a node gets the random id of its cluster, which tells apart two clusters with the same name.
- * The id is on every disk and in every handshake.
+ * Rules for assigning the random cluster ID, which distinguishes clusters that share a name. The ID
+ * is stored on every disk and sent in every handshake.
  *
- * 1. A node never changes the cluster id that it has.
- * 2. A node without one (new, in memory, rebuilt or restored) serves nobody. It adopts the id of
- *    the first peer that welcomes it, and serves once that is durable. A peer only welcomes nodes
- *    that it reaches at the address in its own replicas file, so a node of another cluster does
- *    not.
- * 3. If no node has an id, the cluster is new. Then the first node in the replicas file makes one,
- *    but only after it has met all others: an existing id is always found first.
- * 4. With ZooKeeper, the nodes agree on the id there, and need not wait for missing nodes. If
- *    ZooKeeper cannot be reached, rule 3 applies once the others have had time to bring an id from
- *    there. A node that rebuilds its data does wait for them.
+ * 1. A node never changes its cluster ID.
+ * 2. A node without an ID (new, in-memory, rebuilding or restored) serves no requests. It adopts
+ *    the ID of the first peer that welcomes it, and serves once the ID is durable. A peer welcomes
+ *    only nodes that it can call back at their configured address, which excludes other clusters.
+ * 3. If no node has an ID, the cluster is new. The first node of the ring generates one, but only
+ *    after a handshake with every other node, so an existing ID is always found first.
+ * 4. With ZooKeeper, nodes agree on the ID there without waiting for missing nodes, except that a
+ *    rebuilding node still waits. If ZooKeeper is unreachable, rule 3 applies after a delay that
+ *    lets peers fetch an ID from it.
  *
- * A crash before a new id is durable does no harm, since nobody has been told it. The decisions are
- * made here; `cluster-joining.ts` gathers the facts and carries them out.
+ * A crash before a new ID is durable is harmless, because the ID has not been announced. This
+ * module makes the decision; `cluster-joining.ts` collects the inputs and acts on it.
  */
 
-/** What a node without a cluster id does next. */
+/**
+ * The next step of a node without a cluster ID: adopt one (`take`), generate one (`draw`) or wait.
+ */
 export type FoundingStep =
   | { readonly kind: 'take'; readonly clusterId: string }
   | { readonly kind: 'draw' }
   | { readonly kind: 'wait'; readonly for: readonly string[] };
 
 /**
- * Decides from what the other nodes say.
- *
- * @param nodes all names, in the order of the replicas file.
- * @param heard the cluster id of each node that is reachable now, by name; empty if it has none.
+ * @param nodes all node names, in ring order.
+ * @param peerClusterIds the cluster ID of each reachable peer; empty for a peer without one.
  */
 export function nextFoundingStep(
   own: string,
   nodes: readonly string[],
-  heard: ReadonlyMap<string, string>,
+  peerClusterIds: ReadonlyMap<string, string>,
 ): FoundingStep {
-  const clusterId = [...heard.values()].find((id) => id !== '');
+  const clusterId = [...peerClusterIds.values()].find((id) => id !== '');
   if (clusterId !== undefined) return { kind: 'take', clusterId };
-  const missing = nodes.filter((node) => node !== own && !heard.has(node));
+  const missing = nodes.filter((node) => node !== own && !peerClusterIds.has(node));
   if (missing.length > 0) return { kind: 'wait', for: missing };
   const [first = own] = nodes;
   return first === own ? { kind: 'draw' } : { kind: 'wait', for: [first] };

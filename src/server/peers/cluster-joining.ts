@@ -5,9 +5,12 @@ import type { NodeContext } from '../protocol/node-context.ts';
 import { type FoundingStep, nextFoundingStep } from './cluster-founding.ts';
 import type { OwnData } from './data-history.ts';
 
-/** Where the nodes of a new cluster agree on its id without waiting for each other. */
+/** A write-once register in which a new cluster agrees on its ID without waiting for all nodes. */
 export interface ClusterRegister {
-  /** Returns the id that is there, or stores the proposed one; `undefined` if unreachable. */
+  /**
+   * Stores `proposed` if the register is empty. Returns the stored ID, or `undefined` if
+   * unreachable.
+   */
   agree(proposed: string): Promise<string | undefined>;
 }
 
@@ -20,33 +23,33 @@ export interface ClusterJoiningContext extends NodeContext {
   readonly onJoined: () => void;
 }
 
-const lookEveryMs = 500;
-/** How long the peers have, once all are there, to bring an id from a register out of reach. */
+const pollEveryMs = 500;
+/** Time for connected peers to fetch an ID from a register that this node cannot reach. */
 const registerMsMax = 5_000;
-/** Nodes that start together have met by then, so that there is no need to log that they wait. */
-const tellAfterMs = 2_000;
+/** Delays the "waiting" warning, so that nodes that start together do not log it. */
+const warnAfterMs = 2_000;
 
-/** Gets a node the id of its cluster, by the rules in `cluster-founding.ts`. */
+/** Obtains a node's cluster ID, following the rules in `cluster-founding.ts`. */
 export class ClusterJoining {
   readonly #context: ClusterJoiningContext;
   #timer: Timer | undefined;
   #startedAtMs: number | undefined;
-  /** When this node may draw an id, if no peer is missing. */
-  #drawAtMs: number | undefined;
+  /** The earliest time at which this node may generate an ID; unset while a peer is missing. */
+  #generateAtMs: number | undefined;
   #isBusy = false;
   #isStopped = false;
-  #told = '';
-  #toldAtMs = 0;
+  #lastMissing = '';
+  #warnedAtMs = 0;
 
   constructor(context: ClusterJoiningContext) {
     this.#context = context;
   }
 
-  /** Every peer has been tried once: if none has a cluster id, the cluster may be new. */
+  /** Starts polling. Call it after one connection attempt to every peer. */
   start(): void {
     if (this.#startedAtMs !== undefined) return;
     this.#startedAtMs = this.#context.clock.monotonicMs();
-    this.#lookAgain();
+    this.#poll();
   }
 
   stop(): void {
@@ -54,7 +57,7 @@ export class ClusterJoining {
     this.#timer?.cancel();
   }
 
-  /** Looks again, because there is news of a peer. */
+  /** Re-evaluates the rules, for example after a handshake. */
   look(): void {
     if (this.#isBusy || this.#isStopped || this.#context.ownData.clusterId !== '') return;
     this.#isBusy = true;
@@ -71,11 +74,11 @@ export class ClusterJoining {
     const { node, logger, ownData, ring, heard, onJoined } = this.#context;
     const next = () => nextFoundingStep(node, ring.current.nodes, heard());
     const { kind } = next();
-    // Whoever rebuilds its data waits for the others: they have an id, also if the register has lost it.
-    const isToAgree = kind === 'draw' || (kind === 'wait' && !ownData.origin.isRebuilding);
-    const agreed = isToAgree ? await this.#agree() : undefined;
-    // While the register was asked, a peer may have brought an id.
-    const clusterId = agreed ?? this.#follow(next());
+    // A rebuilding node waits for its peers, which have the ID even if the register has lost it.
+    const usesRegister = kind === 'draw' || (kind === 'wait' && !ownData.origin.isRebuilding);
+    const agreed = usesRegister ? await this.#agree() : undefined;
+    // Decide again: a peer may have supplied an ID during the call to the register.
+    const clusterId = agreed ?? this.#idFromStep(next());
     if (clusterId === undefined || this.#isStopped) return;
     await ownData.joinCluster(clusterId);
     if (this.#isStopped) return;
@@ -85,23 +88,23 @@ export class ClusterJoining {
 
   async #agree(): Promise<string | undefined> {
     const { register } = this.#context;
-    // Until every peer has been tried, one of them may have an id.
+    // A peer that has not been contacted yet may already have an ID.
     return this.#startedAtMs === undefined ? undefined : register?.agree(this.#newId());
   }
 
-  /** The id that a step leads to; `undefined` if it is too early to know. */
-  #follow(step: FoundingStep): string | undefined {
+  /** The cluster ID that results from a step; `undefined` if the node must keep waiting. */
+  #idFromStep(step: FoundingStep): string | undefined {
     const { clock, register } = this.#context;
     const nowMs = clock.monotonicMs();
     if (step.kind === 'take') return step.clusterId;
     if (step.kind === 'draw') {
-      // A peer that has just come may reach the register, and needs time to agree on an id there.
-      this.#drawAtMs ??= nowMs + (register === undefined ? 0 : registerMsMax);
-      return nowMs >= this.#drawAtMs ? this.#newId() : undefined;
+      // A peer that just connected may be able to reach the register, so give it time to do so.
+      this.#generateAtMs ??= nowMs + (register === undefined ? 0 : registerMsMax);
+      return nowMs >= this.#generateAtMs ? this.#newId() : undefined;
     }
-    this.#drawAtMs = undefined;
+    this.#generateAtMs = undefined;
     const waitedMs = this.#startedAtMs === undefined ? 0 : nowMs - this.#startedAtMs;
-    if (waitedMs >= tellAfterMs) this.#tell(step.for.join(', '));
+    if (waitedMs >= warnAfterMs) this.#warnWaiting(step.for.join(', '));
     return undefined;
   }
 
@@ -109,19 +112,19 @@ export class ClusterJoining {
     return withLineage(drawId(this.#context.random), this.#context.ownData.lineage);
   }
 
-  #tell(missing: string): void {
+  #warnWaiting(missing: string): void {
     const nowMs = this.#context.clock.monotonicMs();
-    if (missing === this.#told || nowMs - this.#toldAtMs < tellAfterMs) return;
-    this.#told = missing;
-    this.#toldAtMs = nowMs;
+    if (missing === this.#lastMissing || nowMs - this.#warnedAtMs < warnAfterMs) return;
+    this.#lastMissing = missing;
+    this.#warnedAtMs = nowMs;
     this.#context.logger.warn(
       `this node is in no cluster yet and serves nobody: it waits for ${missing}; a new cluster starts when all nodes in the replicas file have met`,
     );
   }
 
-  #lookAgain(): void {
+  #poll(): void {
     if (this.#isStopped || this.#context.ownData.clusterId !== '') return;
     this.look();
-    this.#timer = this.#context.clock.schedule(lookEveryMs, () => this.#lookAgain());
+    this.#timer = this.#context.clock.schedule(pollEveryMs, () => this.#poll());
   }
 }

@@ -1,28 +1,27 @@
 import type { DataOrigin } from './codecs/frames.ts';
 
 /**
- * Whether a node still has the data that its peers know. A node that has lost writes it
- * acknowledged, or returns with an old copy of its data, must not take part in quorums: reads would
- * go back in time.
+ * Detects nodes that return with missing or rolled-back data. Such a node has lost acknowledged
+ * writes and must not count towards quorums, or reads could return stale values.
  *
- * 1. Each data directory has a random id. A node remembers the ids of its peers' data as long as
- *    its own data lasts, and refuses a peer that comes with other data, except under rule 2.
- * 2. Data that is being rebuilt answers no reads yet, so it may replace any other. Peers tell the
- *    node the ids of the data that they knew before. The node keeps these ids for good and shows
- *    them to everybody, so that a peer that was away during the rebuild finds the id it knows among
- *    them. No clock is needed to say which of two directories is newer.
- * 3. Data that was replaced can never return, not even to finish its own rebuild.
- * 4. Data gets a mark when its node starts to serve, and another one every hour. A mark is a number
- *    and random bits. Peers remember the latest mark and refuse data without it, which is an old
- *    copy of the directory. The number alone would not do, since an old copy in use reaches the
- *    same number. It only tells which marks are too old to be in the list.
+ * 1. Each data directory has a random ID. A node stores its peers' data IDs with its own data, and
+ *    refuses a peer whose ID has changed, except under rule 2.
+ * 2. A rebuilding directory serves no reads, so it may replace any other. Peers send the node the
+ *    IDs that they knew before. The node persists them and includes them in every handshake, so a
+ *    peer that was down during the rebuild finds the ID that it remembers. This orders directories
+ *    without a clock.
+ * 3. A replaced directory can never return, even to finish its own rebuild.
+ * 4. A node appends a mark to its data when it starts serving, and hourly after that. A mark is a
+ *    sequence number plus random bits. Peers remember the latest mark and refuse a directory
+ *    without it as a stale copy. The random bits are needed because a stale copy in use reaches the
+ *    same number. The number only shows whether a mark has aged out of the bounded list.
  *
- * A start that is refused makes no mark. Otherwise an old copy that is started again and again
- * would finally push the missing mark out of the list. A copy made from a running node within the
- * last hour cannot be told from the original.
+ * A refused start adds no mark. Otherwise restarting a stale copy repeatedly would age the missing
+ * mark out of the list. A copy taken since the latest mark, at most an hour ago, is
+ * indistinguishable from the original.
  */
 
-/** What a node remembers of a peer's data. */
+/** The last known identity of a peer's data. */
 export interface KnownData {
   readonly id: string;
   readonly replaced: readonly string[];
@@ -30,16 +29,16 @@ export interface KnownData {
   readonly mark: bigint;
 }
 
-/** What a node remembers of its peers' data, as long as its own data lasts. */
+/** Stores the identity of each peer's data alongside this node's data. */
 export interface PeerDataBook {
   knownOf(node: string): KnownData | undefined;
-  /** Saves it; durable when it returns. */
+  /** Persists the entry synchronously. */
   remember(node: string, known: KnownData): void;
-  /** Forgets it: the node joins the ring anew, perhaps after it has left, and comes with other data. */
+  /** Removes the entry of a node that joins or rejoins the ring with new data. */
   forget(node: string): void;
 }
 
-/** What a node keeps about its own data, next to the data. */
+/** The persistent identity of this node's data. */
 export interface OwnData {
   readonly origin: DataOrigin;
   /** The id of the cluster; empty until {@link joinCluster}. */
@@ -48,39 +47,39 @@ export interface OwnData {
   readonly lineage?: string | undefined;
   /** Saves the id; resolves when it is durable. */
   joinCluster(clusterId: string): Promise<void>;
-  /** Saves the ids of data that this data has replaced; in {@link origin} once durable. */
+  /** Records the data IDs that this data replaces. They appear in {@link origin} once durable. */
   addReplaced(ids: readonly string[]): void;
-  /** Adds the next mark; in {@link origin} once durable. */
-  mark(chance: bigint): void;
+  /** Appends a mark, which appears in {@link origin} once durable. */
+  mark(entropy: bigint): void;
 }
 
-/** Why data is refused; see the rules. */
+/** The reason for rejecting a peer's data. */
 export type DataFault = 'in-memory' | 'other' | 'replaced' | 'old-copy';
 
 /** A mark is a number followed by this many random bits. */
-const chanceBits = 40n;
+const randomBits = 40n;
 
-/** The mark after another one, or the first one after 0. */
-export function nextMark(last: bigint, chance: bigint): bigint {
-  return (((last >> chanceBits) + 1n) << chanceBits) | BigInt.asUintN(Number(chanceBits), chance);
+/** The successor of `last`, which is 0 before the first mark. */
+export function nextMark(last: bigint, entropy: bigint): bigint {
+  return (((last >> randomBits) + 1n) << randomBits) | BigInt.asUintN(Number(randomBits), entropy);
 }
 
-/** Compares a node's data with what is known of that node; `undefined` if it is acceptable. */
+/** Checks a peer's data against its stored identity; `undefined` if the data is acceptable. */
 export function judgeData(data: DataOrigin, known: KnownData | undefined): DataFault | undefined {
   if (known === undefined) return undefined;
-  if (data.id === known.id) return lacksMark(data.marks, known.mark) ? 'old-copy' : undefined;
+  if (data.id === known.id) return isMissingMark(data.marks, known.mark) ? 'old-copy' : undefined;
   if (data.id === '') return 'in-memory';
   if (known.replaced.includes(data.id)) return 'replaced';
   return data.isRebuilding || data.replaced.includes(known.id) ? undefined : 'other';
 }
 
-function lacksMark(marks: readonly bigint[], mark: bigint): boolean {
+function isMissingMark(marks: readonly bigint[], mark: bigint): boolean {
   const [first = 0n] = marks;
-  const isInReach = mark >> chanceBits >= first >> chanceBits;
-  return mark !== 0n && isInReach && !marks.includes(mark);
+  const isInRetainedRange = mark >> randomBits >= first >> randomBits;
+  return mark !== 0n && isInRetainedRange && !marks.includes(mark);
 }
 
-/** What to remember of data that was accepted; returns `known` itself if there is nothing new. */
+/** The identity to store for accepted data. Returns `known` itself if nothing changed. */
 export function learnData(data: DataOrigin, known: KnownData | undefined): KnownData | undefined {
   if (data.id === '') return known;
   const replaced = [...new Set([...formerIds(data.id, known), ...data.replaced])];

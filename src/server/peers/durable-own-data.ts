@@ -39,7 +39,7 @@ export class DurableOwnData implements OwnData {
   }
 
   joinCluster(clusterId: string): Promise<void> {
-    return this.#change((provenance) => ({ ...provenance, clusterId }));
+    return this.#update((provenance) => ({ ...provenance, clusterId }));
   }
 
   addReplaced(ids: readonly string[]): void {
@@ -47,25 +47,25 @@ export class DurableOwnData implements OwnData {
       id !== this.#id && !this.#state.latest.provenance.replaced.includes(id);
     const added = ids.filter(isNew);
     if (added.length === 0) return;
-    this.#changeSoon((provenance) => ({
+    this.#updateInBackground((provenance) => ({
       ...provenance,
       replaced: [...provenance.replaced, ...added].slice(-replacedMax),
     }));
   }
 
-  mark(chance: bigint): void {
-    this.#changeSoon((provenance) => {
-      const mark = nextMark(provenance.marks.at(-1) ?? 0n, chance);
+  mark(entropy: bigint): void {
+    this.#updateInBackground((provenance) => {
+      const mark = nextMark(provenance.marks.at(-1) ?? 0n, entropy);
       return { ...provenance, marks: [...provenance.marks, mark].slice(-marksMax) };
     });
   }
 
-  /** If the state cannot be written, DurableState ends the process. */
-  #changeSoon(change: (provenance: Provenance) => Provenance): void {
-    this.#change(change).catch(() => undefined);
+  /** Ignores errors, because DurableState reports a failed write as a fatal disk failure. */
+  #updateInBackground(change: (provenance: Provenance) => Provenance): void {
+    this.#update(change).catch(() => undefined);
   }
 
-  #change(change: (provenance: Provenance) => Provenance): Promise<void> {
+  #update(change: (provenance: Provenance) => Provenance): Promise<void> {
     return this.#state.update((state) => ({ ...state, provenance: change(state.provenance) }));
   }
 }

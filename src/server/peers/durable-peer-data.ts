@@ -6,12 +6,12 @@ import type { Tables } from '../storage/tables/tables.ts';
 import type { KnownData, PeerDataBook } from './data-history.ts';
 
 /**
- * What this node knows about its peers' data, in the table `meta`. While the disk is full it stays
- * in memory, and is written once there is room: no peer is turned away for that.
+ * Stores the identities of peers' data in the `meta` table. While the disk is full, updates are
+ * buffered in memory, so a full disk never causes a peer to be refused.
  */
 export class DurablePeerData implements PeerDataBook {
   readonly #tables: Tables;
-  /** `undefined` for what is to be forgotten. */
+  /** Buffered updates. `undefined` is a pending deletion. */
   readonly #unwritten = new Map<string, KnownData | undefined>();
 
   constructor(tables: Tables) {

@@ -6,17 +6,16 @@ import type { Hello, Refusal } from './codecs/frames.ts';
 import type { DataFault } from './data-history.ts';
 
 /**
- * Who may talk to whom. A stream opens in three steps:
+ * Validation of the peer handshake, which has three steps:
  *
- *     caller                                   callee
- *     hello, with a random id of the stream →  compares it with its own ring and names
- *                                              calls the address that its replicas file has for the
- *                                              caller's name, and asks: is this stream yours?
- *                                           ←  welcome, or refusal
+ * 1. The caller sends a hello with a random stream ID. The callee checks the protocol version,
+ *    cluster and ring.
+ * 2. The callee dials the address that it has for the caller's name, and asks that node to confirm
+ *    the stream ID.
+ * 3. The callee responds with a welcome or a refusal.
  *
- * So nobody is trusted for what they claim: a process that does not answer at a node's address
- * cannot speak for that node, whatever ids it has seen. And a node only remembers what it has
- * learned from nodes that it called itself.
+ * A process that does not listen at a node's address therefore cannot impersonate that node, even
+ * if it knows its IDs. A node persists only what it learns on streams that it opened itself.
  */
 
 /** Peers must agree on this number, so raising it prevents rolling upgrades. Add a capability instead. */
@@ -26,8 +25,8 @@ export const protocolVersion = 6;
 export const ownRelease: Release = { version: programVersion(), capabilities };
 
 /**
- * Judges a node that calls or answers. The quorums of two nodes whose rings have nothing in common might
- * not overlap, so every such difference is refused, with a message that names both sides.
+ * Checks a peer's hello or welcome. Quorums from unrelated rings might not intersect, so any
+ * mismatch is refused, with a message that shows both sides.
  */
 export function judgeHello(
   other: Hello,
@@ -52,7 +51,7 @@ export function judgeHello(
       message: `two clusters named "${own.clusterName}" have met: ${own.node} belongs to cluster ${shortId(own.clusterId)}, the other ${other.node} to cluster ${shortId(other.clusterId)}; an address in a replicas file belongs to the wrong cluster: correct it; the data of both nodes is fine, do not rebuild it`,
     };
   }
-  if (!nodes.includes(other.node)) return refuseStranger(other, own);
+  if (!nodes.includes(other.node)) return refuseNonMember(other, own);
   if (other.ringOrigin !== own.ringOrigin) {
     const zoneAdvice = [own, other].some(({ ringOrigin }) => ringOrigin.includes(' zones='))
       ? '; the file must have the zones with which the cluster was created, even after quorate ring zone'
@@ -62,7 +61,8 @@ export function judgeHello(
       message: `the rings differ: ${own.node} has ${own.ringOrigin}, ${other.node} has ${other.ringOrigin}: use the same replicas file, in the same order, and the same --partitioner and --replication-factor on both; a node that is new to a running cluster joins it with --join and no file${zoneAdvice}`,
     };
   }
-  // Among nodes of a cluster the newest ring wins. Without one they were restored, each with its own data.
+  // Members of a cluster converge on the newest ring. Nodes without a cluster ID can differ in
+  // epoch only after a restore, where each snapshot holds the data for its own ring.
   if (own.clusterId === '' && other.clusterId === '' && other.epoch !== own.epoch) {
     return {
       reason: 'ring',
@@ -92,16 +92,16 @@ export function refuseWithoutZones(
   };
 }
 
-/** The ring that this node knows does not have the other one. */
-function refuseStranger(other: Hello, { clusterId, epoch, node }: Hello): Refusal {
-  // Whoever knows the newer ring will bring it.
+/** The refusal for a node that is not in the local ring. */
+function refuseNonMember(other: Hello, { clusterId, epoch, node }: Hello): Refusal {
+  // Temporary: another peer will send the newer ring.
   if (other.epoch > epoch) {
     return {
       reason: 'unconfirmed',
       message: `${node} has not heard yet that ${other.node} has joined: this ends when another node has told it`,
     };
   }
-  // Nobody is taken out of the ring before the others have all that it had.
+  // A node is removed from the ring only after it has handed off all its data.
   const hasLeft = clusterId !== '' && other.clusterId === clusterId;
   return {
     reason: 'unknown-node',
@@ -111,7 +111,7 @@ function refuseStranger(other: Hello, { clusterId, epoch, node }: Hello): Refusa
   };
 }
 
-/** The process at the caller's address says that it did not call. */
+/** The refusal when the node at the caller's address denies having opened the stream. */
 export function refuseImpostor(caller: string, by: string): Refusal {
   return {
     reason: 'duplicate-node',
@@ -119,7 +119,7 @@ export function refuseImpostor(caller: string, by: string): Refusal {
   };
 }
 
-/** Nothing answers at the caller's address. */
+/** The refusal when the caller's address does not respond. */
 export function refuseUnconfirmed(caller: string, by: string, problem: string): Refusal {
   return {
     reason: 'unconfirmed',
@@ -127,12 +127,12 @@ export function refuseUnconfirmed(caller: string, by: string, problem: string): 
   };
 }
 
-/** @param by the node that remembers other data. */
+/** @param by the refusing node, which knows a different data directory for `node`. */
 export function refuseData(node: string, by: string, fault: DataFault): Refusal {
-  return { reason: 'data', message: dataSentences[fault](node, by) };
+  return { reason: 'data', message: dataFaultMessages[fault](node, by) };
 }
 
-const dataSentences: Record<DataFault, (node: string, by: string) => string> = {
+const dataFaultMessages: Record<DataFault, (node: string, by: string) => string> = {
   'in-memory': (node, by) =>
     `${node} comes without the data directory that ${by} knows: start it with that directory, or with --rebuild if it is lost`,
   other: (node, by) =>

@@ -26,50 +26,51 @@ import {
 import { PeerLink, type PeerLinkContext } from './peer-link.ts';
 import { PeerSession, type ReplicaService } from './peer-session.ts';
 
-/**
- * All streams of a node: its links to the other nodes, and the sessions of nodes that ask it. It
- * knows who is live, reports incarnations to the membership and clocks to the clock monitor.
- */
+/** Dependencies of {@link LinkSet}. */
 export interface LinkSetContext extends PeerLinkContext {
   readonly clusterName: string;
-  /** The run of this process: random 64 bits. */
+  /** A random 64-bit ID of this run of the process. */
   readonly incarnation: bigint;
   readonly membership: Membership;
   readonly clockMonitor: ClockMonitor;
   readonly service: ReplicaService;
-  /** What this node tells the others of itself. */
+  /** The stats that this node sends in heartbeats. */
   readonly news: () => HeartbeatStats;
   /** Called with each heartbeat of a live peer. */
   readonly onNews?: (news: HeartbeatStats) => void;
   readonly ownData: OwnData;
   readonly peerData: PeerDataBook;
-  /** Where a new cluster gets its id, if not from its first node. */
+  /** Assigns the ID of a new cluster. Without it, the first node of the ring does. */
   readonly register?: ClusterRegister | undefined;
-  /** How to reach each other node. */
   readonly dialerOf: (node: string) => FrameDialer;
   /** Overrides the announced release, to simulate a mixed-version cluster. */
   readonly release?: Release | undefined;
 }
 
-/** A node that has not answered by then counts as down, no longer as unknown. */
-const firstAnswerMsMax = 2_000;
-/** A caller that cannot be called back by then is told so, before it gives up by itself. */
+/** After this time, a peer that has never responded counts as down instead of unknown. */
+const firstResponseMsMax = 2_000;
+/** Shorter than the handshake timeout, so that an unconfirmed caller receives the refusal. */
 const confirmMsMax = 1_500;
-const noStanding: ReplicaStatus = { servesReads: false, takesWrites: false };
+const unavailableStatus: ReplicaStatus = { servesReads: false, takesWrites: false };
 
+/**
+ * Owns a node's peer streams: an outbound link to each peer, and the inbound sessions. Runs the
+ * handshake, tracks liveness, and reports incarnations to the membership and clock samples to the
+ * clock monitor.
+ */
 export class LinkSet {
   readonly capabilities: CapabilityGate;
   readonly #release: Release;
   readonly #context: LinkSetContext;
   readonly #links = new Map<string, PeerLink>();
   readonly #sessions = new Set<PeerSession>();
-  /** By node why it was refused last: it calls again every second, and the log needs to say it once. */
+  /** The last refusal per node. Refused nodes retry every second, so only changes are logged. */
   readonly #refusals = new Map<string, string>();
   readonly #unknown = new Set<string>();
   readonly #liveListeners: ((node: string) => void)[] = [];
   readonly #dataRefusedListeners: ((refusal: Refusal) => void)[] = [];
   readonly #joining: ClusterJoining;
-  /** The incarnations whose data was accepted when this node called them. */
+  /** Per peer, the incarnation whose data was accepted on the outbound link. */
   readonly #accepted = new Map<string, bigint>();
   #onSettled: (() => void) | undefined;
   #timer: Timer | undefined;
@@ -81,20 +82,20 @@ export class LinkSet {
     this.#release = context.release ?? ownRelease;
     this.capabilities = new CapabilityGate(context.ring);
     this.capabilities.record(context.node, this.#release);
-    this.#followRing();
+    this.#syncLinks();
     for (const peer of this.#links.keys()) this.#unknown.add(peer);
     context.ring.onChange(() => {
-      this.#tellRing();
-      this.#followRing();
+      this.#broadcastRing();
+      this.#syncLinks();
     });
     this.#joining = new ClusterJoining({
       ...context,
-      heard: () => this.#clustersHeard(),
+      heard: () => this.#peerClusterIds(),
       onJoined: () => this.#onJoined(),
     });
   }
 
-  /** Whether this node is in a cluster; until then it neither serves nor asks other nodes. */
+  /** Whether this node has a cluster ID. Until then it neither sends nor serves peer requests. */
   get isJoined(): boolean {
     return this.#clusterId !== '';
   }
@@ -111,7 +112,7 @@ export class LinkSet {
         resolve();
       };
       this.#onSettled = settle;
-      this.#timer = this.#context.clock.schedule(firstAnswerMsMax, settle);
+      this.#timer = this.#context.clock.schedule(firstResponseMsMax, settle);
       if (this.#unknown.size === 0) settle();
     });
   }
@@ -149,25 +150,27 @@ export class LinkSet {
     return this.#links.get(peer);
   }
 
-  /** Whether a node can be reached now; this node always can. */
+  /** Whether a node is currently reachable; always true for this node. */
   isLive(node: string): boolean {
     return node === this.#context.node || this.#links.get(node)?.isLive() === true;
   }
 
-  /** Whether a node has shown its ring, and this node knows no older one. */
+  /**
+   * Whether the peer completed its handshake and the local ring is at least as new as it announced.
+   */
   hasShownRing(node: string): boolean {
     const welcome = this.#links.get(node)?.welcome;
     return welcome !== undefined && welcome.epoch <= this.#context.ring.current.epoch;
   }
 
-  /** What a node can do for others now; nothing while it is unreachable. */
+  /** The operations that a replica currently serves; none while it is unreachable. */
   replicaStatusOf(node: string): ReplicaStatus {
     if (node === this.#context.node) return this.#context.service.standing;
     const link = this.#links.get(node);
-    return link?.isLive() === true ? link.standing : noStanding;
+    return link?.isLive() === true ? link.standing : unavailableStatus;
   }
 
-  /** Whether a node has neither answered nor failed to since this node started. */
+  /** Whether the first connection attempt to a node is still pending. */
   isUnknown(node: string): boolean {
     return this.#unknown.has(node);
   }
@@ -177,15 +180,12 @@ export class LinkSet {
     this.#liveListeners.push(listener);
   }
 
-  /**
-   * Calls back when a peer refuses this node because of its data: the writes that this node has
-   * acknowledged are on another disk.
-   */
+  /** Calls back when a peer rejects this node's data as missing acknowledged writes. */
   onDataRefused(listener: (refusal: Refusal) => void): void {
     this.#dataRefusedListeners.push(listener);
   }
 
-  /** Why other nodes refuse this one; empty if at least one peer accepts it. */
+  /** The refusals received from peers; empty if any peer accepts this node. */
   outcastFor(): readonly Refusal[] {
     const links = [...this.#links.values()];
     if (links.some((link) => link.welcome !== undefined)) return [];
@@ -195,8 +195,8 @@ export class LinkSet {
       .filter(({ reason }) => reason !== 'unconfirmed');
   }
 
-  /** Has a link to each other node of the ring, and to no others. */
-  #followRing(): void {
+  /** Opens and closes links to match the members of the ring. */
+  #syncLinks(): void {
     if (this.#isStopped) return;
     const { node, peerData, ring } = this.#context;
     const { nodes } = ring.current;
@@ -224,10 +224,10 @@ export class LinkSet {
     return new PeerLink(this.#context, {
       peer,
       dialer: this.#context.dialerOf(peer),
-      // So that nodes on one machine, or started together, do not all ping at once.
+      // Staggers the pings of nodes that share a machine or start together.
       pingPhase: nodes.indexOf(this.#context.node) / nodes.length,
       hello: () => this.#hello(),
-      judge: (welcome) => this.#judge(welcome),
+      judge: (welcome) => this.#validatePeer(welcome),
       isTogether: ({ clusterId }) => clusterId !== '' && clusterId === this.#clusterId,
       listener: {
         onWelcome: (welcome, replaced) => this.#onWelcome(welcome, replaced),
@@ -250,8 +250,8 @@ export class LinkSet {
     });
   }
 
-  /** At once: what is planned with the new ring must come after it. */
-  #tellRing(): void {
+  /** Must run synchronously, so that the ring precedes every request planned under it. */
+  #broadcastRing(): void {
     for (const link of this.#links.values()) link.tellRing();
     for (const session of this.#sessions) session.tellRing();
   }
@@ -276,20 +276,20 @@ export class LinkSet {
     };
   }
 
-  /** Judges a node that is known to be at its own address. */
-  #judge(other: Hello): Refusal | undefined {
+  /** Validates a peer whose address has been verified. */
+  #validatePeer(other: Hello): Refusal | undefined {
     const ring = this.#context.ring.current;
     const refusal =
       judgeHello(other, this.#hello(), ring.nodes) ??
       refuseWithoutZones(ring, other.node, other.release?.capabilities);
     if (refusal !== undefined) return refusal;
-    // A hello sent before the latest mark does not mean an old copy.
+    // Check the data once per incarnation: a hello that predates the latest mark would look stale.
     if (this.#accepted.get(other.node) === other.incarnation) return undefined;
     const fault = judgeData(other.data, this.#context.peerData.knownOf(other.node));
     return fault && refuseData(other.node, this.#context.node, fault);
   }
 
-  /** A caller claims to be a node: asks that node, at its address, whether it has called. */
+  /** Verifies the caller by asking the node at its address to confirm the stream. */
   #onHello(hello: Hello, stream: bigint, session: PeerSession): void {
     const { node } = this.#context;
     const refusal = judgeHello(hello, this.#hello(), this.#context.ring.current.nodes);
@@ -308,7 +308,7 @@ export class LinkSet {
   }
 
   #admit(hello: Hello, session: PeerSession): void {
-    const refusal = this.#judge(hello);
+    const refusal = this.#validatePeer(hello);
     if (refusal !== undefined) return this.#refuse(session, hello.node, refusal);
     for (const other of [...this.#sessions]) {
       if (other !== session && other.peer?.node === hello.node) other.close();
@@ -323,7 +323,7 @@ export class LinkSet {
   }
 
   #refuse(session: PeerSession, node: string, refusal: Refusal): void {
-    // The caller may have given up in the meantime.
+    // The caller may have disconnected in the meantime.
     if (!this.#sessions.has(session)) return;
     const caller = this.#links.has(node) ? node : 'unknown';
     if (this.#refusals.get(caller) !== refusal.message) {
@@ -351,12 +351,12 @@ export class LinkSet {
     if (known !== undefined) peerData.remember(node, { ...known, mark });
   }
 
-  #clustersHeard(): ReadonlyMap<string, string> {
+  #peerClusterIds(): ReadonlyMap<string, string> {
     const welcomes = [...this.#links.values()].flatMap(({ welcome }) => welcome ?? []);
     return new Map(welcomes.map(({ node, clusterId }) => [node, clusterId]));
   }
 
-  /** Now this node serves the peers that it has met. */
+  /** Announces the new cluster ID on established streams, which enables requests on them. */
   #onJoined(): void {
     for (const session of this.#sessions) {
       if (session.peer !== undefined) this.#welcome(session.peer, session);

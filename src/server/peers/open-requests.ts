@@ -11,24 +11,24 @@ interface OpenRequest {
   readonly bytes: number;
   deadlineMs: number;
   readonly onReply: OnReply;
-  /** Further callbacks for the same answer. */
-  joined: OnReply[] | undefined;
+  /** Callbacks of the requests that were coalesced into this one. */
+  coalesced: OnReply[] | undefined;
   isUnderWay: boolean;
 }
 
 const notSent = refused('not-sent');
 
 /**
- * The unanswered requests of one link, queued or sent. Each ends exactly once: with its answer, at
- * its deadline, or when the stream breaks. Then a request that is still queued was certainly not
- * sent, and the outcome of one that has been sent is unknown.
+ * The queued and in-flight requests of one link. Each completes exactly once: with its reply, at
+ * its deadline, or when the stream breaks. Without a reply, a queued request fails as `not-sent`,
+ * while the outcome of an in-flight request is unknown.
  */
 export class OpenRequests {
   readonly #open = new SequenceMap<OpenRequest>();
   /** The ids of queued requests, oldest first. */
   #queue: number[] = [];
   #bytes = 0;
-  /** A queued `query-clock`, which answers everyone who asks before it is sent. */
+  /** The queued `query-clock` request. Later queries share it only until it is sent. */
   #clockQuery: OpenRequest | undefined;
 
   get count(): number {
@@ -39,14 +39,14 @@ export class OpenRequests {
     return this.#open.size < linkRequestsMax && this.#bytes + bytes <= linkBytesMax;
   }
 
-  /** Queues a request, or ends it at once if there is no room. @returns whether it was queued. */
+  /** Queues a request, or fails it if the link is at capacity. @returns whether it was queued. */
   add(id: number, request: ReplicaRequest, deadlineMs: number, onReply: OnReply): boolean {
     const isClockQuery = request.operation === 'query-clock';
     const queued = this.#clockQuery;
     if (isClockQuery && queued !== undefined && queued.request.epoch === request.epoch) {
       queued.deadlineMs = Math.max(queued.deadlineMs, deadlineMs);
-      queued.joined ??= [];
-      queued.joined.push(onReply);
+      queued.coalesced ??= [];
+      queued.coalesced.push(onReply);
       return true;
     }
     const bytes = requestBytes(request);
@@ -54,7 +54,7 @@ export class OpenRequests {
       onReply(notSent);
       return false;
     }
-    const open = { request, bytes, deadlineMs, onReply, joined: undefined, isUnderWay: false };
+    const open = { request, bytes, deadlineMs, onReply, coalesced: undefined, isUnderWay: false };
     this.#open.set(id, open);
     if (isClockQuery) this.#clockQuery = open;
     this.#bytes += bytes;
@@ -63,10 +63,10 @@ export class OpenRequests {
   }
 
   /**
-   * Takes the next frame's worth off the queue, each request with the time it has left; those
-   * whose time is over end unsent.
+   * Dequeues up to one frame of requests, each with its remaining timeout. Expired requests fail as
+   * `not-sent`.
    *
-   * @returns no requests when the queue is empty.
+   * @returns an empty array once the queue is empty.
    */
   takeFrame(nowMs: number): readonly LinkRequest[] {
     this.#clockQuery = undefined;
@@ -93,7 +93,7 @@ export class OpenRequests {
     return frame;
   }
 
-  /** Ends a request with its reply; an id that is not open is left alone. */
+  /** Completes a request. Unknown IDs are ignored. */
   end(id: number, reply: ReplicaReply): void {
     const open = this.#open.get(id);
     if (open === undefined) return;
@@ -101,10 +101,10 @@ export class OpenRequests {
     if (this.#clockQuery === open) this.#clockQuery = undefined;
     this.#bytes -= open.bytes;
     open.onReply(reply);
-    if (open.joined !== undefined) for (const onReply of open.joined) onReply(reply);
+    if (open.coalesced !== undefined) for (const onReply of open.coalesced) onReply(reply);
   }
 
-  /** Ends the requests whose deadline has passed. */
+  /** Fails the requests whose deadline has passed. */
   endOverdue(nowMs: number): void {
     for (const [id, open] of this.#open.entries()) {
       if (open.deadlineMs > nowMs) continue;
@@ -112,7 +112,7 @@ export class OpenRequests {
     }
   }
 
-  /** Ends all: the stream is gone. */
+  /** Fails all requests after the stream has closed. */
   endAll(): void {
     this.#queue = [];
     for (const [id, { isUnderWay }] of this.#open.entries()) {

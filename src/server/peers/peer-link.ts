@@ -24,19 +24,8 @@ import type {
 import { OpenRequests } from './open-requests.ts';
 import { RingGate } from './ring-gate.ts';
 
-/**
- * The asking end of the stream to one peer, across reconnections.
- *
- * A state machine: waiting → connecting → met → up → waiting … The link is `met` when the peer has
- * welcomed this node, and `up` when both are in the same cluster, which takes longer only for new
- * nodes. Everything queued in one turn of the event loop is sent together. When the stream breaks,
- * the outcome of its open requests is unknown and nothing is sent again: only the coordinator knows
- * whether that is safe. A peer that accepts a connection but stays silent is as dead as one that
- * refuses it, so every state has a time limit.
- */
-
 const pingEveryMs = 500;
-/** How much longer than the last one a ping may take before nobody can tell how far the peer is. */
+/** A ping that exceeds the last round trip by this much invalidates the round-trip estimate. */
 const pingLateMs = 400;
 /** A peer that has been silent for longer is not live. */
 export const liveSilenceMsMax = 1_500;
@@ -45,27 +34,26 @@ const linkSilenceMsMax = 5_000;
 const connectingMsMax = 2_000;
 const backoffMsMin = 100;
 const backoffMsMax = 1_000;
-/** How long a patient request waits to be sent with others. */
-const patienceMs = 5;
+/** How long a `patient` request lingers so that it can be batched. */
+const lingerMs = 5;
 
 const requestIdMax = 0xffff_ffff;
 
-/** What links share. */
+/** The dependencies that all links share. */
 export interface PeerLinkContext extends NodeContext {
   readonly ring: RingKeeper;
 }
 
 export interface PeerLinkOptions {
   readonly peer: string;
-  /** Connects to the peer. */
   readonly dialer: FrameDialer;
   /** When this node pings its peers, as a fraction of the ping interval. */
   readonly pingPhase: number;
   /** This node's current hello. */
   readonly hello: () => Hello;
-  /** Why the peer is not acceptable; `undefined` if it is. */
+  /** Validates the peer's welcome; `undefined` if it is acceptable. */
   readonly judge: (welcome: Hello) => Refusal | undefined;
-  /** Whether both nodes are in the same cluster; not if one is in none yet. */
+  /** Whether both nodes have the same, non-empty cluster ID. */
   readonly isTogether: (welcome: Hello) => boolean;
   readonly listener: PeerLinkListener;
 }
@@ -79,13 +67,24 @@ interface PeerLinkListener {
   onLive(peer: string): void;
   /** The peer is no longer reachable. */
   onNotLive(peer: string): void;
-  /** The peer refuses to talk to this node. */
+  /** The peer refused this node. */
   onRefused(refusal: Refusal): void;
   /** An attempt to connect has succeeded or failed. */
   onAttempted(peer: string): void;
   onClock(peer: string, clockMs: number, sent: ClockReading, received: ClockReading): void;
 }
 
+/**
+ * The outbound stream to one peer, across reconnections.
+ *
+ * States: waiting → connecting → met → up → waiting. The link is `met` once the peer has welcomed
+ * this node, and `up` once both have the same cluster ID, which is immediate except for new nodes.
+ * Timeouts cover every connected state, because a peer can accept a connection and then hang.
+ *
+ * Requests queued in one event loop iteration are batched. When the stream breaks, in-flight
+ * requests end with an unknown outcome. The link never resends them, because only the coordinator
+ * knows whether a retry is safe.
+ */
 export class PeerLink {
   readonly #context: PeerLinkContext;
   readonly #options: PeerLinkOptions;
@@ -100,8 +99,8 @@ export class PeerLink {
   #stream = 0n;
   #welcome: Hello | undefined;
   #mark = 0n;
-  /** The newest ring that the peer has seen here, or has shown. */
-  #epochTold = 0;
+  /** The highest ring epoch that the peer announced or was sent on this stream. */
+  #peerEpoch = 0;
   #nextId = 1;
   #isBlocked = false;
   #flush: Timer | undefined;
@@ -113,8 +112,8 @@ export class PeerLink {
   #roundTripMs: number | undefined;
   #refusal: Refusal | undefined;
   #isPeerAtFault = false;
-  #standing: ReplicaStatus = { servesReads: true, takesWrites: true };
-  #news: HeartbeatStats | undefined;
+  #replicaStatus: ReplicaStatus = { servesReads: true, takesWrites: true };
+  #heartbeatStats: HeartbeatStats | undefined;
   #problem = 'not connected yet';
   #isStopping = false;
 
@@ -131,7 +130,7 @@ export class PeerLink {
 
   stop(): void {
     this.#isStopping = true;
-    this.#break('the link is no longer wanted');
+    this.#disconnect('the link is no longer wanted');
     this.#state = 'stopped';
     this.#timer?.cancel();
   }
@@ -151,22 +150,22 @@ export class PeerLink {
     return this.#welcome;
   }
 
-  /** Asks the peer whether it has opened a stream, until it answers. */
+  /** Asks the peer whether it opened `stream`. The request is repeated after a reconnect. */
   confirm(stream: bigint, onConfirmed: (isOwn: boolean) => void): void {
     this.#toConfirm.set(stream, onConfirmed);
     const isSilent = this.#welcome !== undefined && this.#silenceMs() > liveSilenceMsMax;
-    // The peer has just called, so this silent stream must lead to an earlier run of it.
-    if (isSilent) this.#break('silent');
-    if (this.#channel === undefined) this.#hurry();
+    // The peer has just connected, so this silent stream must belong to its previous run.
+    if (isSilent) this.#disconnect('silent');
+    if (this.#channel === undefined) this.#connectNow();
     else this.#channel.send({ kind: 'confirm', stream });
   }
 
-  /** Stops asking about a stream. */
+  /** Cancels a pending confirmation. */
   forget(stream: bigint): void {
     this.#toConfirm.delete(stream);
   }
 
-  /** This node has joined a cluster: if the peer is in the same one, the link is up. */
+  /** Moves the link from `met` to `up` if both nodes now have the same cluster ID. */
   join(): void {
     const welcome = this.#welcome;
     if (this.#state !== 'met' || welcome === undefined) return;
@@ -174,22 +173,22 @@ export class PeerLink {
     if (refusal !== undefined) return this.#refuse(refusal);
     if (!this.#options.isTogether(welcome)) return;
     this.#state = 'up';
-    this.#tellLiveness();
+    this.#reportLiveness();
   }
 
-  /** What the peer can do, as it said last. */
+  /** The replica status that the peer last reported. */
   get standing(): ReplicaStatus {
-    return this.#standing;
+    return this.#replicaStatus;
   }
 
-  /** What the peer said last of itself; `undefined` if it never did. */
+  /** The stats from the peer's latest heartbeat, if any. */
   get news(): HeartbeatStats | undefined {
-    return this.#news;
+    return this.#heartbeatStats;
   }
 
   /**
-   * How long the last ping took, or the next one has taken so far; `undefined` before the first, and when one
-   * has no answer for so long that the peer may be gone.
+   * The last ping's round-trip time, or the age of the oldest outstanding ping if that is greater.
+   * `undefined` before the first ping, and when a ping is so late that the peer may be down.
    */
   get roundTripMs(): number | undefined {
     const [oldest] = this.#pings.size === 0 ? [] : this.#pings.values();
@@ -199,18 +198,18 @@ export class PeerLink {
     return waitedMs > lastMs + pingLateMs ? undefined : Math.max(lastMs, waitedMs);
   }
 
-  /** Why the peer cannot be reached, for people; empty if it can. */
+  /** A human-readable reason why the peer is unreachable; empty while it is live. */
   get problem(): string {
     if (this.isLive()) return '';
     return this.#state === 'up' ? `silent for ${Math.round(this.#silenceMs())} ms` : this.#problem;
   }
 
-  /** Why the peer refuses this node; `undefined` if the fault is with the peer's data. */
+  /** Why the handshake was refused; `undefined` if this node rejected the peer's data. */
   get refusal(): Refusal | undefined {
     return this.#isPeerAtFault ? undefined : this.#refusal;
   }
 
-  /** How many requests are queued or unanswered. */
+  /** The number of queued and in-flight requests. */
   get openRequests(): number {
     return this.#requests.count;
   }
@@ -231,15 +230,15 @@ export class PeerLink {
       return;
     }
     if (!this.#requests.add(this.#nextId++, request, deadlineMs, onReply)) return;
-    this.#scheduleFlush(urgency === 'patient' ? patienceMs : 0);
+    this.#scheduleFlush(urgency === 'patient' ? lingerMs : 0);
   }
 
-  /** Shows the peer the current ring, if it is newer than what it knows. */
+  /** Sends the current ring if the peer's ring is older. */
   tellRing(): void {
     const ring = this.#context.ring.current;
     const hasMet = this.#state === 'met' || this.#state === 'up';
-    if (!hasMet || ring.epoch <= this.#epochTold) return;
-    this.#epochTold = ring.epoch;
+    if (!hasMet || ring.epoch <= this.#peerEpoch) return;
+    this.#peerEpoch = ring.epoch;
     this.#channel?.send({ kind: 'ring', ring });
   }
 
@@ -251,8 +250,8 @@ export class PeerLink {
     this.#channel?.send({ kind: 'ping', id });
   }
 
-  /** Connects now, not after the pause: the peer is known to be up. */
-  #hurry(): void {
+  /** Skips the backoff, because the peer is known to be up. */
+  #connectNow(): void {
     if (this.#state !== 'waiting' || this.#timer === undefined) return;
     this.#timer.cancel();
     this.#connect();
@@ -276,21 +275,23 @@ export class PeerLink {
       if (requests.length === 0) break;
       this.#isBlocked = this.#channel?.send({ kind: 'requests', requests }) === false;
     }
-    if (this.#nextId > requestIdMax) this.#break('request ids are used up');
+    if (this.#nextId > requestIdMax) this.#disconnect('request ids are used up');
   }
 
   #connect(): void {
     const { clock, random } = this.#context;
     this.#state = 'connecting';
     this.#stream = random.uint64();
-    this.#timer = clock.schedule(connectingMsMax, () => this.#break('no answer to the handshake'));
+    this.#timer = clock.schedule(connectingMsMax, () =>
+      this.#disconnect('no answer to the handshake'),
+    );
     const gate = new RingGate<ResponseFrame>(this.#context.ring, (frame) => {
       if (this.#isCurrent(channel)) this.#onFrame(frame);
     });
     const channel = this.#options.dialer.dial({
       onFrame: (frame) => this.#isCurrent(channel) && gate.take(frame),
       onDrain: () => this.#isCurrent(channel) && this.#onDrain(),
-      onClosed: (reason) => this.#isCurrent(channel) && this.#break(reason),
+      onClosed: (reason) => this.#isCurrent(channel) && this.#disconnect(reason),
     });
     this.#channel = channel;
     channel.send({ kind: 'hello', hello: this.#options.hello(), stream: this.#stream });
@@ -307,15 +308,15 @@ export class PeerLink {
   }
 
   #onFrame(frame: Exclude<ResponseFrame, RingFrame>): void {
-    // A silence that was too long has to be reported before this frame ends it.
-    this.#tellLiveness();
+    // Report a liveness timeout before this frame resets it.
+    this.#reportLiveness();
     this.#lastHeardMs = this.#context.clock.monotonicMs();
     if (frame.kind === 'welcome') this.#onWelcome(frame.hello, frame.replaced);
     else if (frame.kind === 'refusal') this.#onRefusal(frame.refusal);
     else if (frame.kind === 'pong') this.#onPong(frame);
     else if (frame.kind === 'confirmed') this.#onConfirmed(frame.stream, frame.isOwn);
     else for (const reply of frame.replies) this.#onReply(reply);
-    this.#tellLiveness();
+    this.#reportLiveness();
   }
 
   #onReply({ id, reply, problem }: LinkReply): void {
@@ -328,7 +329,7 @@ export class PeerLink {
     this.#requests.end(id, reply);
   }
 
-  #tellLiveness(): void {
+  #reportLiveness(): void {
     const isLive = this.isLive();
     if (isLive === this.#wasLive) return;
     this.#wasLive = isLive;
@@ -347,7 +348,7 @@ export class PeerLink {
   }
 
   #onWelcome(welcome: Hello, replaced: readonly string[]): void {
-    if (this.#state === 'up') return this.#break('welcomed twice');
+    if (this.#state === 'up') return this.#disconnect('welcomed twice');
     const refusal =
       welcome.node === this.#options.peer
         ? this.#options.judge(welcome)
@@ -362,8 +363,8 @@ export class PeerLink {
     this.#problem = 'not in a cluster yet';
     this.#welcome = welcome;
     this.#mark = welcome.data.marks.at(-1) ?? 0n;
-    this.#standing = welcome.standing;
-    this.#epochTold = welcome.epoch;
+    this.#replicaStatus = welcome.standing;
+    this.#peerEpoch = welcome.epoch;
     this.tellRing();
     this.#refusal = undefined;
     this.#connectFailures.connected();
@@ -371,7 +372,7 @@ export class PeerLink {
     if (isFirst) {
       this.#timer?.cancel();
       this.ping();
-      this.#superviseLater();
+      this.#scheduleHeartbeat();
     }
     this.#options.listener.onWelcome(welcome, replaced);
     this.join();
@@ -389,13 +390,13 @@ export class PeerLink {
       this.#context.logger.error('peer refused', { peer: this.#options.peer, ...refusal });
     }
     this.#refusal = refusal;
-    this.#break(refusal.message);
+    this.#disconnect(refusal.message);
   }
 
   #onPong(pong: ResponseFrame & { readonly kind: 'pong' }): void {
     const { id, clockMs, mark } = pong;
-    this.#standing = pong.standing;
-    this.#news = pong.news;
+    this.#replicaStatus = pong.standing;
+    this.#heartbeatStats = pong.news;
     if (this.#welcome !== undefined && mark !== this.#mark) {
       this.#mark = mark;
       this.#options.listener.onMark(this.#options.peer, mark);
@@ -408,26 +409,26 @@ export class PeerLink {
     this.#options.listener.onClock(this.#options.peer, clockMs, sent, received);
   }
 
-  /** All links check their peers in the same turn, which costs a third less than a turn each. */
-  #superviseLater(): void {
+  /** Aligns the timers of all links. One shared wakeup costs a third less than one per link. */
+  #scheduleHeartbeat(): void {
     const { clock } = this.#context;
     const phaseMs = this.#options.pingPhase * pingEveryMs;
-    const restMs = pingEveryMs - ((clock.monotonicMs() + pingEveryMs - phaseMs) % pingEveryMs);
-    // After a timer that fired early, or on a new link, the next moment is too close.
-    const delayMs = restMs < pingEveryMs / 2 ? restMs + pingEveryMs : restMs;
-    this.#timer = clock.schedule(delayMs, () => this.#supervise());
+    const remainingMs = pingEveryMs - ((clock.monotonicMs() + pingEveryMs - phaseMs) % pingEveryMs);
+    // Skip a tick that is too close, as on a new link or after a timer fired early.
+    const delayMs = remainingMs < pingEveryMs / 2 ? remainingMs + pingEveryMs : remainingMs;
+    this.#timer = clock.schedule(delayMs, () => this.#heartbeat());
   }
 
-  #supervise(): void {
-    if (this.#silenceMs() > linkSilenceMsMax) return this.#break('silent');
-    this.#tellLiveness();
+  #heartbeat(): void {
+    if (this.#silenceMs() > linkSilenceMsMax) return this.#disconnect('silent');
+    this.#reportLiveness();
     this.#requests.endOverdue(this.#context.clock.monotonicMs());
     this.ping();
-    this.#superviseLater();
+    this.#scheduleHeartbeat();
   }
 
-  /** Ends the stream, and connects again after a pause unless the link is stopped. */
-  #break(reason: string): void {
+  /** Closes the stream and reconnects after a backoff, unless the link is stopped. */
+  #disconnect(reason: string): void {
     if (this.#state === 'waiting' || this.#state === 'stopped') return;
     if (this.#state === 'connecting' && !this.#isStopping && reason !== this.#refusal?.message) {
       this.#connectFailures.failed({ peer: this.#options.peer, reason });
@@ -446,7 +447,7 @@ export class PeerLink {
     const delayMs = this.#backoffMs * (0.75 + this.#context.random.fraction() / 4);
     this.#backoffMs = Math.min(backoffMsMax, this.#backoffMs * 2);
     this.#timer = this.#context.clock.schedule(delayMs, () => this.#connect());
-    this.#tellLiveness();
+    this.#reportLiveness();
     this.#requests.endAll();
     this.#options.listener.onAttempted(this.#options.peer);
   }

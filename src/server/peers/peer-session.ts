@@ -18,15 +18,15 @@ import {
 } from './codecs/frames.ts';
 import { RingGate } from './ring-gate.ts';
 
-/** How many values are read at once, before their size is known, and the largest possible reply. */
-const readsAtOnce = 16;
+/** Reads run in batches of this size, because reply sizes are not known in advance. */
+const readBatchSize = 16;
 const replyBytesMax = valueBytesMax + 64;
 
-/** The node's own replica, which answers the peers' requests. */
+/** The local replica, as peer sessions call it. */
 export interface ReplicaService {
-  /** What the replica can do for others now. */
+  /** The operations that the replica currently serves. */
   readonly standing: ReplicaStatus;
-  /** Answers requests that arrived together; calls `respond` once for each, with its index. */
+  /** Handles a batch. Calls `respond` once per request, with the request's index. */
   handle(
     requests: readonly ReplicaRequest[],
     respond: (index: number, reply: ReplicaReply) => void,
@@ -36,7 +36,7 @@ export interface ReplicaService {
 export interface PeerSessionOptions {
   readonly service: ReplicaService;
   readonly ring: RingKeeper;
-  /** A peer has sent its hello: welcome or refuse it, now or later. */
+  /** Must call `welcome` or `refuse` on the session, synchronously or later. */
   readonly onHello: (hello: Hello, stream: bigint, session: PeerSession) => void;
   /** Whether this node has opened this stream to that node. */
   readonly isOwnStream: (node: string, stream: bigint) => boolean;
@@ -47,19 +47,19 @@ export interface PeerSessionOptions {
 }
 
 /**
- * The answering end of a stream that a peer has opened. The first frame must be a hello, and until
- * it is welcomed the peer may only ask to confirm streams. Answers that are ready in the same turn
- * of the event loop are sent together.
+ * The server side of a stream that a peer opened. The first frame must be a hello. Until it is
+ * welcomed, the peer may send only `confirm` frames. Replies that complete in the same event loop
+ * iteration are batched.
  */
 export class PeerSession implements FrameHandlers<RequestFrame> {
   readonly #clock: Clock;
   readonly #options: PeerSessionOptions;
   readonly #channel: FrameChannel<ResponseFrame>;
   readonly #gate: RingGate<RequestFrame>;
-  /** The newest ring that the peer has seen here, or has shown. */
-  #epochTold = 0;
+  /** The highest ring epoch that the peer announced or was sent on this stream. */
+  #peerEpoch = 0;
   #hello: Hello | undefined;
-  #standing: 'heard' | 'met' | 'served' = 'heard';
+  #state: 'handshaking' | 'welcomed' | 'serving' = 'handshaking';
   #replies: LinkReply[] = [];
   #replyBytes = 0;
   #reads: { readonly request: LinkRequest; readonly untilMs: number }[] = [];
@@ -76,26 +76,26 @@ export class PeerSession implements FrameHandlers<RequestFrame> {
 
   /** The peer's hello; `undefined` until it is welcomed. */
   get peer(): Hello | undefined {
-    return this.#standing === 'heard' ? undefined : this.#hello;
+    return this.#state === 'handshaking' ? undefined : this.#hello;
   }
 
   /** Accepts the peer. It may send requests once this node is in a cluster. */
   welcome(own: Hello, replaced: readonly string[]): void {
     if (this.#isEnded) return;
-    this.#standing = own.clusterId === '' ? 'met' : 'served';
+    this.#state = own.clusterId === '' ? 'welcomed' : 'serving';
     this.#channel.send({ kind: 'welcome', hello: own, replaced });
     this.tellRing();
   }
 
-  /** Shows the peer the current ring, if it is newer than what it knows. */
+  /** Sends the current ring if the peer's ring is older. */
   tellRing(): void {
     const ring = this.#options.ring.current;
-    if (this.#isEnded || this.#standing === 'heard' || ring.epoch <= this.#epochTold) return;
-    this.#epochTold = ring.epoch;
+    if (this.#isEnded || this.#state === 'handshaking' || ring.epoch <= this.#peerEpoch) return;
+    this.#peerEpoch = ring.epoch;
     this.#channel.send({ kind: 'ring', ring });
   }
 
-  /** Tells the peer why it is refused, and ends the stream. */
+  /** Sends the refusal and closes the stream. */
   refuse(refusal: Refusal): void {
     if (this.#isEnded) return;
     this.#channel.send({ kind: 'refusal', refusal });
@@ -103,19 +103,19 @@ export class PeerSession implements FrameHandlers<RequestFrame> {
   }
 
   onFrame(frame: RequestFrame): void {
-    if (frame.kind !== 'ring' || this.#standing !== 'heard') this.#gate.take(frame);
-    else this.#complain('a ring before the welcome');
+    if (frame.kind !== 'ring' || this.#state !== 'handshaking') this.#gate.take(frame);
+    else this.#protocolError('a ring before the welcome');
   }
 
   #onFrame(frame: Exclude<RequestFrame, RingFrame>): void {
     if (this.#isEnded) return;
     const hello = this.#hello;
     if (frame.kind === 'hello') this.#onHello(frame.hello, frame.stream);
-    else if (hello === undefined) this.#complain('the first frame must be a hello');
+    else if (hello === undefined) this.#protocolError('the first frame must be a hello');
     else if (frame.kind === 'confirm') {
       const isOwn = this.#options.isOwnStream(hello.node, frame.stream);
       this.#channel.send({ kind: 'confirmed', stream: frame.stream, isOwn });
-    } else if (frame.kind === 'ping' && this.#standing !== 'heard') {
+    } else if (frame.kind === 'ping' && this.#state !== 'handshaking') {
       this.#channel.send({
         kind: 'pong',
         id: frame.id,
@@ -124,9 +124,9 @@ export class PeerSession implements FrameHandlers<RequestFrame> {
         mark: this.#options.mark(),
         news: this.#options.news(),
       });
-    } else if (frame.kind === 'requests' && this.#standing === 'served') {
+    } else if (frame.kind === 'requests' && this.#state === 'serving') {
       this.#onRequests(frame.requests);
-    } else this.#complain(`${frame.kind} before the welcome`);
+    } else this.#protocolError(`${frame.kind} before the welcome`);
   }
 
   onDrain(): void {
@@ -138,7 +138,6 @@ export class PeerSession implements FrameHandlers<RequestFrame> {
     this.#end();
   }
 
-  /** Ends the stream. */
   close(): void {
     if (this.#isEnded) return;
     this.#end();
@@ -146,13 +145,13 @@ export class PeerSession implements FrameHandlers<RequestFrame> {
   }
 
   #onHello(hello: Hello, stream: bigint): void {
-    if (this.#hello !== undefined) return this.#complain('a second hello');
+    if (this.#hello !== undefined) return this.#protocolError('a second hello');
     this.#hello = hello;
-    this.#epochTold = hello.epoch;
+    this.#peerEpoch = hello.epoch;
     this.#options.onHello(hello, stream, this);
   }
 
-  #complain(message: string): void {
+  #protocolError(message: string): void {
     this.refuse({ reason: 'protocol', message });
   }
 
@@ -165,21 +164,21 @@ export class PeerSession implements FrameHandlers<RequestFrame> {
       else this.#reads.push({ request, untilMs: nowMs + request.timeoutMs });
     }
     this.#handle(small);
-    this.#goOnReading();
+    this.#resumeReads();
   }
 
-  /** Small requests for large values could fill the memory: reads only while there is room. */
-  #goOnReading(): void {
+  /** Applies backpressure: small requests for large values could otherwise exhaust memory. */
+  #resumeReads(): void {
     const nowMs = this.#clock.monotonicMs();
-    while (this.#reads.length > 0 && this.#hasRoomToRead()) {
-      const taken = this.#reads.splice(0, readsAtOnce);
-      const inTime = taken.filter(({ untilMs }) => untilMs > nowMs);
-      this.#handle(inTime.map(({ request }) => request));
+    while (this.#reads.length > 0 && this.#hasReplyCapacity()) {
+      const taken = this.#reads.splice(0, readBatchSize);
+      const unexpired = taken.filter(({ untilMs }) => untilMs > nowMs);
+      this.#handle(unexpired.map(({ request }) => request));
     }
   }
 
-  #hasRoomToRead(): boolean {
-    return this.#replyBytes <= linkBytesMax - readsAtOnce * replyBytesMax;
+  #hasReplyCapacity(): boolean {
+    return this.#replyBytes <= linkBytesMax - readBatchSize * replyBytesMax;
   }
 
   #handle(requests: readonly LinkRequest[]): void {
@@ -209,7 +208,7 @@ export class PeerSession implements FrameHandlers<RequestFrame> {
         break;
       }
     }
-    this.#goOnReading();
+    this.#resumeReads();
   }
 
   #end(): void {

@@ -2,36 +2,36 @@ import type { RingKeeper } from '../../model/ring.ts';
 import type { RingFrame } from './codecs/frames.ts';
 
 /**
- * Lets the frames of one stream through in their order, and keeps those that follow a newer ring until
- * this node has that ring on its disk. Nothing is answered before, so that no crash can make it answer
- * under an older one again.
+ * Delivers a stream's frames in order, but buffers those that follow a newer ring until that ring
+ * is durable. A node that has replied under one ring therefore cannot revert to an older ring after
+ * a crash.
  */
 export class RingGate<Frame extends { readonly kind: string }> {
   readonly #ring: RingKeeper;
-  readonly #pass: (frame: Exclude<Frame, RingFrame>) => void;
-  #kept: (Frame | RingFrame)[] | undefined;
+  readonly #deliver: (frame: Exclude<Frame, RingFrame>) => void;
+  #buffered: (Frame | RingFrame)[] | undefined;
 
-  constructor(ring: RingKeeper, pass: (frame: Exclude<Frame, RingFrame>) => void) {
+  constructor(ring: RingKeeper, deliver: (frame: Exclude<Frame, RingFrame>) => void) {
     this.#ring = ring;
-    this.#pass = pass;
+    this.#deliver = deliver;
   }
 
   take(frame: Frame | RingFrame): void {
-    if (this.#kept !== undefined) this.#kept.push(frame);
+    if (this.#buffered !== undefined) this.#buffered.push(frame);
     else if (isRing(frame)) this.#adopt(frame);
-    else this.#pass(frame as Exclude<Frame, RingFrame>);
+    else this.#deliver(frame as Exclude<Frame, RingFrame>);
   }
 
   #adopt({ ring }: RingFrame): void {
     const adopted = this.#ring.adopt(ring);
     if (adopted === undefined) return;
-    this.#kept = [];
-    // If the disk does not take it, the process ends.
+    this.#buffered = [];
+    // A failed write is fatal to the process, so the buffered frames are never delivered.
     adopted.then(
       () => {
-        const kept = this.#kept ?? [];
-        this.#kept = undefined;
-        for (const frame of kept) this.take(frame);
+        const buffered = this.#buffered ?? [];
+        this.#buffered = undefined;
+        for (const frame of buffered) this.take(frame);
       },
       () => undefined,
     );

@@ -1,16 +1,17 @@
 /**
- * Frames to and from the bytes of ConnectRequest and ConnectResponse. Batches must be fast, so they are
- * written and read without generated objects (a test compares them with the generated code); all other
- * frames go through the generated types.
+ * Encodes and decodes frames as ConnectRequest and ConnectResponse messages. Batches are on the hot
+ * path and use hand-written codecs, which a test compares with the generated code. Other frames use
+ * the generated types.
  *
- * One item of a batch that cannot be read or written fails alone. Only a broken frame ends the stream.
+ * An invalid item fails without affecting the rest of its batch. Only a malformed frame closes the
+ * stream.
  */
 import {
   ConnectRequest,
   ConnectResponse,
   Refusal_Reason,
   type Hello as WireHello,
-  type NodeNews as WireNews,
+  type NodeNews as WireStats,
 } from '../../../../generated/quorate/internal/v1/peer.ts';
 import { assert } from '../../../base/assert.ts';
 import { asBuffer } from '../../../base/bytes.ts';
@@ -46,7 +47,7 @@ export function encodeRequestFrame(frame: RequestFrame): Buffer {
   return asBuffer(ConnectRequest.encode({ frame: requestToWire(frame) }).finish());
 }
 
-/** @throws QuorateError INVALID_ARGUMENT for anything that is not a frame. */
+/** @throws QuorateError INVALID_ARGUMENT for a malformed frame. */
 export function decodeRequestFrame(bytes: Buffer): RequestFrame {
   if (bytes[0] === requestsTag) return { kind: 'requests', requests: decodeRequests(bytes) };
   const { frame } = ConnectRequest.decode(bytes);
@@ -59,7 +60,7 @@ export function decodeRequestFrame(bytes: Buffer): RequestFrame {
     case 'ring':
       return ringFromWire(frame.value);
     default:
-      throw notUnderstood();
+      throw malformedFrame();
   }
 }
 
@@ -70,7 +71,7 @@ export function encodeResponseFrame(frame: ResponseFrame): Buffer {
   return asBuffer(ConnectResponse.encode({ frame: responseToWire(frame) }).finish());
 }
 
-/** @throws QuorateError INVALID_ARGUMENT for anything that is not a frame. */
+/** @throws QuorateError INVALID_ARGUMENT for a malformed frame. */
 export function decodeResponseFrame(bytes: Buffer): ResponseFrame {
   if (bytes[0] === repliesTag) return { kind: 'replies', replies: decodeReplies(bytes) };
   const { frame } = ConnectResponse.decode(bytes);
@@ -94,29 +95,29 @@ export function decodeResponseFrame(bytes: Buffer): ResponseFrame {
         kind: 'pong',
         id: frame.value.id,
         clockMs: Number(frame.value.clockMs),
-        standing: frame.value.standing ?? noStanding,
+        standing: frame.value.standing ?? unavailableStatus,
         mark: frame.value.mark,
-        news: newsFromWire(frame.value.news),
+        news: statsFromWire(frame.value.news),
       };
     default:
-      throw notUnderstood();
+      throw malformedFrame();
   }
 }
 
-/** @param instead takes the place of an item that cannot be written. */
+/** @param fallback returns the substitute for an item that cannot be encoded. */
 function encodeBatch<Item>(
   items: readonly Item[],
   encode: (items: readonly Item[]) => Buffer,
-  instead: (item: Item) => Item,
+  fallback: (item: Item) => Item,
 ): Buffer {
   try {
     return encode(items);
   } catch {
-    return encode(items.map((item) => (isWritable(item, encode) ? item : instead(item))));
+    return encode(items.map((item) => (isEncodable(item, encode) ? item : fallback(item))));
   }
 }
 
-function isWritable<Item>(item: Item, encode: (items: readonly Item[]) => Buffer): boolean {
+function isEncodable<Item>(item: Item, encode: (items: readonly Item[]) => Buffer): boolean {
   try {
     encode([item]);
     return true;
@@ -134,8 +135,8 @@ function encodeRequests(requests: readonly LinkRequest[]): Buffer {
 }
 
 function encodeReplies(replies: readonly LinkReply[]): Buffer {
-  const answered = replies.find(({ reply }) => reply.outcome === 'ok')?.reply;
-  const clockMs = answered?.outcome === 'ok' ? answered.clockMs : 0;
+  const firstOk = replies.find(({ reply }) => reply.outcome === 'ok')?.reply;
+  const clockMs = firstOk?.outcome === 'ok' ? firstOk.clockMs : 0;
   return encodeMessage((writer) => {
     writer.uint32(repliesTag).fork();
     writer.uint32(clockTag).fixed64(BigInt(Math.floor(clockMs)));
@@ -150,10 +151,10 @@ function decodeRequests(bytes: Buffer): readonly LinkRequest[] {
   reader.uint32();
   const end = endOfMessage(reader);
   while (reader.pos < end) {
-    if (reader.uint32() !== itemRequestTag) throw notUnderstood();
+    if (reader.uint32() !== itemRequestTag) throw malformedFrame();
     requests.push(readRequest(reader));
   }
-  if (reader.pos !== reader.len) throw notUnderstood();
+  if (reader.pos !== reader.len) throw malformedFrame();
   return requests;
 }
 
@@ -167,16 +168,16 @@ function decodeReplies(bytes: Buffer): readonly LinkReply[] {
     const tag = reader.uint32();
     if (tag === clockTag) clockMs = Number(reader.fixed64());
     else if (tag === itemReplyTag) replies.push(readReply(reader, clockMs));
-    else throw notUnderstood();
+    else throw malformedFrame();
   }
-  if (reader.pos !== reader.len) throw notUnderstood();
+  if (reader.pos !== reader.len) throw malformedFrame();
   return replies;
 }
 
 function endOfMessage(reader: PeerReader): number {
   const length = reader.uint32();
   const end = reader.pos + length;
-  if (end > reader.len) throw notUnderstood();
+  if (end > reader.len) throw malformedFrame();
   return end;
 }
 
@@ -214,25 +215,25 @@ function responseToWire(
     }
     case 'pong': {
       const { id, clockMs, standing, mark, news } = frame;
-      const value = { id, clockMs: msToWire(clockMs), standing, mark, news: newsToWire(news) };
+      const value = { id, clockMs: msToWire(clockMs), standing, mark, news: statsToWire(news) };
       return { $case: 'pong', value };
     }
   }
 }
 
-function newsToWire({
+function statsToWire({
   entries,
   debts,
   activity,
   loads,
   health,
   versionTimeMsMin,
-}: HeartbeatStats): WireNews {
+}: HeartbeatStats): WireStats {
   return {
     health,
     versionTimeMsMin: versionTimeMsMin === undefined ? undefined : msToWire(versionTimeMsMin),
     loads: asBuffer(loads),
-    activity: activity as WireNews['activity'],
+    activity: activity as WireStats['activity'],
     entries: BigInt(entries),
     hints: debts.map(({ count, sinceMs, ...same }) => {
       return { ...same, count: BigInt(count), sinceMs: msToWire(sinceMs) };
@@ -240,7 +241,7 @@ function newsToWire({
   };
 }
 
-function newsFromWire(wire: WireNews | undefined): HeartbeatStats {
+function statsFromWire(wire: WireStats | undefined): HeartbeatStats {
   const { entries = 0n, hints = [], activity = [], loads = noBytes } = wire ?? {};
   return {
     ...(wire?.health && { health: wire.health }),
@@ -297,7 +298,7 @@ function helloFromWire(wire: WireHello): Hello {
     epoch: wire.epoch,
     clockMs: Number(wire.clockMs),
     data: { id, isRebuilding, replaced, marks },
-    standing: wire.standing ?? noStanding,
+    standing: wire.standing ?? unavailableStatus,
     ...(wire.release && { release: wire.release }),
   };
 }
@@ -306,13 +307,13 @@ function ringFromWire({ text }: { readonly text: string }): RingFrame {
   return { kind: 'ring', ring: ringFromText(text) };
 }
 
-const noStanding: ReplicaStatus = { servesReads: false, takesWrites: false };
+const unavailableStatus: ReplicaStatus = { servesReads: false, takesWrites: false };
 
 function msToWire(ms: number): bigint {
   assert(ms >= 0, 'the clock is after 1970');
   return BigInt(Math.floor(ms));
 }
 
-function notUnderstood(): QuorateError {
+function malformedFrame(): QuorateError {
   return new QuorateError('INVALID_ARGUMENT', {}, 'the frame is not understood');
 }

@@ -9,21 +9,22 @@ import type {
 } from '../../protocol/replica-messages.ts';
 
 /**
- * What two nodes send each other, and the channel it goes through: a gRPC stream in production, a
- * simulated one in tests. Links know neither.
+ * The frames of the peer protocol, and the channel abstraction that carries them: a gRPC stream in
+ * production, a simulated one in tests. In frames, `standing` is the sender's replica status and
+ * `news` its heartbeat stats.
  */
 
-/** Who a node is, and what it knows about the cluster. */
+/** The handshake message: the sender's identity and its view of the cluster. */
 export interface Hello {
   readonly protocolVersion: number;
   readonly clusterName: string;
-  /** The random id of its cluster; empty while it is in none. */
+  /** Empty until the sender has joined a cluster. */
   readonly clusterId: string;
   readonly node: string;
   readonly incarnation: bigint;
-  /** The first ring of its cluster; see Ring. */
+  /** The cluster's initial ring; see `Ring.origin`. */
   readonly ringOrigin: string;
-  /** That of its ring now. */
+  /** The epoch of the sender's current ring. */
   readonly epoch: number;
   readonly clockMs: number;
   readonly data: DataOrigin;
@@ -32,22 +33,22 @@ export interface Hello {
   readonly release?: Release;
 }
 
-/** The data that a node has; `data-history.ts` has the rules. */
+/** The identity of a node's data directory; see `data-history.ts`. */
 export interface DataOrigin {
-  /** Random; empty for a node that keeps all in memory. */
+  /** A random ID; empty for an in-memory node. */
   readonly id: string;
-  /** Whether it is being rebuilt from the other replicas after a loss. */
+  /** Whether lost data is being rebuilt from the other replicas. */
   readonly isRebuilding: boolean;
-  /** The ids of the data that it has replaced. */
+  /** The IDs of the directories that this one replaced. */
   readonly replaced: readonly string[];
-  /** Its last marks, the latest at the end. */
+  /** The most recent marks, oldest first. */
   readonly marks: readonly bigint[];
 }
 
-/** Why a node refuses to talk to another. */
+/** The reason for rejecting a peer. */
 export interface Refusal {
   readonly reason: RefusedFor;
-  /** For people; names both sides of the difference. */
+  /** A human-readable description of the mismatch. */
   readonly message: string;
 }
 
@@ -65,7 +66,7 @@ export type RefusedFor =
 /** A request to a replica. Its id is unique on the stream. */
 export interface LinkRequest {
   readonly id: number;
-  /** How long the caller still waits, in milliseconds from the arrival of the request. */
+  /** The caller's remaining timeout, counted from the arrival of the request. */
   readonly timeoutMs: number;
   readonly request: ReplicaRequest;
 }
@@ -73,30 +74,30 @@ export interface LinkRequest {
 export interface LinkReply {
   readonly id: number;
   readonly reply: ReplicaReply;
-  /** Why the peer's own reply could not be read, if so. */
+  /** The decoding error, if the peer's reply was malformed. */
   readonly problem?: string;
 }
 
 /**
- * A newer ring than the other end has shown. It goes before everything that was planned with it, or is
- * refused because of it, so nobody ever has to ask for the ring; see RingGate.
+ * Announces a ring that is newer than the receiver's. It precedes every request planned under that
+ * ring and every refusal caused by it, so nodes never need to fetch a ring; see RingGate.
  */
 export interface RingFrame {
   readonly kind: 'ring';
   readonly ring: Ring;
 }
 
-/** What the asking node sends. */
+/** A frame from the node that opened the stream. */
 export type RequestFrame =
   /** `stream` is random, so that only the node that opened the stream can confirm it. */
   | { readonly kind: 'hello'; readonly hello: Hello; readonly stream: bigint }
-  /** Asks whether the answering node has opened this stream; allowed before the welcome. */
+  /** Asks whether the receiver opened `stream`. Allowed before the welcome. */
   | { readonly kind: 'confirm'; readonly stream: bigint }
   | { readonly kind: 'ping'; readonly id: number }
   | { readonly kind: 'requests'; readonly requests: readonly LinkRequest[] }
   | RingFrame;
 
-/** What the answering node sends. */
+/** A frame from the node that accepted the stream. */
 export type ResponseFrame =
   /**
    * Sent once the hello is confirmed, and again when the node joins a cluster: only then does it
@@ -111,7 +112,7 @@ export type ResponseFrame =
       readonly id: number;
       readonly clockMs: number;
       readonly standing: ReplicaStatus;
-      /** The latest mark of its data; 0 if it has none. */
+      /** The latest mark of the sender's data; 0 if there is none. */
       readonly mark: bigint;
       readonly news: HeartbeatStats;
     }
@@ -130,7 +131,7 @@ export interface FrameChannel<Sent> {
 export interface FrameHandlers<Received> {
   onFrame(frame: Received): void;
   onDrain(): void;
-  /** The stream has ended; `reason` is for people. */
+  /** The stream has closed; `reason` is human-readable. */
   onClosed(reason: string): void;
 }
 
@@ -139,7 +140,7 @@ export interface FrameDialer {
   dial(handlers: FrameHandlers<ResponseFrame>): FrameChannel<RequestFrame>;
 }
 
-/** Splits items into runs of at most {@link frameBytesMax}, or one item. */
+/** Splits items into batches of at most {@link frameBytesMax}. An oversized item is sent alone. */
 export function splitIntoFrames<Item>(
   items: readonly Item[],
   bytesOf: (item: Item) => number,

@@ -1,7 +1,4 @@
-/**
- * Vote and Promise of peer.proto: what requests and replies about conditional writes have beyond a key
- * and a record.
- */
+/** Codecs for Vote and Promise of peer.proto, the Paxos fields of requests and replies. */
 
 import type { BinaryWriter } from '@bufbuild/protobuf/wire';
 import {
@@ -72,7 +69,7 @@ function versionFromWire({ clock, node, number }: WireVersion): Version {
   return versionWith(clock, node, Number(number));
 }
 
-/** What a vote says besides its operation and its key. */
+/** The fields of a prepare or accept request, apart from its operation and key. */
 export type VoteParts = Pick<
   Prepare,
   'ballot' | 'condition' | 'judgedAtMs' | 'isValueWanted' | 'attempt'
@@ -87,11 +84,11 @@ export function readVote(reader: PeerReader): VoteParts {
     judgedAtMs: vote.judgedAtMs === 0n ? undefined : Number(vote.judgedAtMs),
     isValueWanted: vote.wantsValue,
     isDecisive: vote.isDecisive || undefined,
-    attempt: vote.attempted && tryOf(vote, versionFromWire(vote.attempted)),
+    attempt: vote.attempted && attemptFromWire(vote, versionFromWire(vote.attempted)),
   };
 }
 
-function tryOf({ requestId, attemptedAt }: Vote, version: Version): EarlierTry {
+function attemptFromWire({ requestId, attemptedAt }: Vote, version: Version): EarlierTry {
   check(version.number !== undefined && isRequestId(requestId), 'an earlier try of no request');
   return { version, requestId, madeAt: attemptedAt };
 }
@@ -122,7 +119,7 @@ export function writePromise(writer: BinaryWriter, reply: Promised): void {
   writer.join();
 }
 
-/** What a promise says, or the refusal to give one. */
+/** The Paxos fields of a promise or a rejection. */
 export interface PromiseParts {
   readonly isPromised: boolean;
   readonly promised: Version | undefined;

@@ -1,6 +1,4 @@
-/**
- * The parts of the messages between nodes: Record, KeyedVersion and VersionDifference of peer.proto.
- */
+/** Codecs for the records, versions and proposals of peer.proto, and shared decoding helpers. */
 
 import { BinaryReader, type BinaryWriter } from '@bufbuild/protobuf/wire';
 import { Record_Kind } from '../../../../generated/quorate/internal/v1/peer.ts';
@@ -22,7 +20,7 @@ import type { KeyedVersion } from '../../protocol/data-messages.ts';
 import type { KeyedProposal } from '../../protocol/paxos-messages.ts';
 import type { ComparedVersion, VersionDifference } from '../../protocol/repair-messages.ts';
 
-/** Reads the messages of peers. */
+/** A protobuf reader with a fast path for node names. */
 export class PeerReader extends BinaryReader {
   readonly #message: Buffer;
 
@@ -31,7 +29,7 @@ export class PeerReader extends BinaryReader {
     this.#message = message;
   }
 
-  /** Reads a text that is the name of a node. */
+  /** Reads a string field that holds a node name. */
   nodeName(): string {
     const length = this.uint32();
     const start = this.pos;
@@ -94,7 +92,7 @@ export function readRecord(reader: PeerReader): VersionedValue {
   return { version: { clock, node, number }, value: stored, origin: others };
 }
 
-/** An origin, and the number of the version that it belongs to. */
+/** The fields that only the record of a conditional write has. */
 type NumberedOrigin = { -readonly [Name in keyof Origin]: Origin[Name] } & { number: number };
 
 function readOriginPart(tag: number, reader: PeerReader, origin: NumberedOrigin): void {
@@ -105,14 +103,14 @@ function readOriginPart(tag: number, reader: PeerReader, origin: NumberedOrigin)
   else reader.skip(tag & 7, tag >>> 3);
 }
 
-/** The number of a version. */
+/** Reads the `number` field of a version. */
 export function readNumber(reader: PeerReader): number {
   const number = Number(reader.uint64());
   check(Number.isSafeInteger(number), 'a version with a number that is too large');
   return number;
 }
 
-/** Writes a version, or a ballot, as a message of its own. */
+/** Writes a version or a ballot as a nested Version message. */
 export function writeVersionMessage(writer: BinaryWriter, version: Version): void {
   writer.fork();
   writer.uint32(fixed64(1)).fixed64(version.clock);
@@ -237,25 +235,24 @@ function storedValue(kind: number, value: Uint8Array, expireTimeMs: number): Val
   );
 }
 
-/** The longest node name, by the contract. */
 const nodeNameLengthMax = 63;
 
 export const noBytes = new Uint8Array();
 
-/** The version of a clock, a node and a number that were read; none without a node. */
+/** Builds a version from decoded fields. An empty node name means that there is no version. */
 export function versionOf(clock: bigint, node: string, number: number): Version | undefined {
   check(node.length <= nodeNameLengthMax, 'a version of a node with a long name');
   return node === '' ? undefined : versionWith(clock, node, number);
 }
 
-/** Where the message ends that begins here. */
+/** Reads a length prefix and returns the offset at which the nested message ends. */
 export function endOf(reader: PeerReader): number {
   const length = reader.uint32();
   check(reader.pos + length <= reader.len, 'a message that ends early');
   return reader.pos + length;
 }
 
-/** Goes on behind an item that could not be read. @returns its id, which all nodes write first; 0 without one. */
+/** Skips a malformed item and returns its ID, which is always the first field, or 0 if absent. */
 export function readId(reader: PeerReader, start: number, end: number): number {
   reader.pos = start;
   const id = start < end && reader.uint32() === varint(1) ? reader.uint32() : 0;
@@ -263,12 +260,12 @@ export function readId(reader: PeerReader, start: number, end: number): number {
   return id;
 }
 
-/** @throws QuorateError INVALID_ARGUMENT if a peer sent what no node of ours would send. */
-export function check(condition: boolean, what: string): asserts condition {
-  if (!condition) throw new QuorateError('INVALID_ARGUMENT', {}, `a peer sent ${what}`);
+/** Validates peer input. @throws QuorateError INVALID_ARGUMENT if `condition` is false. */
+export function check(condition: boolean, problem: string): asserts condition {
+  if (!condition) throw new QuorateError('INVALID_ARGUMENT', {}, `a peer sent ${problem}`);
 }
 
-/** The names that numbers stand for. */
+/** Inverts a name-to-number map into an array indexed by number. */
 export function invert<Name extends string>(
   numbers: Readonly<Record<Name, number>>,
 ): readonly (Name | undefined)[] {

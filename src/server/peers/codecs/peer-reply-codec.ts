@@ -1,4 +1,4 @@
-/** PeerReply of peer.proto, read and written as peer-request-codec.ts does it. */
+/** A hand-written codec for PeerReply of peer.proto; see also peer-request-codec.ts. */
 
 import type { BinaryWriter } from '@bufbuild/protobuf/wire';
 import { PeerReply_Outcome } from '../../../../generated/quorate/internal/v1/peer.ts';
@@ -55,9 +55,9 @@ export function writeReply(writer: BinaryWriter, { id, reply }: LinkReply): void
   writer.fork();
   writer.uint32(varint(1)).uint32(id);
   writer.uint32(varint(2)).uint32(outcomeOf(reply));
-  if (reply.outcome === 'ok') writeHeld(writer, reply);
+  if (reply.outcome === 'ok') writeRecordOrVersion(writer, reply);
   else if (reply.outcome === 'prepared') {
-    writeHeld(writer, reply);
+    writeRecordOrVersion(writer, reply);
     writePromise(writer.uint32(bytes(12)), reply);
   } else if (reply.outcome === 'outvoted') writePromise(writer.uint32(bytes(12)), reply);
   else if (reply.outcome === 'proposals') {
@@ -83,8 +83,8 @@ function writeRare(writer: BinaryWriter, reply: ReplicaReply): void {
   } else writeTokensReply(writer, reply);
 }
 
-/** Writes a record, or the version of one that is not asked for. */
-function writeHeld(
+/** Writes the record, or only its version if the reply has no record. */
+function writeRecordOrVersion(
   writer: BinaryWriter,
   { version, record }: Extract<ReplicaReply, { readonly record: unknown }>,
 ): void {
@@ -96,7 +96,7 @@ function writeHeld(
   }
 }
 
-/** Writes where the next slice begins. */
+/** Writes the start key of the next page. */
 function writeNext(writer: BinaryWriter, next: Uint8Array | undefined): void {
   if (next !== undefined) writer.uint32(bytes(7)).bytes(next);
 }
@@ -111,8 +111,10 @@ function writeListed(
 }
 
 /**
- * Reads a reply of a batch whose sender's clock showed `clockMs`. One that makes no sense says nothing about
- * what the replica has done.
+ * Reads one reply of a batch. A malformed reply yields an unknown outcome, because the replica may
+ * have applied the request.
+ *
+ * @param clockMs the sender's wall clock, from the batch header.
  */
 export function readReply(reader: PeerReader, clockMs: number): LinkReply {
   const end = endOf(reader);
@@ -126,7 +128,7 @@ export function readReply(reader: PeerReader, clockMs: number): LinkReply {
   }
 }
 
-/** Takes the place of a reply that cannot be read or written. */
+/** The substitute for a reply that cannot be encoded or decoded. */
 export function failed(id: number): LinkReply {
   return { id, reply: { outcome: 'unknown', reason: 'failed' } };
 }
@@ -179,7 +181,7 @@ function readParts(reader: PeerReader, end: number, clockMs: number): LinkReply 
   return { id, reply: rareReplyOf(outcome, clock, rare ?? noRareReply()) };
 }
 
-/** The parts that only conditional writes and maintenance need. */
+/** Fields that plain reads and writes do not use, allocated only when one is present. */
 interface RareReply {
   next: Uint8Array | undefined;
   floors: Uint8Array;

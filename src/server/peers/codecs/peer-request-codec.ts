@@ -1,9 +1,9 @@
 /**
- * PeerRequest of peer.proto, read and written without a generated object in between. Bytes that are
- * read are views of the message they came in: whoever keeps them copies.
+ * A hand-written codec for PeerRequest of peer.proto, which avoids allocating generated objects.
+ * Decoded byte fields are views into the frame, so callers must copy any that they retain.
  *
- * What a peer sends is checked here, so that a broken one cannot poison the storage. A request that makes no
- * sense costs only itself: those that came with it, and the link, go on.
+ * Decoding validates each request, so that a faulty peer cannot corrupt storage. A malformed
+ * request fails without affecting its batch or the link.
  */
 
 import type { BinaryWriter } from '@bufbuild/protobuf/wire';
@@ -67,7 +67,7 @@ export function writeRequest(writer: BinaryWriter, { id, timeoutMs, request }: L
   writer.join();
 }
 
-/** Writes where a list or digests end, and how many keys a digest stands for. */
+/** Writes the fields specific to `list` and `digest` requests. */
 function writeRangeParts(writer: BinaryWriter, request: ReplicaRequest): void {
   if (request.operation !== 'list' && request.operation !== 'digest') return;
   if (request.end !== undefined) writer.uint32(bytes(17)).bytes(request.end);
@@ -77,7 +77,7 @@ function writeRangeParts(writer: BinaryWriter, request: ReplicaRequest): void {
   if (request.firstNumber !== undefined) writer.uint32(varint(19)).uint32(request.firstNumber);
 }
 
-/** Reads a request; what no node of ours would send is `unreadable`. */
+/** Reads a request. A malformed one decodes as the `unreadable` operation. */
 export function readRequest(reader: PeerReader): LinkRequest {
   const end = endOf(reader);
   const start = reader.pos;
@@ -90,7 +90,7 @@ export function readRequest(reader: PeerReader): LinkRequest {
   }
 }
 
-/** Takes the place of a request that cannot be read or written. */
+/** The substitute for a request that cannot be encoded or decoded. */
 export function unreadable(id: number, reason: string): LinkRequest {
   return { id, timeoutMs: 1, request: { operation: 'unreadable', reason } };
 }
@@ -136,7 +136,7 @@ function readParts(reader: PeerReader, end: number): LinkRequest {
   return { id, timeoutMs, request: requestOf(operation, epoch, key, record, isHeld, rare) };
 }
 
-/** The parts that only conditional writes and maintenance need. */
+/** Fields that plain reads and writes do not use, allocated only when one is present. */
 interface RareParts {
   tokens: Uint8Array;
   round: bigint;
@@ -285,7 +285,7 @@ function rareRequestOf(
     check(slice !== undefined, 'a request for no slice');
     return { operation, tokens, ...slice };
   }
-  // The slice after a key begins one byte longer.
+  // A range can start at the successor of a key, which is one byte longer.
   check(key.length <= keyBytesMax + 1, 'a key of a wrong length');
   if (operation === 'list-proposals') return { operation, key, tokens };
   const { end, partKeys, firstNumber, coversValues } = rest;

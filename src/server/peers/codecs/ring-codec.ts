@@ -1,4 +1,4 @@
-/** Rings as they travel between nodes: as text, alone or with a vote. */
+/** Codecs for the peer protocol's ring change fields. Rings are sent in their text format. */
 
 import type { BinaryWriter } from '@bufbuild/protobuf/wire';
 import { RingVote as WireVote } from '../../../../generated/quorate/internal/v1/peer.ts';
@@ -9,7 +9,7 @@ import type { RingVote } from '../../protocol/topology-messages.ts';
 import { formatRing, parseRing } from '../../ring/ring-text.ts';
 import { check, type PeerReader } from './peer-record-codec.ts';
 
-/** Writes what a request has only because the ring changes. */
+/** Writes the request fields that are used only during ring changes. */
 export function writeRingParts(writer: BinaryWriter, request: ReplicaRequest): void {
   if ('vote' in request) writeRingVote(writer.uint32(bytes(15)), request.vote);
   if ('isHeld' in request && request.isHeld) writer.uint32(varint(16)).bool(true);
@@ -22,7 +22,7 @@ function writeRingVote(writer: BinaryWriter, { ballot, ring }: RingVote): void {
   WireVote.encode(vote, writer.fork()).join();
 }
 
-/** Writes what is said of all tokens, or of the next ring. */
+/** Writes a reply with GC thresholds (`floors`), bootstrapped tokens or a ring promise. */
 export function writeTokensReply(writer: BinaryWriter, reply: ReplicaReply): void {
   if (reply.outcome === 'floors') writer.uint32(bytes(8)).bytes(reply.floors);
   if (reply.outcome === 'arrived') writer.uint32(bytes(17)).bytes(reply.tokens);
@@ -37,7 +37,7 @@ export function readRingVote(reader: PeerReader): RingVote {
   return { ballot: { clock, node }, ring: ring === '' ? undefined : ringFromText(ring) };
 }
 
-/** @throws QuorateError INVALID_ARGUMENT for anything that is no ring. */
+/** @throws QuorateError INVALID_ARGUMENT for a malformed ring. */
 export function ringFromText(text: string): Ring {
   const ring = parseRing(text);
   check(ring !== undefined, 'a ring that is not understood');

@@ -1,4 +1,4 @@
-/** SliceRequest, Slice and RangeDigest of peer.proto: what is asked and answered about a range of keys. */
+/** Codecs for SliceRequest, Slice and RangeDigest of peer.proto, which serve key range reads. */
 
 import type { BinaryWriter } from '@bufbuild/protobuf/wire';
 import {
@@ -27,7 +27,7 @@ export function writeSliceRequest(writer: BinaryWriter, request: SliceParts): vo
 
 export function readSliceRequest(reader: PeerReader): SliceParts {
   const { start, end, ...others } = WireSliceRequest.decode(reader, reader.uint32());
-  // A range may begin directly behind the longest key.
+  // A bound can be the successor of a key, which is one byte longer.
   const isRange = Math.max(start.length, end.length) <= keyBytesMax + 1;
   check(isRange, 'a range of keys that are too long');
   const areTokens = [others.sent, ...others.groups].every(({ length }) => length === tokenSetBytes);
@@ -63,7 +63,6 @@ export function readSlice(reader: PeerReader): SliceReply {
   return { outcome: 'slice', records, digests, damaged, last };
 }
 
-/** Writes the digests of a reply. */
 export function writeDigests(writer: BinaryWriter, digests: readonly RangeDigest[]): void {
   for (const { end = noBytes, sum, number } of digests) {
     const isUnsettled = sum === undefined;

@@ -1,7 +1,4 @@
-/**
- * Watched and Changes of peer.proto: what the question about changes, and the answer to it, have beyond a
- * key and versions.
- */
+/** Codecs for Watched and Changes of peer.proto, the fields of a watch poll and its reply. */
 
 import type { BinaryWriter } from '@bufbuild/protobuf/wire';
 import {
@@ -13,10 +10,10 @@ import { keyBytesMax } from '../../../base/limits.ts';
 import type { ChangePosition, ChangesReply, WatchPoll } from '../../protocol/watch-messages.ts';
 import { check, noBytes, type PeerReader } from './peer-record-codec.ts';
 
-/** What a question says besides its operation and its first key. */
+/** The fields of a watch poll, apart from its operation and start key. */
 export type WatchedParts = Omit<WatchPoll, 'operation' | 'key'>;
 
-/** What an answer says besides the keys that have changed. */
+/** The fields of a poll reply, apart from the changed keys. */
 export type ChangesParts = Omit<ChangesReply, 'outcome' | 'changes'>;
 
 export function writeWatched(writer: BinaryWriter, { end, since, isPatient }: WatchedParts): void {
@@ -30,7 +27,7 @@ export function writeWatched(writer: BinaryWriter, { end, since, isPatient }: Wa
 
 export function readWatched(reader: PeerReader): WatchedParts {
   const { end, since, isPatient } = Watched.decode(reader, reader.uint32());
-  // The key after a key is one byte longer.
+  // A bound can be the successor of a key, which is one byte longer.
   check(end.length <= keyBytesMax + 1, 'the end of a range that is too long');
   return {
     end: end.length === 0 ? undefined : end,
