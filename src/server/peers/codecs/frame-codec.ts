@@ -20,6 +20,12 @@ import { encodeMessage } from '../../../wire/protobuf.ts';
 import type { HeartbeatStats } from '../../protocol/heartbeat-stats.ts';
 import type { ReplicaStatus } from '../../protocol/replica-messages.ts';
 import { formatRing } from '../../ring/ring-text.ts';
+import {
+  connectRequestTags,
+  connectResponseTags,
+  replyBatchTags,
+  requestBatchTags,
+} from './field-tags.ts';
 import type {
   Hello,
   LinkReply,
@@ -34,12 +40,6 @@ import { failed, readReply, writeReply } from './peer-reply-codec.ts';
 import { readRequest, unreadable, writeRequest } from './peer-request-codec.ts';
 import { ringFromText } from './ring-codec.ts';
 
-const requestsTag = (3 << 3) | 2;
-const repliesTag = (4 << 3) | 2;
-const clockTag = (1 << 3) | 1;
-const itemRequestTag = (1 << 3) | 2;
-const itemReplyTag = (2 << 3) | 2;
-
 export function encodeRequestFrame(frame: RequestFrame): Buffer {
   if (frame.kind === 'requests') {
     return encodeBatch(frame.requests, encodeRequests, ({ id }) => unreadable(id, ''));
@@ -49,7 +49,8 @@ export function encodeRequestFrame(frame: RequestFrame): Buffer {
 
 /** @throws QuorateError INVALID_ARGUMENT for a malformed frame. */
 export function decodeRequestFrame(bytes: Buffer): RequestFrame {
-  if (bytes[0] === requestsTag) return { kind: 'requests', requests: decodeRequests(bytes) };
+  if (bytes[0] === connectRequestTags.requests)
+    return { kind: 'requests', requests: decodeRequests(bytes) };
   const { frame } = ConnectRequest.decode(bytes);
   switch (frame?.$case) {
     case 'hello':
@@ -73,7 +74,8 @@ export function encodeResponseFrame(frame: ResponseFrame): Buffer {
 
 /** @throws QuorateError INVALID_ARGUMENT for a malformed frame. */
 export function decodeResponseFrame(bytes: Buffer): ResponseFrame {
-  if (bytes[0] === repliesTag) return { kind: 'replies', replies: decodeReplies(bytes) };
+  if (bytes[0] === connectResponseTags.replies)
+    return { kind: 'replies', replies: decodeReplies(bytes) };
   const { frame } = ConnectResponse.decode(bytes);
   switch (frame?.$case) {
     case 'welcome':
@@ -128,8 +130,8 @@ function isEncodable<Item>(item: Item, encode: (items: readonly Item[]) => Buffe
 
 function encodeRequests(requests: readonly LinkRequest[]): Buffer {
   return encodeMessage((writer) => {
-    writer.uint32(requestsTag).fork();
-    for (const request of requests) writeRequest(writer.uint32(itemRequestTag), request);
+    writer.uint32(connectRequestTags.requests).fork();
+    for (const request of requests) writeRequest(writer.uint32(requestBatchTags.requests), request);
     writer.join();
   });
 }
@@ -138,9 +140,9 @@ function encodeReplies(replies: readonly LinkReply[]): Buffer {
   const firstOk = replies.find(({ reply }) => reply.outcome === 'ok')?.reply;
   const clockMs = firstOk?.outcome === 'ok' ? firstOk.clockMs : 0;
   return encodeMessage((writer) => {
-    writer.uint32(repliesTag).fork();
-    writer.uint32(clockTag).fixed64(BigInt(Math.floor(clockMs)));
-    for (const reply of replies) writeReply(writer.uint32(itemReplyTag), reply);
+    writer.uint32(connectResponseTags.replies).fork();
+    writer.uint32(replyBatchTags.clockMs).fixed64(BigInt(Math.floor(clockMs)));
+    for (const reply of replies) writeReply(writer.uint32(replyBatchTags.replies), reply);
     writer.join();
   });
 }
@@ -151,7 +153,7 @@ function decodeRequests(bytes: Buffer): readonly LinkRequest[] {
   reader.uint32();
   const end = endOfMessage(reader);
   while (reader.pos < end) {
-    if (reader.uint32() !== itemRequestTag) throw malformedFrame();
+    if (reader.uint32() !== requestBatchTags.requests) throw malformedFrame();
     requests.push(readRequest(reader));
   }
   if (reader.pos !== reader.len) throw malformedFrame();
@@ -166,8 +168,8 @@ function decodeReplies(bytes: Buffer): readonly LinkReply[] {
   let clockMs = 0;
   while (reader.pos < end) {
     const tag = reader.uint32();
-    if (tag === clockTag) clockMs = Number(reader.fixed64());
-    else if (tag === itemReplyTag) replies.push(readReply(reader, clockMs));
+    if (tag === replyBatchTags.clockMs) clockMs = Number(reader.fixed64());
+    else if (tag === replyBatchTags.replies) replies.push(readReply(reader, clockMs));
     else throw malformedFrame();
   }
   if (reader.pos !== reader.len) throw malformedFrame();

@@ -12,9 +12,9 @@ import type { Condition } from '../../../model/condition.ts';
 import { type Version, versionWith } from '../../../model/version.ts';
 import type { VersionedValue } from '../../../model/versioned-value.ts';
 import { enumWords } from '../../../wire/enum-words.ts';
-import { bytes, varint } from '../../../wire/protobuf.ts';
 import type { EarlierTry, TryKnowledge, VoteRequest } from '../../protocol/paxos-messages.ts';
 import type { ReplicaReply } from '../../protocol/replica-messages.ts';
+import { promiseTags, voteTags } from './field-tags.ts';
 import {
   check,
   endOf,
@@ -37,8 +37,8 @@ export function writeVote(writer: BinaryWriter, request: Ballot): void {
     const vote = { ...noVote, ...voteToWire(request), ballot: versionToWire(request.ballot) };
     Vote.encode(vote, writer.fork()).join();
   } else {
-    writeVersionMessage(writer.fork().uint32(bytes(1)), request.ballot);
-    if (request.isDecisive === true) writer.uint32(varint(10)).bool(true);
+    writeVersionMessage(writer.fork().uint32(voteTags.ballot), request.ballot);
+    if (request.isDecisive === true) writer.uint32(voteTags.isDecisive).bool(true);
     writer.join();
   }
 }
@@ -105,16 +105,17 @@ function conditionOf({ requires, version, olderThan }: Vote): Condition | undefi
 
 export function writePromise(writer: BinaryWriter, reply: Promised): void {
   writer.fork();
-  if (reply.outcome === 'outvoted') writeVersionMessage(writer.uint32(bytes(1)), reply.promised);
+  if (reply.outcome === 'outvoted')
+    writeVersionMessage(writer.uint32(promiseTags.ballot), reply.promised);
   else {
     const { isPromised, proposal, known, isWhole } = reply;
     if (proposal !== undefined) {
-      writeRecord(writer.uint32(bytes(2)), proposal.record);
-      writeVersionMessage(writer.uint32(bytes(3)), proposal.ballot);
+      writeRecord(writer.uint32(promiseTags.proposal), proposal.record);
+      writeVersionMessage(writer.uint32(promiseTags.proposalBallot), proposal.ballot);
     }
-    if (known !== undefined) writer.uint32(varint(4)).uint32(knowledge.values[known]);
-    if (!isWhole) writer.uint32(varint(5)).bool(true);
-    if (isPromised) writer.uint32(varint(6)).bool(true);
+    if (known !== undefined) writer.uint32(promiseTags.known).uint32(knowledge.values[known]);
+    if (!isWhole) writer.uint32(promiseTags.isPartial).bool(true);
+    if (isPromised) writer.uint32(promiseTags.isPromised).bool(true);
   }
   writer.join();
 }
@@ -146,12 +147,12 @@ export function readPromise(reader: PeerReader): PromiseParts {
   let isPromised = false;
   while (reader.pos < end) {
     const tag = reader.uint32();
-    if (tag === bytes(1)) promised = readVersionMessage(reader);
-    else if (tag === bytes(2)) record = readRecord(reader);
-    else if (tag === bytes(3)) ballot = readVersionMessage(reader);
-    else if (tag === varint(4)) known = knowledge.words[reader.uint32()];
-    else if (tag === varint(5)) isWhole = !reader.bool();
-    else if (tag === varint(6)) isPromised = reader.bool();
+    if (tag === promiseTags.ballot) promised = readVersionMessage(reader);
+    else if (tag === promiseTags.proposal) record = readRecord(reader);
+    else if (tag === promiseTags.proposalBallot) ballot = readVersionMessage(reader);
+    else if (tag === promiseTags.known) known = knowledge.words[reader.uint32()];
+    else if (tag === promiseTags.isPartial) isWhole = !reader.bool();
+    else if (tag === promiseTags.isPromised) isPromised = reader.bool();
     else reader.skip(tag & 7, tag >>> 3);
   }
   check((record === undefined) === (ballot === undefined), 'a proposal without its ballot');

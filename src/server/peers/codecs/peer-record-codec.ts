@@ -15,10 +15,17 @@ import {
   type VersionedValue,
 } from '../../../model/versioned-value.ts';
 import { enumWords } from '../../../wire/enum-words.ts';
-import { bytes, fixed64, varint } from '../../../wire/protobuf.ts';
 import type { KeyedVersion } from '../../protocol/data-messages.ts';
 import type { KeyedProposal } from '../../protocol/paxos-messages.ts';
 import type { ComparedVersion, VersionDifference } from '../../protocol/repair-messages.ts';
+import {
+  differenceTags,
+  keyedProposalTags,
+  keyedVersionTags,
+  recordTags,
+  requestTags,
+  versionTags,
+} from './field-tags.ts';
 
 /** A protobuf reader with a fast path for node names. */
 export class PeerReader extends BinaryReader {
@@ -44,20 +51,21 @@ const kinds = enumWords(Record_Kind);
 export function writeRecord(writer: BinaryWriter, record: VersionedValue): void {
   const { version, value, origin } = record;
   writer.fork();
-  writer.uint32(fixed64(1)).fixed64(version.clock);
-  writer.uint32(bytes(2)).string(version.node);
+  writer.uint32(recordTags.clock).fixed64(version.clock);
+  writer.uint32(recordTags.node).string(version.node);
   writer
-    .uint32(varint(3))
+    .uint32(recordTags.kind)
     .uint32(kinds.values[value?.isDropped ? 'dropped' : (value?.kind ?? 'tombstone')]);
-  if (value !== undefined && value.bytes.length > 0) writer.uint32(bytes(4)).bytes(value.bytes);
+  if (value !== undefined && value.bytes.length > 0)
+    writer.uint32(recordTags.value).bytes(value.bytes);
   if (value?.expireTimeMs !== undefined) {
-    writer.uint32(fixed64(5)).fixed64(BigInt(value.expireTimeMs));
+    writer.uint32(recordTags.expireTimeMs).fixed64(BigInt(value.expireTimeMs));
   }
   if (origin !== undefined) {
-    writer.uint32(varint(6)).uint64(version.number ?? 0);
-    writer.uint32(fixed64(7)).fixed64(origin.madeAt);
-    writer.uint32(bytes(8)).string(origin.requestId);
-    if (origin.restsOn !== undefined) writer.uint32(fixed64(9)).fixed64(origin.restsOn);
+    writer.uint32(recordTags.number).uint64(version.number ?? 0);
+    writer.uint32(recordTags.madeAt).fixed64(origin.madeAt);
+    writer.uint32(recordTags.requestId).string(origin.requestId);
+    if (origin.restsOn !== undefined) writer.uint32(recordTags.restsOn).fixed64(origin.restsOn);
   }
   writer.join();
 }
@@ -72,11 +80,11 @@ export function readRecord(reader: PeerReader): VersionedValue {
   let origin: NumberedOrigin | undefined;
   while (reader.pos < end) {
     const tag = reader.uint32();
-    if (tag === fixed64(1)) clock = BigInt(reader.fixed64());
-    else if (tag === bytes(2)) node = reader.nodeName();
-    else if (tag === varint(3)) kind = reader.uint32();
-    else if (tag === bytes(4)) value = reader.bytes();
-    else if (tag === fixed64(5)) expireTimeMs = Number(reader.fixed64());
+    if (tag === recordTags.clock) clock = BigInt(reader.fixed64());
+    else if (tag === recordTags.node) node = reader.nodeName();
+    else if (tag === recordTags.kind) kind = reader.uint32();
+    else if (tag === recordTags.value) value = reader.bytes();
+    else if (tag === recordTags.expireTimeMs) expireTimeMs = Number(reader.fixed64());
     else {
       origin ??= { number: 0, madeAt: 0n, requestId: '', restsOn: undefined };
       readOriginPart(tag, reader, origin);
@@ -96,10 +104,10 @@ export function readRecord(reader: PeerReader): VersionedValue {
 type NumberedOrigin = { -readonly [Name in keyof Origin]: Origin[Name] } & { number: number };
 
 function readOriginPart(tag: number, reader: PeerReader, origin: NumberedOrigin): void {
-  if (tag === varint(6)) origin.number = readNumber(reader);
-  else if (tag === fixed64(7)) origin.madeAt = BigInt(reader.fixed64());
-  else if (tag === bytes(8)) origin.requestId = reader.string();
-  else if (tag === fixed64(9)) origin.restsOn = BigInt(reader.fixed64());
+  if (tag === recordTags.number) origin.number = readNumber(reader);
+  else if (tag === recordTags.madeAt) origin.madeAt = BigInt(reader.fixed64());
+  else if (tag === recordTags.requestId) origin.requestId = reader.string();
+  else if (tag === recordTags.restsOn) origin.restsOn = BigInt(reader.fixed64());
   else reader.skip(tag & 7, tag >>> 3);
 }
 
@@ -113,9 +121,9 @@ export function readNumber(reader: PeerReader): number {
 /** Writes a version or a ballot as a nested Version message. */
 export function writeVersionMessage(writer: BinaryWriter, version: Version): void {
   writer.fork();
-  writer.uint32(fixed64(1)).fixed64(version.clock);
-  writer.uint32(bytes(2)).string(version.node);
-  if (version.number !== undefined) writer.uint32(varint(3)).uint64(version.number);
+  writer.uint32(versionTags.clock).fixed64(version.clock);
+  writer.uint32(versionTags.node).string(version.node);
+  if (version.number !== undefined) writer.uint32(versionTags.number).uint64(version.number);
   writer.join();
 }
 
@@ -127,9 +135,9 @@ export function readVersionMessage(reader: PeerReader): Version {
   let number = 0;
   while (reader.pos < end) {
     const tag = reader.uint32();
-    if (tag === fixed64(1)) clock = BigInt(reader.fixed64());
-    else if (tag === bytes(2)) node = reader.nodeName();
-    else if (tag === varint(3)) number = readNumber(reader);
+    if (tag === versionTags.clock) clock = BigInt(reader.fixed64());
+    else if (tag === versionTags.node) node = reader.nodeName();
+    else if (tag === versionTags.number) number = readNumber(reader);
     else reader.skip(tag & 7, tag >>> 3);
   }
   check(node.length <= nodeNameLengthMax, 'a version of a node with a long name');
@@ -138,9 +146,9 @@ export function readVersionMessage(reader: PeerReader): Version {
 
 export function writeKeyedProposal(writer: BinaryWriter, proposal: KeyedProposal): void {
   writer.fork();
-  writer.uint32(bytes(1)).bytes(proposal.key);
-  writeVersionMessage(writer.uint32(bytes(2)), proposal.ballot);
-  writeRecord(writer.uint32(bytes(3)), proposal.record);
+  writer.uint32(keyedProposalTags.key).bytes(proposal.key);
+  writeVersionMessage(writer.uint32(keyedProposalTags.ballot), proposal.ballot);
+  writeRecord(writer.uint32(keyedProposalTags.record), proposal.record);
   writer.join();
 }
 
@@ -151,9 +159,9 @@ export function readKeyedProposal(reader: PeerReader): KeyedProposal {
   let record: VersionedValue | undefined;
   while (reader.pos < end) {
     const tag = reader.uint32();
-    if (tag === bytes(1)) key = reader.bytes();
-    else if (tag === bytes(2)) ballot = readVersionMessage(reader);
-    else if (tag === bytes(3)) record = readRecord(reader);
+    if (tag === keyedProposalTags.key) key = reader.bytes();
+    else if (tag === keyedProposalTags.ballot) ballot = readVersionMessage(reader);
+    else if (tag === keyedProposalTags.record) record = readRecord(reader);
     else reader.skip(tag & 7, tag >>> 3);
   }
   check(key.length >= 1 && key.length <= keyBytesMax, 'a key of a wrong length');
@@ -164,7 +172,7 @@ export function readKeyedProposal(reader: PeerReader): KeyedProposal {
 /** Writes a key and its version, if it has one. */
 export function writeKeyedVersion(writer: BinaryWriter, { key, version }: ComparedVersion): void {
   writer.fork();
-  writer.uint32(bytes(1)).bytes(key);
+  writer.uint32(keyedVersionTags.key).bytes(key);
   writeVersion(writer, version);
   writer.join();
 }
@@ -184,7 +192,7 @@ export function readKeyedVersion(reader: PeerReader): KeyedVersion {
 
 export function writeDifference(writer: BinaryWriter, difference: VersionDifference): void {
   writer.fork();
-  writer.uint32(varint(1)).uint32(difference.index);
+  writer.uint32(differenceTags.index).uint32(difference.index);
   writeVersion(writer, difference.version);
   writer.join();
 }
@@ -204,11 +212,11 @@ function readVersioned(reader: PeerReader) {
   let number = 0;
   while (reader.pos < end) {
     const tag = reader.uint32();
-    if (tag === bytes(1)) key = reader.bytes();
-    else if (tag === varint(1)) index = reader.uint32();
-    else if (tag === fixed64(2)) clock = BigInt(reader.fixed64());
-    else if (tag === bytes(3)) node = reader.nodeName();
-    else if (tag === varint(4)) number = readNumber(reader);
+    if (tag === keyedVersionTags.key) key = reader.bytes();
+    else if (tag === differenceTags.index) index = reader.uint32();
+    else if (tag === keyedVersionTags.clock) clock = BigInt(reader.fixed64());
+    else if (tag === keyedVersionTags.node) node = reader.nodeName();
+    else if (tag === keyedVersionTags.number) number = readNumber(reader);
     else reader.skip(tag & 7, tag >>> 3);
   }
   return { key, index, version: versionOf(clock, node, number) };
@@ -216,9 +224,9 @@ function readVersioned(reader: PeerReader) {
 
 function writeVersion(writer: BinaryWriter, version: Version | undefined): void {
   if (version === undefined) return;
-  writer.uint32(fixed64(2)).fixed64(version.clock);
-  writer.uint32(bytes(3)).string(version.node);
-  if (version.number !== undefined) writer.uint32(varint(4)).uint64(version.number);
+  writer.uint32(keyedVersionTags.clock).fixed64(version.clock);
+  writer.uint32(keyedVersionTags.node).string(version.node);
+  if (version.number !== undefined) writer.uint32(keyedVersionTags.number).uint64(version.number);
 }
 
 function storedValue(kind: number, value: Uint8Array, expireTimeMs: number): Value | undefined {
@@ -255,7 +263,7 @@ export function endOf(reader: PeerReader): number {
 /** Skips a malformed item and returns its ID, which is always the first field, or 0 if absent. */
 export function readId(reader: PeerReader, start: number, end: number): number {
   reader.pos = start;
-  const id = start < end && reader.uint32() === varint(1) ? reader.uint32() : 0;
+  const id = start < end && reader.uint32() === requestTags.id ? reader.uint32() : 0;
   reader.pos = end;
   return id;
 }

@@ -4,7 +4,6 @@ import type { BinaryWriter } from '@bufbuild/protobuf/wire';
 import { PeerReply_Outcome } from '../../../../generated/quorate/internal/v1/peer.ts';
 import { tokenSetBytes } from '../../../model/token-set.ts';
 import type { VersionedValue } from '../../../model/versioned-value.ts';
-import { bytes, fixed64, varint } from '../../../wire/protobuf.ts';
 import type { KeyedVersion } from '../../protocol/data-messages.ts';
 import { thresholdsBytes } from '../../protocol/gc-thresholds.ts';
 import type { KeyedProposal } from '../../protocol/paxos-messages.ts';
@@ -12,6 +11,7 @@ import type { RangeDigest, VersionDifference } from '../../protocol/repair-messa
 import { type RefusalReason, type ReplicaReply, refused } from '../../protocol/replica-messages.ts';
 import type { SliceReply } from '../../protocol/slice-messages.ts';
 import type { RingVote } from '../../protocol/topology-messages.ts';
+import { replyTags } from './field-tags.ts';
 import type { LinkReply } from './frames.ts';
 import { noPromise, type PromiseParts, readPromise, writePromise } from './paxos-codec.ts';
 import {
@@ -53,32 +53,33 @@ const refusalsByNumber = invert<keyof typeof refusals>(refusals);
 
 export function writeReply(writer: BinaryWriter, { id, reply }: LinkReply): void {
   writer.fork();
-  writer.uint32(varint(1)).uint32(id);
-  writer.uint32(varint(2)).uint32(outcomeOf(reply));
+  writer.uint32(replyTags.id).uint32(id);
+  writer.uint32(replyTags.outcome).uint32(outcomeOf(reply));
   if (reply.outcome === 'ok') writeRecordOrVersion(writer, reply);
   else if (reply.outcome === 'prepared') {
     writeRecordOrVersion(writer, reply);
-    writePromise(writer.uint32(bytes(12)), reply);
-  } else if (reply.outcome === 'outvoted') writePromise(writer.uint32(bytes(12)), reply);
+    writePromise(writer.uint32(replyTags.promise), reply);
+  } else if (reply.outcome === 'outvoted') writePromise(writer.uint32(replyTags.promise), reply);
   else if (reply.outcome === 'proposals') {
-    writer.uint32(fixed64(3)).fixed64(reply.promised);
-    for (const proposal of reply.proposals) writeKeyedProposal(writer.uint32(bytes(13)), proposal);
+    writer.uint32(replyTags.versionClock).fixed64(reply.promised);
+    for (const proposal of reply.proposals)
+      writeKeyedProposal(writer.uint32(replyTags.proposals), proposal);
     writeNext(writer, reply.next);
   } else if (reply.outcome === 'listed') writeListed(writer, reply);
   else if (reply.outcome === 'changes') {
-    for (const keyed of reply.changes) writeKeyedVersion(writer.uint32(bytes(6)), keyed);
-    writeChanges(writer.uint32(bytes(14)), reply);
+    for (const keyed of reply.changes) writeKeyedVersion(writer.uint32(replyTags.keys), keyed);
+    writeChanges(writer.uint32(replyTags.changes), reply);
   } else writeRare(writer, reply);
   writer.join();
 }
 
 function writeRare(writer: BinaryWriter, reply: ReplicaReply): void {
-  if (reply.outcome === 'slice') writeSlice(writer.uint32(bytes(15)), reply);
-  else if (reply.outcome === 'gc-vote') writer.uint32(fixed64(3)).fixed64(reply.ballot);
+  if (reply.outcome === 'slice') writeSlice(writer.uint32(replyTags.slice), reply);
+  else if (reply.outcome === 'gc-vote') writer.uint32(replyTags.versionClock).fixed64(reply.ballot);
   else if (reply.outcome === 'digested') writeDigests(writer, reply.digests);
   else if (reply.outcome === 'compared') {
     for (const difference of reply.differences) {
-      writeDifference(writer.uint32(bytes(10)), difference);
+      writeDifference(writer.uint32(replyTags.differences), difference);
     }
   } else writeTokensReply(writer, reply);
 }
@@ -88,26 +89,26 @@ function writeRecordOrVersion(
   writer: BinaryWriter,
   { version, record }: Extract<ReplicaReply, { readonly record: unknown }>,
 ): void {
-  if (record !== undefined) writeRecord(writer.uint32(bytes(5)), record);
+  if (record !== undefined) writeRecord(writer.uint32(replyTags.record), record);
   else if (version !== undefined) {
-    writer.uint32(fixed64(3)).fixed64(version.clock);
-    writer.uint32(bytes(4)).string(version.node);
-    if (version.number !== undefined) writer.uint32(varint(11)).uint64(version.number);
+    writer.uint32(replyTags.versionClock).fixed64(version.clock);
+    writer.uint32(replyTags.versionNode).string(version.node);
+    if (version.number !== undefined) writer.uint32(replyTags.versionNumber).uint64(version.number);
   }
 }
 
 /** Writes the start key of the next page. */
 function writeNext(writer: BinaryWriter, next: Uint8Array | undefined): void {
-  if (next !== undefined) writer.uint32(bytes(7)).bytes(next);
+  if (next !== undefined) writer.uint32(replyTags.nextKey).bytes(next);
 }
 
 function writeListed(
   writer: BinaryWriter,
   { keys, damaged, next }: Extract<ReplicaReply, { outcome: 'listed' }>,
 ): void {
-  for (const keyed of keys) writeKeyedVersion(writer.uint32(bytes(6)), keyed);
+  for (const keyed of keys) writeKeyedVersion(writer.uint32(replyTags.keys), keyed);
   writeNext(writer, next);
-  for (const key of damaged) writer.uint32(bytes(9)).bytes(key);
+  for (const key of damaged) writer.uint32(replyTags.damagedKeys).bytes(key);
 }
 
 /**
@@ -144,22 +145,22 @@ function readParts(reader: PeerReader, end: number, clockMs: number): LinkReply 
   while (reader.pos < end) {
     const tag = reader.uint32();
     switch (tag) {
-      case varint(1):
+      case replyTags.id:
         id = reader.uint32();
         break;
-      case varint(2):
+      case replyTags.outcome:
         outcome = reader.uint32();
         break;
-      case fixed64(3):
+      case replyTags.versionClock:
         clock = BigInt(reader.fixed64());
         break;
-      case bytes(4):
+      case replyTags.versionNode:
         node = reader.nodeName();
         break;
-      case bytes(5):
+      case replyTags.record:
         record = readRecord(reader);
         break;
-      case varint(11):
+      case replyTags.versionNumber:
         number = readNumber(reader);
         break;
       default:
@@ -215,18 +216,18 @@ function noRareReply(): RareReply {
 }
 
 function readRareReplyPart(tag: number, reader: PeerReader, rare: RareReply): void {
-  if (tag === bytes(6)) rare.keys.push(readKeyedVersion(reader));
-  else if (tag === bytes(7)) rare.next = reader.bytes();
-  else if (tag === bytes(8)) rare.floors = reader.bytes();
-  else if (tag === bytes(9)) rare.damaged.push(reader.bytes());
-  else if (tag === bytes(10)) rare.differences.push(readDifference(reader));
-  else if (tag === bytes(12)) rare.promise = readPromise(reader);
-  else if (tag === bytes(13)) rare.proposals.push(readKeyedProposal(reader));
-  else if (tag === bytes(14)) rare.changes = readChanges(reader);
-  else if (tag === bytes(15)) rare.slice = readSlice(reader);
-  else if (tag === bytes(16)) rare.accepted = readRingVote(reader);
-  else if (tag === bytes(17)) rare.tokens = reader.bytes();
-  else if (tag === bytes(18)) rare.digests.push(readDigest(reader));
+  if (tag === replyTags.keys) rare.keys.push(readKeyedVersion(reader));
+  else if (tag === replyTags.nextKey) rare.next = reader.bytes();
+  else if (tag === replyTags.floors) rare.floors = reader.bytes();
+  else if (tag === replyTags.damagedKeys) rare.damaged.push(reader.bytes());
+  else if (tag === replyTags.differences) rare.differences.push(readDifference(reader));
+  else if (tag === replyTags.promise) rare.promise = readPromise(reader);
+  else if (tag === replyTags.proposals) rare.proposals.push(readKeyedProposal(reader));
+  else if (tag === replyTags.changes) rare.changes = readChanges(reader);
+  else if (tag === replyTags.slice) rare.slice = readSlice(reader);
+  else if (tag === replyTags.ringVote) rare.accepted = readRingVote(reader);
+  else if (tag === replyTags.tokens) rare.tokens = reader.bytes();
+  else if (tag === replyTags.digests) rare.digests.push(readDigest(reader));
   else reader.skip(tag & 7, tag >>> 3);
 }
 

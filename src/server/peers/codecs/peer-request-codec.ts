@@ -12,11 +12,11 @@ import { keyBytesMax } from '../../../base/limits.ts';
 import { tokenSetBytes } from '../../../model/token-set.ts';
 import type { VersionedValue } from '../../../model/versioned-value.ts';
 import { enumWords } from '../../../wire/enum-words.ts';
-import { bytes, fixed64, varint } from '../../../wire/protobuf.ts';
 import { thresholdsBytes } from '../../protocol/gc-thresholds.ts';
 import type { ComparedVersion } from '../../protocol/repair-messages.ts';
 import type { ReplicaRequest } from '../../protocol/replica-messages.ts';
 import type { RingVote } from '../../protocol/topology-messages.ts';
+import { requestTags } from './field-tags.ts';
 import type { LinkRequest } from './frames.ts';
 import { readVote, type VoteParts, writeVote } from './paxos-codec.ts';
 import {
@@ -43,38 +43,39 @@ const numbers: Readonly<Record<ReplicaRequest['operation'], number>> = {
 
 export function writeRequest(writer: BinaryWriter, { id, timeoutMs, request }: LinkRequest): void {
   writer.fork();
-  writer.uint32(varint(1)).uint32(id);
-  writer.uint32(varint(2)).uint32(numbers[request.operation]);
-  writer.uint32(varint(3)).uint32(timeoutMs);
-  if (request.epoch !== undefined) writer.uint32(varint(12)).uint32(request.epoch);
-  if ('key' in request) writer.uint32(bytes(4)).bytes(request.key);
-  if ('record' in request) writeRecord(writer.uint32(bytes(5)), request.record);
-  if ('tokens' in request) writer.uint32(bytes(6)).bytes(request.tokens);
-  if ('round' in request) writer.uint32(fixed64(7)).fixed64(request.round);
-  if ('clock' in request) writer.uint32(fixed64(8)).fixed64(request.clock);
-  if ('floors' in request) writer.uint32(bytes(9)).bytes(request.floors);
+  writer.uint32(requestTags.id).uint32(id);
+  writer.uint32(requestTags.operation).uint32(numbers[request.operation]);
+  writer.uint32(requestTags.timeoutMs).uint32(timeoutMs);
+  if (request.epoch !== undefined) writer.uint32(requestTags.epoch).uint32(request.epoch);
+  if ('key' in request) writer.uint32(requestTags.key).bytes(request.key);
+  if ('record' in request) writeRecord(writer.uint32(requestTags.record), request.record);
+  if ('tokens' in request) writer.uint32(requestTags.tokens).bytes(request.tokens);
+  if ('round' in request) writer.uint32(requestTags.round).fixed64(request.round);
+  if ('clock' in request) writer.uint32(requestTags.clock).fixed64(request.clock);
+  if ('floors' in request) writer.uint32(requestTags.floors).bytes(request.floors);
   writeRangeParts(writer, request);
   writeRingParts(writer, request);
   if ('compared' in request) {
     for (const compared of request.compared) {
-      writeKeyedVersion(writer.uint32(bytes(10)), compared);
+      writeKeyedVersion(writer.uint32(requestTags.compared), compared);
     }
   }
-  if ('ballot' in request) writeVote(writer.uint32(bytes(11)), request);
-  if ('proposal' in request) writeRecord(writer.uint32(bytes(5)), request.proposal);
-  if ('since' in request) writeWatched(writer.uint32(bytes(13)), request);
-  if ('groups' in request) writeSliceRequest(writer.uint32(bytes(14)), request);
+  if ('ballot' in request) writeVote(writer.uint32(requestTags.vote), request);
+  if ('proposal' in request) writeRecord(writer.uint32(requestTags.record), request.proposal);
+  if ('since' in request) writeWatched(writer.uint32(requestTags.watched), request);
+  if ('groups' in request) writeSliceRequest(writer.uint32(requestTags.slice), request);
   writer.join();
 }
 
 /** Writes the fields specific to `list` and `digest` requests. */
 function writeRangeParts(writer: BinaryWriter, request: ReplicaRequest): void {
   if (request.operation !== 'list' && request.operation !== 'digest') return;
-  if (request.end !== undefined) writer.uint32(bytes(17)).bytes(request.end);
+  if (request.end !== undefined) writer.uint32(requestTags.endKey).bytes(request.end);
   if (request.operation !== 'digest') return;
-  writer.uint32(varint(18)).uint32(request.partKeys);
-  if (request.coversValues) writer.uint32(varint(30)).bool(true);
-  if (request.firstNumber !== undefined) writer.uint32(varint(19)).uint32(request.firstNumber);
+  writer.uint32(requestTags.partKeys).uint32(request.partKeys);
+  if (request.coversValues) writer.uint32(requestTags.coversValues).bool(true);
+  if (request.firstNumber !== undefined)
+    writer.uint32(requestTags.firstNumber).uint32(request.firstNumber);
 }
 
 /** Reads a request. A malformed one decodes as the `unreadable` operation. */
@@ -107,25 +108,25 @@ function readParts(reader: PeerReader, end: number): LinkRequest {
   while (reader.pos < end) {
     const tag = reader.uint32();
     switch (tag) {
-      case varint(1):
+      case requestTags.id:
         id = reader.uint32();
         break;
-      case varint(2):
+      case requestTags.operation:
         operation = operations.words[reader.uint32()];
         break;
-      case varint(3):
+      case requestTags.timeoutMs:
         timeoutMs = reader.uint32();
         break;
-      case bytes(4):
+      case requestTags.key:
         key = reader.bytes();
         break;
-      case bytes(5):
+      case requestTags.record:
         record = readRecord(reader);
         break;
-      case varint(12):
+      case requestTags.epoch:
         epoch = reader.uint32();
         break;
-      case varint(16):
+      case requestTags.isHeld:
         isHeld = reader.bool();
         break;
       default:
@@ -172,19 +173,19 @@ function noRareParts(): RareParts {
 }
 
 function readRarePart(tag: number, reader: PeerReader, rare: RareParts): void {
-  if (tag === bytes(6)) rare.tokens = reader.bytes();
-  else if (tag === fixed64(7)) rare.round = BigInt(reader.fixed64());
-  else if (tag === fixed64(8)) rare.clock = BigInt(reader.fixed64());
-  else if (tag === bytes(9)) rare.floors = reader.bytes();
-  else if (tag === bytes(10)) rare.compared.push(readComparedVersion(reader));
-  else if (tag === bytes(11)) rare.vote = readVote(reader);
-  else if (tag === bytes(13)) rare.watched = readWatched(reader);
-  else if (tag === bytes(14)) rare.slice = readSliceRequest(reader);
-  else if (tag === bytes(15)) rare.ringVote = readRingVote(reader);
-  else if (tag === bytes(17)) rare.end = reader.bytes();
-  else if (tag === varint(18)) rare.partKeys = reader.uint32();
-  else if (tag === varint(30)) rare.coversValues = reader.bool();
-  else if (tag === varint(19)) rare.firstNumber = reader.uint32();
+  if (tag === requestTags.tokens) rare.tokens = reader.bytes();
+  else if (tag === requestTags.round) rare.round = BigInt(reader.fixed64());
+  else if (tag === requestTags.clock) rare.clock = BigInt(reader.fixed64());
+  else if (tag === requestTags.floors) rare.floors = reader.bytes();
+  else if (tag === requestTags.compared) rare.compared.push(readComparedVersion(reader));
+  else if (tag === requestTags.vote) rare.vote = readVote(reader);
+  else if (tag === requestTags.watched) rare.watched = readWatched(reader);
+  else if (tag === requestTags.slice) rare.slice = readSliceRequest(reader);
+  else if (tag === requestTags.ringVote) rare.ringVote = readRingVote(reader);
+  else if (tag === requestTags.endKey) rare.end = reader.bytes();
+  else if (tag === requestTags.partKeys) rare.partKeys = reader.uint32();
+  else if (tag === requestTags.coversValues) rare.coversValues = reader.bool();
+  else if (tag === requestTags.firstNumber) rare.firstNumber = reader.uint32();
   else reader.skip(tag & 7, tag >>> 3);
 }
 

@@ -3,16 +3,16 @@
 import type { BinaryWriter } from '@bufbuild/protobuf/wire';
 import { RingVote as WireVote } from '../../../../generated/quorate/internal/v1/peer.ts';
 import type { Ring } from '../../../model/ring.ts';
-import { bytes, varint } from '../../../wire/protobuf.ts';
 import type { ReplicaReply, ReplicaRequest } from '../../protocol/replica-messages.ts';
 import type { RingVote } from '../../protocol/topology-messages.ts';
 import { formatRing, parseRing } from '../../ring/ring-text.ts';
+import { replyTags, requestTags } from './field-tags.ts';
 import { check, type PeerReader } from './peer-record-codec.ts';
 
 /** Writes the request fields that are used only during ring changes. */
 export function writeRingParts(writer: BinaryWriter, request: ReplicaRequest): void {
-  if ('vote' in request) writeRingVote(writer.uint32(bytes(15)), request.vote);
-  if ('isHeld' in request && request.isHeld) writer.uint32(varint(16)).bool(true);
+  if ('vote' in request) writeRingVote(writer.uint32(requestTags.ringVote), request.vote);
+  if ('isHeld' in request && request.isHeld) writer.uint32(requestTags.isHeld).bool(true);
 }
 
 function writeRingVote(writer: BinaryWriter, { ballot, ring }: RingVote): void {
@@ -24,10 +24,10 @@ function writeRingVote(writer: BinaryWriter, { ballot, ring }: RingVote): void {
 
 /** Writes a reply with GC thresholds (`floors`), bootstrapped tokens or a ring promise. */
 export function writeTokensReply(writer: BinaryWriter, reply: ReplicaReply): void {
-  if (reply.outcome === 'floors') writer.uint32(bytes(8)).bytes(reply.floors);
-  if (reply.outcome === 'arrived') writer.uint32(bytes(17)).bytes(reply.tokens);
+  if (reply.outcome === 'floors') writer.uint32(replyTags.floors).bytes(reply.floors);
+  if (reply.outcome === 'arrived') writer.uint32(replyTags.tokens).bytes(reply.tokens);
   if (reply.outcome !== 'ring-promised' || reply.accepted === undefined) return;
-  writeRingVote(writer.uint32(bytes(16)), reply.accepted);
+  writeRingVote(writer.uint32(replyTags.ringVote), reply.accepted);
 }
 
 export function readRingVote(reader: PeerReader): RingVote {

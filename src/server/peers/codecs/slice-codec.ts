@@ -9,9 +9,9 @@ import { asBuffer } from '../../../base/bytes.ts';
 import { keyBytesMax } from '../../../base/limits.ts';
 import { PackedRecords } from '../../../model/packed-records.ts';
 import { tokenSetBytes } from '../../../model/token-set.ts';
-import { bytes } from '../../../wire/protobuf.ts';
 import type { RangeDigest } from '../../protocol/repair-messages.ts';
 import type { SliceReply, SliceRequest } from '../../protocol/slice-messages.ts';
+import { replyTags, sliceTags } from './field-tags.ts';
 import { check, endOf, noBytes, type PeerReader } from './peer-record-codec.ts';
 
 /** A request without its operation and tokens. */
@@ -37,10 +37,10 @@ export function readSliceRequest(reader: PeerReader): SliceParts {
 
 export function writeSlice(writer: BinaryWriter, slice: SliceReply): void {
   writer.fork();
-  writer.uint32(bytes(1)).bytes(slice.records.bytes);
-  for (const digest of slice.digests) writer.uint32(bytes(2)).bytes(digest);
-  for (const key of slice.damaged) writer.uint32(bytes(3)).bytes(key);
-  if (slice.last !== undefined) writer.uint32(bytes(4)).bytes(slice.last);
+  writer.uint32(sliceTags.records).bytes(slice.records.bytes);
+  for (const digest of slice.digests) writer.uint32(sliceTags.digests).bytes(digest);
+  for (const key of slice.damaged) writer.uint32(sliceTags.damagedKeys).bytes(key);
+  if (slice.last !== undefined) writer.uint32(sliceTags.lastKey).bytes(slice.last);
   writer.join();
 }
 
@@ -52,10 +52,10 @@ export function readSlice(reader: PeerReader): SliceReply {
   let last: Uint8Array | undefined;
   while (reader.pos < end) {
     const tag = reader.uint32();
-    if (tag === bytes(1)) packed = reader.bytes();
-    else if (tag === bytes(2)) digests.push(reader.bytes());
-    else if (tag === bytes(3)) damaged.push(reader.bytes());
-    else if (tag === bytes(4)) last = reader.bytes();
+    if (tag === sliceTags.records) packed = reader.bytes();
+    else if (tag === sliceTags.digests) digests.push(reader.bytes());
+    else if (tag === sliceTags.damagedKeys) damaged.push(reader.bytes());
+    else if (tag === sliceTags.lastKey) last = reader.bytes();
     else reader.skip(tag & 7, tag >>> 3);
   }
   const records = PackedRecords.from(asBuffer(packed));
@@ -67,7 +67,7 @@ export function writeDigests(writer: BinaryWriter, digests: readonly RangeDigest
   for (const { end = noBytes, sum, number } of digests) {
     const isUnsettled = sum === undefined;
     const wire = { endKey: asBuffer(end), sum: sum ?? 0n, isUnsettled, number };
-    WireDigest.encode(wire, writer.uint32(bytes(18)).fork()).join();
+    WireDigest.encode(wire, writer.uint32(replyTags.digests).fork()).join();
   }
 }
 
