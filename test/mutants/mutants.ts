@@ -834,7 +834,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     ],
     test: [
       'test/server/peers/peer-link-requests.test.js',
-      'sends nothing again on the next stream',
+      'never resends a request after reconnecting',
     ],
   },
   {
@@ -899,7 +899,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     ],
     test: [
       'test/server/peers/link-set.test.js',
-      'serves a caller only when the node of its name says',
+      'serves a caller only after the named node confirms',
     ],
   },
   {
@@ -913,7 +913,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     ],
     test: [
       'test/server/peers/data-history.test.js',
-      'is an old copy when it lacks the latest mark',
+      'is stale without the latest mark',
     ],
   },
   {
@@ -927,7 +927,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     ],
     test: [
       'test/server/peers/cluster-founding.test.js',
-      'is not drawn anew while somebody who may',
+      'is not regenerated while a node that may',
     ],
   },
   {

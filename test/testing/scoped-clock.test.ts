@@ -3,7 +3,7 @@ import { it } from 'node:test';
 import { ScopedClock } from '../../src/testing/scoped-clock.ts';
 import { SimulatedHost, SimulatedTime } from '../support/simulated-time.ts';
 
-it('calls back until its end, and nothing that was planned before or after', async () => {
+it('runs timers until it is ended, and none afterwards', async () => {
   const time = new SimulatedTime();
   const clock = new ScopedClock(new SimulatedHost(time));
   const called: string[] = [];

@@ -9,7 +9,7 @@ import { ZookeeperSession } from '../../src/zookeeper/zookeeper-session.ts';
 import { FakeZookeeper } from '../support/fake-zookeeper.ts';
 import { SeededRandom, SimulatedHost, SimulatedTime } from '../support/simulated-time.ts';
 
-/** A clock that knows how many of its timers are still to come. */
+/** A clock that counts its pending timers. */
 class CountingClock implements Clock {
   readonly #clock: Clock;
   readonly #timers = new Set<object>();
@@ -45,13 +45,13 @@ class CountingClock implements Clock {
   }
 }
 
-/** The session that tests ask for. */
+/** The session timeout that tests request. */
 export const sessionTimeoutMs = 8_000;
 
 /** Sessions with the real client on fake servers, all in simulated time. */
 export class ZookeeperFixture {
   readonly time = new SimulatedTime();
-  /** The process of the sessions. */
+  /** The simulated process that hosts the sessions. */
   readonly host = new SimulatedHost(this.time);
   readonly clock = new CountingClock(this.host);
   readonly zookeeper: FakeZookeeper;
@@ -68,10 +68,10 @@ export class ZookeeperFixture {
     return server;
   }
 
-  /** How many connections were begun. */
+  /** The number of connection attempts. */
   socketCount = 0;
 
-  /** Connects to the fake server of the port. */
+  /** Connects to the fake server with the requested port. */
   readonly connect: OpenConnection = (request, listener) => {
     const open = clientConnections((server) => {
       const fake = this.#servers.get(server.port);
@@ -82,7 +82,7 @@ export class ZookeeperFixture {
     return open(request, listener);
   };
 
-  /** Not started yet. */
+  /** Creates a session without starting it. */
   create(options: { ports?: readonly number[]; root?: string; seed?: number } = {}): {
     session: ZookeeperSession;
     changes: SessionChange[];
@@ -100,7 +100,7 @@ export class ZookeeperFixture {
     return { session, changes };
   }
 
-  /** With another way to connect, and other addresses. */
+  /** Creates a session with a custom connection factory and server list. */
   createWith(connect: OpenConnection, servers: readonly ServerAddress[]): ZookeeperSession {
     const { clock } = this;
     const session = new ZookeeperSession(
@@ -111,7 +111,7 @@ export class ZookeeperFixture {
     return session;
   }
 
-  /** Connects to the first server, whatever the host, and keeps the hosts that sockets got. */
+  /** Connects every host to the first server and records the requested hosts. */
   recordHosts(): { hosts: string[]; connect: OpenConnection } {
     const hosts: string[] = [];
     const connect = clientConnections((server) => {
@@ -121,7 +121,7 @@ export class ZookeeperFixture {
     return { hosts, connect };
   }
 
-  /** Connected. */
+  /** Creates a session and waits until it is connected. */
   async open(options: { ports?: readonly number[]; root?: string; seed?: number } = {}) {
     const created = this.create(options);
     created.session.start();
@@ -129,7 +129,7 @@ export class ZookeeperFixture {
     return created;
   }
 
-  /** Advances, not in the finest steps, until a condition holds. */
+  /** Advances time in coarse steps until a condition holds. */
   async until(condition: () => boolean): Promise<void> {
     for (let step = 0; !condition(); step++) {
       if (step === 1_000) throw new Error('no such moment');
@@ -137,12 +137,12 @@ export class ZookeeperFixture {
     }
   }
 
-  /** The result of something that takes simulated time. */
+  /** Advances simulated time until a promise settles. */
   settle<T>(promise: Promise<T>): Promise<T> {
     return this.time.settle(promise);
   }
 
-  /** The code of the error that a promise ends with. */
+  /** The error code with which a promise rejects. */
   codeOf(promise: Promise<unknown>): Promise<string> {
     return this.settle(codeOf(promise));
   }
@@ -150,7 +150,7 @@ export class ZookeeperFixture {
 
 export const bytes = (text: string) => Buffer.from(text);
 
-/** The code of the error that a promise ends with, or OK. */
+/** The error code with which a promise rejects, or OK. */
 export function codeOf(promise: Promise<unknown>): Promise<string> {
   return promise.then(
     () => 'OK',
@@ -161,7 +161,7 @@ export function codeOf(promise: Promise<unknown>): Promise<string> {
 setFlagsFromString('--expose-gc');
 const collectGarbage: () => void = runInNewContext('gc');
 
-/** What is in use after garbage was collected. */
+/** Heap usage after garbage collection. */
 export function heapBytes(): number {
   collectGarbage();
   return process.memoryUsage().heapUsed;

@@ -1,7 +1,7 @@
 /**
- * One named test for each way in which node-zookeeper-client, or ZooKeeper itself, was seen to hurt
- * who trusts them. The real client runs against a fake server in simulated time; the same on real
- * servers is in test/integration/zookeeper-session.slow.test.ts.
+ * One test for each known failure mode of node-zookeeper-client and ZooKeeper. The real client runs
+ * against a fake server in simulated time. For real servers, see
+ * test/integration/zookeeper-session.slow.test.ts.
  */
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, it } from 'node:test';
@@ -29,8 +29,8 @@ afterEach(async () => {
   assert.equal(fixture.zookeeper.connectionCount, 0, 'a connection is left');
 });
 
-describe('a server that goes mute (Z1)', () => {
-  it('is noticed: suspended after half a session, lost after two thirds', async () => {
+describe('a server that stops responding', () => {
+  it('suspends the session after half the timeout and loses it after two thirds', async () => {
     const { session, changes } = await fixture.open();
     await fixture.time.advance(sessionTimeoutMs * 3);
     assert.deepEqual(
@@ -53,7 +53,7 @@ describe('a server that goes mute (Z1)', () => {
     );
   });
 
-  it('is left, and used again when it speaks', async () => {
+  it('is abandoned, and used again once it responds', async () => {
     const { session, changes } = await fixture.open();
     fixture.zookeeper.state = 'mute';
     await fixture.time.until(() => session.state === 'lost');
@@ -65,7 +65,7 @@ describe('a server that goes mute (Z1)', () => {
     assert.equal(changes.at(-1)?.isNewSession, true);
   });
 
-  it('is forgiven when it answers before the session is lost', async () => {
+  it('keeps the session if it responds in time', async () => {
     const { session, changes } = await fixture.open();
     const { sessionId } = session;
     fixture.zookeeper.state = 'paused';
@@ -74,7 +74,7 @@ describe('a server that goes mute (Z1)', () => {
     fixture.zookeeper.state = 'up';
     await fixture.time.until(() => session.state === 'connected', 100);
     assert.equal(session.sessionId, sessionId);
-    // Whoever was refused is told when to try again.
+    // The state change tells rejected callers when to retry.
     assert.deepEqual(
       changes.map(({ state }) => state),
       ['connected', 'suspended', 'connected'],
@@ -83,8 +83,8 @@ describe('a server that goes mute (Z1)', () => {
   });
 });
 
-describe('a server that accepts and says nothing (Z2)', () => {
-  it('is left for the next one within half a session', async () => {
+describe('a server that accepts connections but never responds', () => {
+  it('is skipped within half the session timeout', async () => {
     const other = fixture.addServer(2);
     for (const seed of [1, 2, 3, 4]) {
       fixture.zookeeper.state = seed % 2 === 0 ? 'paused' : 'mute';
@@ -98,7 +98,7 @@ describe('a server that accepts and says nothing (Z2)', () => {
     fixture.zookeeper.state = 'up';
   });
 
-  it('is left in time also when it is two of three', async () => {
+  it('is skipped in time even when two of three servers hang', async () => {
     fixture.zookeeper.state = 'mute';
     fixture.addServer(2).state = 'paused';
     fixture.addServer(3);
@@ -116,7 +116,7 @@ describe('a server that accepts and says nothing (Z2)', () => {
     fixture.zookeeper.state = 'up';
   });
 
-  it('is left also when it held the session, which goes on elsewhere', async () => {
+  it('is abandoned while its session resumes on another server', async () => {
     const other = fixture.addServer(2);
     other.shareWith(fixture.zookeeper);
     const { session, changes } = await fixture.open({ ports: [1, 2] });
@@ -136,8 +136,8 @@ describe('a server that accepts and says nothing (Z2)', () => {
   });
 });
 
-describe('half a frame (Z3)', () => {
-  it('does not spoil the next connection', async () => {
+describe('a partial frame', () => {
+  it('does not corrupt the next connection', async () => {
     const { session } = await fixture.open();
     const { sessionId } = session;
     fixture.zookeeper.mutant('children', 'cut');
@@ -148,9 +148,9 @@ describe('half a frame (Z3)', () => {
   });
 });
 
-describe('what the client does not know (Z4)', () => {
+describe('unexpected server behaviour', () => {
   for (const number of [-118, -125, -127, 77]) {
-    it(`does not end the process: error code ${number}`, async () => {
+    it(`does not crash the process: error code ${number}`, async () => {
       const { session, changes } = await fixture.open();
       const { sessionId } = session;
       fixture.zookeeper.mutant('get', number);
@@ -166,7 +166,7 @@ describe('what the client does not know (Z4)', () => {
     });
   }
 
-  it('does not end the process: an unknown kind of event', async () => {
+  it('does not crash the process: an unknown event type', async () => {
     const { session } = await fixture.open();
     fixture.zookeeper.sendEvent(7, '/a');
     await fixture.time.advance(2);
@@ -174,14 +174,14 @@ describe('what the client does not know (Z4)', () => {
     await fixture.time.until(() => session.state === 'connected', 1_000);
   });
 
-  it('does not end the process: garbage', async () => {
+  it('does not crash the process: garbage', async () => {
     const { session } = await fixture.open();
     fixture.zookeeper.sendRaw(Buffer.from('000000040badf00d', 'hex'));
     await fixture.time.until(() => session.state === 'suspended', 1_000);
     await fixture.time.until(() => session.state === 'connected', 1_000);
   });
 
-  it('takes 4,000 events in one chunk', async () => {
+  it('does not crash the process: 4,000 events in one chunk', async () => {
     const { session, changes } = await fixture.open();
     fixture.zookeeper.sendEvent(3, '/a', 4_000);
     await fixture.time.advance(2);
@@ -189,7 +189,7 @@ describe('what the client does not know (Z4)', () => {
     assert.equal(changes.length, 1);
   });
 
-  it('pauses between connections that end at once', async () => {
+  it('causes a backoff when connections close immediately', async () => {
     const { session } = await fixture.open();
     const before = fixture.zookeeper.requests.get('connect') ?? 0;
     const untilMs = fixture.time.nowMs + 10_000;
@@ -202,8 +202,8 @@ describe('what the client does not know (Z4)', () => {
   });
 });
 
-describe('a call (Z5)', () => {
-  it('ends in half a session when no answer comes', async () => {
+describe('a call', () => {
+  it('times out after half the session timeout', async () => {
     const { session } = await fixture.open();
     fixture.zookeeper.state = 'mute';
     const startedAtMs = fixture.time.nowMs;
@@ -212,7 +212,7 @@ describe('a call (Z5)', () => {
     fixture.zookeeper.state = 'up';
   });
 
-  it('ends when the connection does', async () => {
+  it('fails when the connection closes', async () => {
     const { session } = await fixture.open();
     fixture.zookeeper.state = 'paused';
     const code = codeOf(session.set('/a', bytes('1')));
@@ -240,7 +240,7 @@ describe('a call (Z5)', () => {
     assert.deepEqual(fixture.zookeeper.znodes.paths, ['/']);
   });
 
-  it('is refused when a thousand are open, until they are answered', async () => {
+  it('is refused while 1,000 calls are pending', async () => {
     const { session } = await fixture.open();
     fixture.zookeeper.state = 'paused';
     const open = Array.from({ length: 1_000 }, () => session.exists('/'));
@@ -251,8 +251,8 @@ describe('a call (Z5)', () => {
   });
 });
 
-describe('an expired session (Z6)', () => {
-  it('is lost for good, and a new one is there at once', async () => {
+describe('an expired session', () => {
+  it('is abandoned and replaced immediately', async () => {
     const { session, changes } = await fixture.open();
     const first = session.sessionId;
     await fixture.settle(session.createEphemeral('/a', bytes('1')));
@@ -273,7 +273,7 @@ describe('an expired session (Z6)', () => {
     assert.equal(stat.ephemeralOwner, session.sessionId);
   });
 
-  it('is noticed also when a call is what says so', async () => {
+  it('is also detected from the error of a call', async () => {
     const { session, changes } = await fixture.open();
     fixture.zookeeper.mutant('get', -112);
     assert.equal(await fixture.codeOf(session.get('/')), 'SESSION_EXPIRED');
@@ -305,8 +305,8 @@ describe('an expired session (Z6)', () => {
   });
 });
 
-describe('the end (Z7)', () => {
-  it('comes before there was a connection', async () => {
+describe('stopping a session', () => {
+  it('works before the first connection', async () => {
     fixture.zookeeper.state = 'down';
     const { session } = fixture.create();
     session.start();
@@ -316,7 +316,7 @@ describe('the end (Z7)', () => {
     assert.equal(session.state, 'lost');
   });
 
-  it('comes while connecting', async () => {
+  it('works while connecting', async () => {
     const { session } = fixture.create();
     session.start();
     await fixture.time.advance(1);
@@ -336,7 +336,7 @@ describe('the end (Z7)', () => {
     assert.equal(fixture.zookeeper.connectionCount, 0);
   });
 
-  it('takes the ephemeral znodes away at once, and refuses calls', async () => {
+  it('deletes its ephemeral znodes immediately and rejects further calls', async () => {
     const { session, changes } = await fixture.open();
     await fixture.settle(session.createEphemeral('/a', bytes('1')));
     const startedAtMs = fixture.time.nowMs;
@@ -352,8 +352,8 @@ describe('the end (Z7)', () => {
   });
 });
 
-describe('a create whose answer is lost (Z8)', () => {
-  it('is recognised as its own, and sent once', async () => {
+describe('a create whose response is lost', () => {
+  it('succeeds without being resent', async () => {
     const { session } = await fixture.open();
     fixture.zookeeper.mutant('create', 'drop');
     const stat = await fixture.settle(session.createEphemeral('/a', bytes('1')));
@@ -361,7 +361,7 @@ describe('a create whose answer is lost (Z8)', () => {
     assert.equal(fixture.zookeeper.requests.get('create'), 1);
   });
 
-  it('is said not to have happened when it has not', async () => {
+  it('is reported as not applied if the znode is missing', async () => {
     const { session } = await fixture.open();
     fixture.zookeeper.mutant('create', 'lose');
     const error = await fixture.settle(
@@ -398,7 +398,7 @@ describe('a create whose answer is lost (Z8)', () => {
     assert.equal(error.mayHaveApplied, true);
   });
 
-  it('that comes again finds its own and takes it, but not that of others', async () => {
+  it('succeeds on retry only if this session owns the znode', async () => {
     const { session } = await fixture.open();
     const first = await fixture.settle(session.createEphemeral('/a', bytes('1')));
     const again = await fixture.settle(session.createEphemeral('/a', bytes('1')));
@@ -410,7 +410,7 @@ describe('a create whose answer is lost (Z8)', () => {
     );
   });
 
-  it('is not tried where there is one, which may be forbidden', async () => {
+  it('is skipped for an existing znode, where ACLs may forbid it', async () => {
     const { session } = await fixture.open({ root: '/quorate' });
     await fixture.settle(session.ensure('/'));
     const noAuth = -102;
@@ -419,7 +419,7 @@ describe('a create whose answer is lost (Z8)', () => {
     assert.equal(await fixture.codeOf(session.ensure('/members')), 'NO_AUTH');
   });
 
-  it('is found by its random part when it has a number', async () => {
+  it('finds a sequential znode by its random prefix', async () => {
     const { session } = await fixture.open();
     await fixture.settle(session.ensure('/election'));
     const other = await fixture.open({ seed: 9 });
@@ -436,8 +436,8 @@ describe('a create whose answer is lost (Z8)', () => {
   });
 });
 
-describe('addresses and errors of the network (Z9)', () => {
-  it('leave IPv6 addresses whole', async () => {
+describe('connecting', () => {
+  it('preserves IPv6 addresses', async () => {
     const { hosts, connect } = fixture.recordHosts();
     const session = fixture.createWith(connect, [{ host: '::1', port: 1 }]);
     session.start();
@@ -445,7 +445,7 @@ describe('addresses and errors of the network (Z9)', () => {
     assert.deepEqual(hosts, ['::1']);
   });
 
-  it('are survived: no server is there for a minute', async () => {
+  it('recovers after a minute without any server', async () => {
     fixture.zookeeper.state = 'down';
     const { session, changes } = fixture.create();
     session.start();
@@ -457,7 +457,7 @@ describe('addresses and errors of the network (Z9)', () => {
   });
 });
 
-describe('numbers of 64 bits (Z10)', () => {
+describe('64-bit numbers', () => {
   it('are exact and compare with ===', async () => {
     const one = await fixture.open();
     const two = await fixture.open();
@@ -469,8 +469,8 @@ describe('numbers of 64 bits (Z10)', () => {
   });
 });
 
-describe('a process that was stopped (T3)', () => {
-  it('does not trust its session from the first moment on', async () => {
+describe('a process that was paused', () => {
+  it('treats its session as suspended as soon as it resumes', async () => {
     const { session } = await fixture.open();
     let stateAtOnce: string | undefined;
     fixture.host.schedule(10, () => {
@@ -498,7 +498,7 @@ describe('a process that was stopped (T3)', () => {
     );
   });
 
-  it('keeps its session if the server was stopped as well', async () => {
+  it('keeps its session if the server was paused too', async () => {
     const { session, changes } = await fixture.open();
     const first = session.sessionId;
     fixture.host.pause();
@@ -521,7 +521,7 @@ describe('a process that was stopped (T3)', () => {
     );
   });
 
-  it('gives up the session if nothing answers a quarter of a session later', async () => {
+  it('abandons the session without a response within a quarter of the timeout', async () => {
     const { session } = await fixture.open();
     fixture.host.pause();
     fixture.zookeeper.state = 'mute';
@@ -550,7 +550,7 @@ describe('a session', () => {
     assert.deepEqual(await fixture.settle(session.children('/')), []);
   });
 
-  it('is the same after a short outage', async () => {
+  it('resumes after a short outage', async () => {
     const { session, changes } = await fixture.open();
     const { sessionId } = session;
     await fixture.settle(session.createEphemeral('/a', bytes('1')));
@@ -563,7 +563,7 @@ describe('a session', () => {
     assert.equal((await fixture.settle(session.exists('/a')))?.ephemeralOwner, sessionId);
   });
 
-  it('does not go on with a server that is behind what it has seen', async () => {
+  it('does not resume on a server that is behind its last zxid', async () => {
     const behind = fixture.addServer(2);
     behind.shareWith(fixture.zookeeper);
     behind.znodes = new FakeZnodes();
@@ -582,7 +582,7 @@ describe('a session', () => {
     assert.notEqual(await fixture.settle(session.exists('/a')), undefined);
   });
 
-  it('can watch a quiet znode for ever', async () => {
+  it('does not leak listeners when polling an unchanged znode', async () => {
     const { session } = await fixture.open();
     const warnings: string[] = [];
     const onWarning = ({ message }: Error) => warnings.push(message);
@@ -596,7 +596,7 @@ describe('a session', () => {
     assert.deepEqual(warnings, []);
   });
 
-  it('calls listeners outside of the client, which would catch what they throw', async () => {
+  it('calls listeners outside the client library, which would catch their exceptions', async () => {
     const { session } = fixture.create();
     const stacks: string[] = [];
     const keep = () => {
@@ -614,7 +614,7 @@ describe('a session', () => {
     for (const stack of stacks) assert.doesNotMatch(stack, /ConnectionManager/);
   });
 
-  it('survives a thousand ends of connections and sessions and leaves nothing behind', async () => {
+  it('leaks nothing over 1,000 disconnects and expirations', async () => {
     const { session, changes } = await fixture.open();
     let events = 0;
     const onChange = () => {

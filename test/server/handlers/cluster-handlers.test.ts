@@ -6,7 +6,7 @@ import { clusterAnswer } from '../../../src/wire/cluster-proto.ts';
 import { handlersOf } from '../../support/cluster-handlers.ts';
 import { SimulatedCluster } from '../../support/simulated-cluster.ts';
 
-/** What a node of a simulated cluster says of the cluster. */
+/** Calls DescribeCluster on a node of a simulated cluster. */
 async function describeCluster(cluster: SimulatedCluster, node: string) {
   const { describeCluster: ask } = handlersOf(cluster, node);
   return clusterAnswer(await ask({}, { timeoutMs: 1_000 }));
@@ -19,7 +19,7 @@ const allIsWell = {
 };
 
 describe('DescribeCluster', () => {
-  it('tells how far the rebuild of a lost disk has come, until it is over', async () => {
+  it('reports rebuild progress until the rebuild completes', async () => {
     const cluster = await SimulatedCluster.start({ isDurable: true });
     await cluster.put('replica0', 7, 'x', 'ALL');
     assert.equal((await describeCluster(cluster, 'replica0')).rebuild, undefined);
@@ -37,7 +37,7 @@ describe('DescribeCluster', () => {
     assert.equal((await describeCluster(cluster, 'replica0')).rebuild, undefined);
   });
 
-  it('tells who holds what, and what all nodes together keep for one that is down', async () => {
+  it('reports replica placement and the total hints for a node that is down', async () => {
     const cluster = await SimulatedCluster.start({ isDurable: true });
     const ranges = (await describeCluster(cluster, 'replica1')).tokenRanges;
     assert.deepEqual(ranges[0], {
@@ -75,7 +75,7 @@ describe('DescribeCluster', () => {
     }
   });
 
-  it('tells how much each node may lack at most, and since when, whoever knows of it', async () => {
+  it('aggregates the size and age of the repair backlog across nodes', async () => {
     const cluster = await SimulatedCluster.start({ isDurable: true });
     for (const key of [7, 8, 70, 71]) await cluster.put('replica0', key, 'x', 'ALL');
     await cluster.time.advance(1_000);
@@ -87,7 +87,7 @@ describe('DescribeCluster', () => {
     assert.deepEqual(await backlogOf('replica1'), { mayLack: 0, mayLackSinceMs: undefined });
     const markedMs = Math.floor(cluster.host('replica0').realtimeMs());
     cluster.kill('replica1');
-    // Half of the tokens that it holds, so perhaps half of its four keys.
+    // Half of its tokens are dirty, so the estimate is half of its four keys.
     const { ledger, ring } = cluster.engine('replica0');
     const held = ring.current.tokensHeld('replica1').tokens();
     await cluster.time.settle(
@@ -100,7 +100,7 @@ describe('DescribeCluster', () => {
     assert.deepEqual(await backlogOf('replica1'), { mayLack: 0, mayLackSinceMs: undefined });
   });
 
-  it('tells how many keys are damaged, and when all were checked last', async () => {
+  it('reports the number of corrupt keys and the time of the last scrub', async () => {
     const cluster = await SimulatedCluster.start({ isDurable: true, scrubPassMs: 5_000 });
     await cluster.put('replica0', 7, 'x', 'ALL');
     const before = await describeCluster(cluster, 'replica0');

@@ -10,7 +10,7 @@ import { SimulatedCluster } from '../../support/simulated-cluster.ts';
 describe('an import as new', () => {
   const key = Uint8Array.of(7);
 
-  /** Imports a value for the key, while clients do something before it is written. */
+  /** Imports a value for the key, with client operations interleaved before the write. */
   async function importWhile(cluster: SimulatedCluster, meanwhile: () => Promise<unknown>) {
     const { baseline, coordinator, hybridClock, ring } = cluster.engine('replica0');
     await cluster.put('replica0', 7, 'old');
@@ -44,13 +44,13 @@ describe('an import as new', () => {
     };
   }
 
-  it('brings back what was deleted, to expire when it would have', async () => {
+  it('restores a deleted key with its original expiry time', async () => {
     const cluster = await SimulatedCluster.start();
     const found = await importWhile(cluster, async () => undefined);
     assert.deepEqual(found, { text: 'old', expiresAsBefore: true });
   });
 
-  it('never replaces what a client writes at the same moment', async () => {
+  it('never overwrites a concurrent client write', async () => {
     const cluster = await SimulatedCluster.start();
     const newer = { kind: 'text', bytes: Buffer.from('newer') } as const;
     const { text } = await importWhile(cluster, () =>
@@ -61,7 +61,7 @@ describe('an import as new', () => {
 });
 
 describe('a plain import', () => {
-  it('keeps what a conditional write has made later, whose version may be lower', async () => {
+  it('preserves a later conditional write even if its version is lower', async () => {
     const cluster = await SimulatedCluster.start();
     const { baseline, coordinator, hybridClock, ring } = cluster.engine('replica0');
     const clock = cluster.host('replica0');

@@ -14,13 +14,13 @@ function filled(): MemberList {
 }
 
 describe('a member list', () => {
-  it('tells of each member once', () => {
+  it('reports each new member once', () => {
     const list = new MemberList({ current: ringOf(...names) });
     assert.deepEqual(list.update(all).recovered, all);
     assert.deepEqual(list.update(all), { recovered: [], gone: [], alarm: undefined });
   });
 
-  it('sees a registration that was deleted and made anew between two looks', () => {
+  it('detects a registration that was recreated between two reads', () => {
     const list = filled();
     const again = all.map((one) => (one.node === 'b' ? { ...one, czxid: 9n } : one));
     assert.deepEqual(
@@ -29,13 +29,13 @@ describe('a member list', () => {
     );
   });
 
-  it('tells who is gone and who came back', () => {
+  it('reports departed and recovered members', () => {
     const list = filled();
     assert.deepEqual(list.update(all.slice(1)).gone, ['a']);
     assert.deepEqual(list.update([...all.slice(1), member('a', 7n)]).recovered, [member('a', 7n)]);
   });
 
-  it('does not believe an empty list, nor one that has lost most members at once', () => {
+  it('ignores a list that is empty or has lost most members at once', () => {
     const list = filled();
     assert.equal(list.update([]).alarm, 'empty');
     assert.equal(list.update(all.slice(0, 1)).alarm, 'shrunk');
@@ -43,16 +43,16 @@ describe('a member list', () => {
     assert.equal(list.update(all.slice(0, 2)).alarm, undefined, 'half may be gone');
   });
 
-  it('does not believe a list of the same names in other places either', () => {
+  it('treats a list of only unknown names as empty', () => {
     const list = filled();
     assert.equal(list.update([member('x', 1n), member('y', 2n)]).alarm, 'empty');
   });
 
-  it('takes an empty list while it knows nobody', () => {
+  it('accepts an empty list when no members are known', () => {
     assert.equal(new MemberList({ current: ringOf(...names) }).update([]).alarm, undefined);
   });
 
-  it('takes no name that the ring does not know', () => {
+  it('ignores names that are not in the ring', () => {
     const list = new MemberList({ current: ringOf(...names) });
     list.update([...all, member('stranger', 5n)]);
     assert.equal(list.members.has('stranger'), false);

@@ -10,7 +10,7 @@ import { bytes, sessionTimeoutMs, ZookeeperFixture } from '../../zookeeper/zooke
 const nodes = ['replica0', 'replica1', 'replica2'];
 const ring = ringOf(...nodes);
 
-/** A node of the ring on the fake server; its port tells it from others. */
+/** A ring member connected to the fake server. The port distinguishes processes with one name. */
 function join(
   fixture: ZookeeperFixture,
   node: string,
@@ -71,7 +71,7 @@ describe('ZookeeperMembership', () => {
   it('takes over its own former registration at once, and keeps it', async () => {
     const fixture = new ZookeeperFixture();
     const observer = join(fixture, 'replica0', 10n);
-    // What a killed process leaves: a registration whose session lives on for a while.
+    // A killed process leaves its registration until its session expires.
     const { session } = await fixture.open();
     await fixture.settle(session.ensure('/members'));
     const old = { host: '127.0.0.1', port: 7, incarnation: 11n };
@@ -98,12 +98,12 @@ describe('ZookeeperMembership', () => {
     const view = members[0]?.membership.view() ?? assert.fail();
     const incarnation = BigInt(nodes.indexOf(leader ?? '') + 10);
     assert.equal(view.incarnations.get(leader ?? ''), incarnation);
-    // Nor its part in the election.
+    // It does not take over the election znode either.
     assert.deepEqual([view.leader, view.standby], [leader, standby]);
     assert.deepEqual(errors, ['another process is registered under this name']);
   });
 
-  it('does not fight for its name with a second process of its address, and has it back', async () => {
+  it('yields its name to a second process with its address, and regains it afterwards', async () => {
     const { fixture, members } = await joinAll();
     const [observer = assert.fail(), first = assert.fail()] = members;
     observer.recovered.length = 0;
@@ -113,14 +113,14 @@ describe('ZookeeperMembership', () => {
     await fixture.time.advance(3_000);
     assert.deepEqual(first.errors, ['another process is registered under this name']);
     assert.ok(requests() - before < 500, `${requests() - before} requests in 3 s`);
-    // As real ones do when the other nodes refuse it.
+    // A real duplicate stops when its peers refuse it.
     await fixture.settle(second.membership.stop());
     await fixture.time.advance(1_000);
     assert.equal(observer.membership.view().incarnations.get('replica1'), 11n);
     assert.equal(observer.membership.view().registered?.has('replica1'), true);
   });
 
-  it('makes its own registration anew when somebody has spoilt it', async () => {
+  it('recreates its registration after it is overwritten', async () => {
     const { fixture, members } = await joinAll();
     const { session } = await fixture.open();
     await fixture.settle(session.set('/members/replica1', bytes('garbage')));
@@ -143,7 +143,7 @@ describe('ZookeeperMembership', () => {
     for (const { membership } of members) assert.equal(membership.problem, undefined);
   });
 
-  it('goes on with the last list while ZooKeeper is away, and is whole again after', async () => {
+  it('keeps the last member list during a ZooKeeper outage and recovers afterwards', async () => {
     const { fixture, members } = await joinAll();
     fixture.zookeeper.state = 'down';
     await fixture.time.advance(4 * sessionTimeoutMs);
@@ -159,7 +159,7 @@ describe('ZookeeperMembership', () => {
     }
   });
 
-  it('settles its start without ZooKeeper, and registers when it comes', async () => {
+  it('starts without ZooKeeper and registers once it is reachable', async () => {
     const fixture = new ZookeeperFixture();
     fixture.zookeeper.state = 'down';
     const { membership, started } = join(fixture, 'replica0', 5n);
@@ -183,7 +183,7 @@ describe('ZookeeperMembership', () => {
     await fixture.settle(started);
   });
 
-  it('starts without a ZooKeeper that refuses it, and says so once', async () => {
+  it('starts when ZooKeeper denies access, and logs that once', async () => {
     const fixture = new ZookeeperFixture();
     const invalidAccessList = -114;
     for (let count = 0; count < 100; count++) fixture.zookeeper.mutant('create', invalidAccessList);
@@ -192,7 +192,7 @@ describe('ZookeeperMembership', () => {
     assert.deepEqual(errors, ['reading or writing in ZooKeeper failed']);
   });
 
-  it('names the difference when the ring in ZooKeeper is another, and does not register', async () => {
+  it('reports a ring mismatch and does not register', async () => {
     const { fixture, members } = await joinAll();
     const session = fixture.create().session;
     const otherRing = ringOf('replica1', 'replica0', 'replica2');
@@ -209,7 +209,7 @@ describe('ZookeeperMembership', () => {
     assert.equal(members[0]?.membership.view().incarnations.get('replica1'), 11n);
   });
 
-  it('keeps one identity of the cluster, that of whoever asks first', async () => {
+  it('stores the first cluster ID proposed', async () => {
     const { fixture, members } = await joinAll();
     const agreed = members.map(({ membership }, index) => membership.agree(`cluster ${index}`));
     const [first, ...others] = await fixture.time.settle(Promise.all(agreed));
@@ -221,7 +221,7 @@ describe('ZookeeperMembership', () => {
     assert.equal(await fixture.time.settle(away ?? assert.fail()), undefined);
   });
 
-  it('takes the identity that a node brings, and refuses a node of another cluster', async () => {
+  it('stores an existing cluster ID and refuses a node of another cluster', async () => {
     const fixture = new ZookeeperFixture();
     const own = join(fixture, 'replica0', 1n, 1, '11111111aaaa');
     await fixture.time.advance(500);
@@ -235,7 +235,7 @@ describe('ZookeeperMembership', () => {
     assert.equal(await fixture.time.settle(own.membership.agree('new')), '11111111aaaa');
   });
 
-  it('holds a new cluster back until all its nodes are registered', async () => {
+  it('delays readiness of a new cluster until all nodes have registered', async () => {
     const fixture = new ZookeeperFixture();
     const [first, second] = [join(fixture, 'replica0', 1n, 1), join(fixture, 'replica1', 2n, 2)];
     let ready = 0;
@@ -248,7 +248,7 @@ describe('ZookeeperMembership', () => {
     assert.equal(ready, 3);
   });
 
-  it('makes a new cluster ready without a node when the startup window is over', async () => {
+  it('declares a new cluster ready despite a missing node after the startup window', async () => {
     const fixture = new ZookeeperFixture();
     const { started } = join(fixture, 'replica0', 1n);
     let isReady = false;
@@ -261,7 +261,7 @@ describe('ZookeeperMembership', () => {
     assert.equal(isReady, true);
   });
 
-  it('has one leader and one standby in every view, and the standby follows', async () => {
+  it('agrees on one leader and one standby, and fails over to the standby', async () => {
     const { fixture, members } = await joinAll();
     const views = () => members.map(({ membership }) => membership.view());
     const [{ leader, standby } = assert.fail()] = views();
@@ -276,7 +276,7 @@ describe('ZookeeperMembership', () => {
     }
   });
 
-  it('elects no znode that is no candidate', async () => {
+  it('ignores unrelated znodes in the election', async () => {
     const fixture = new ZookeeperFixture();
     const { session } = await fixture.open();
     await fixture.settle(session.ensure('/election'));
@@ -288,7 +288,7 @@ describe('ZookeeperMembership', () => {
     }
   });
 
-  it('raises the term with each leader, also after ZooKeeper came back empty', async () => {
+  it('increments the term with each leader, even after ZooKeeper loses its data', async () => {
     const { fixture, members } = await joinAll();
     const termNow = async () => {
       const { session } = await fixture.open();

@@ -18,8 +18,8 @@ const open = (directory: MemoryDirectory) =>
     onFailure: (reason) => assert.fail(String(reason)),
   });
 
-describe('a disk in memory', () => {
-  it('calls itself memory, and shows peers no id to know it by, unless the next run finds it', async () => {
+describe('an in-memory disk', () => {
+  it('reports kind memory and no data ID unless its data survives a restart', async () => {
     const lost = await open(new MemoryDirectory(clusterId));
     assert.deepEqual([lost.kind, lost.ownData.origin.id], ['memory', '']);
     assert.equal(lost.clockCeiling, undefined, 'an earlier run may have made any version');
@@ -29,7 +29,7 @@ describe('a disk in memory', () => {
     assert.equal(lasting.clockCeiling, 1n);
   });
 
-  it('gives the next run what the last one stored, hinted and marked', async () => {
+  it('preserves records, hints and marks across a restart', async () => {
     const directory = new MemoryDirectory(clusterId, 'd1'.repeat(16));
     const [key, record] = [numberKey(7), textRecord(versionAt(1))];
     const first = await open(directory);

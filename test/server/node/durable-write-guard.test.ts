@@ -6,7 +6,7 @@ import { DurableState } from '../../../src/server/storage/state/durable-state.ts
 import { initialNodeState, type NodeState } from '../../../src/server/storage/state/node-state.ts';
 import { SimulatedHost, SimulatedTime, settlePromises } from '../../support/simulated-time.ts';
 
-/** A state file whose writes take so long, and whose state survives. */
+/** An in-memory state file with simulated write latency. */
 class SlowStateFile {
   state: NodeState = initialNodeState;
   writes = 0;
@@ -50,7 +50,7 @@ describe('DurableWriteGuard', () => {
   });
 
   const now = () => clockAtMs(clock.realtimeMs());
-  /** What became of one write: whether it was covered, `undefined` while it waits. */
+  /** Requests cover for one write. The result is `undefined` while the write waits. */
   const cover = (token: number, made = now()) => {
     const outcome: { isCovered?: boolean; at?: NodeState } = {};
     guard.cover(token, made, (isCovered) => {
@@ -60,7 +60,7 @@ describe('DurableWriteGuard', () => {
     return outcome;
   };
 
-  it('lets a write go only when its clock and its token are durable', async () => {
+  it('releases a write only once its clock and token are durable', async () => {
     const made = now();
     const write = cover(7, made);
     assert.equal(write.isCovered, undefined);
@@ -70,7 +70,7 @@ describe('DurableWriteGuard', () => {
     assert.equal(write.at.isClean, false);
   });
 
-  it('lets go at once what is covered, and flushes a few times a second under load', async () => {
+  it('releases covered writes immediately and flushes a few times a second under load', async () => {
     cover(7);
     await time.advance(5);
     file.writes = 0;
@@ -81,7 +81,7 @@ describe('DurableWriteGuard', () => {
     assert.ok(file.writes <= 11, `${file.writes} flushes`);
   });
 
-  it('makes a write to another token, or after a silence, wait for a flush', async () => {
+  it('waits for a flush for a new token or after an idle period', async () => {
     cover(7);
     await time.advance(5);
     const other = cover(8);
@@ -108,7 +108,7 @@ describe('DurableWriteGuard', () => {
     assert.ok(clockToMs(file.state.ceiling) <= clockToMs(ahead) + 250);
   });
 
-  it('does not follow a clock that jumps ahead: only versions may, which others have judged', async () => {
+  it('does not raise the ceiling when only the wall clock jumps ahead', async () => {
     cover(7);
     await time.advance(5);
     cover(7);
@@ -129,7 +129,7 @@ describe('DurableWriteGuard', () => {
     assert.ok(file.state.ceiling >= ceiling);
   });
 
-  /** Writes to token 8 all the time, so that the state is saved all the time. */
+  /** Writes to token 8 continuously, so that the state keeps being saved. */
   const busyFor = async (ms: number) => {
     for (let passed = 0; passed < ms; passed += 100) {
       cover(8);
@@ -137,7 +137,7 @@ describe('DurableWriteGuard', () => {
     }
   };
 
-  it('remembers a token for as long as a write to it may last, and then forgets it', async () => {
+  it('retains a token only while a write to it can be in flight', async () => {
     for (const busyMs of [0, 15_000, 30_900]) {
       await busyFor(busyMs);
       cover(7);
@@ -150,7 +150,7 @@ describe('DurableWriteGuard', () => {
     }
   });
 
-  it('covers no token that it is about to forget', async () => {
+  it('does not treat a token that is about to be dropped as covered', async () => {
     file.flushMs = 20;
     cover(7);
     await busyFor(61_000);
@@ -169,7 +169,7 @@ describe('DurableWriteGuard', () => {
     assert.fail('the token was never about to be forgotten');
   });
 
-  it('leaves a clean end', async () => {
+  it('records a clean shutdown', async () => {
     cover(7);
     await time.advance(5);
     const stopped = guard.stop(true);
@@ -181,7 +181,7 @@ describe('DurableWriteGuard', () => {
     assert.equal(file.state.isClean, true, 'nothing is written after it');
   });
 
-  it('lets nothing go when the state cannot be kept', async () => {
+  it('rejects writes when the state cannot be persisted', async () => {
     file.failure = new Error('no disk');
     const write = cover(7);
     await time.advance(5);

@@ -15,8 +15,8 @@ const store = (clock: number): ReplicaRequest => ({
 });
 const query: ReplicaRequest = { operation: 'query-version', key: numberKey(1) };
 
-describe('the own replica', () => {
-  it('is handed the stores of one turn together, and tells each what became of it', async () => {
+describe('OwnReplica', () => {
+  it('batches concurrent writes and routes each reply to its caller', async () => {
     const handled: (readonly ReplicaRequest[])[] = [];
     const replies: (readonly [number, ReplicaReply])[] = [];
     const own = new OwnReplica({

@@ -3,8 +3,8 @@ import { createServer } from 'node:http2';
 import { describe, it } from 'node:test';
 import { GrpcDialer } from '../../../src/server/node/peer-stream.ts';
 
-describe('a dial to a peer', () => {
-  it('says in two words that nobody listens', async () => {
+describe('GrpcDialer', () => {
+  it('reports a refused connection concisely', async () => {
     const server = createServer();
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
     const address = server.address();

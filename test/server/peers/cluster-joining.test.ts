@@ -5,11 +5,11 @@ import { contextOf } from '../../support/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 import { dataOf } from './fake-streams.ts';
 
-/** The first of three nodes, which cannot reach ZooKeeper and learns that after a while. */
+/** The first of three nodes. Its ZooKeeper calls fail after a delay. */
 const joinWithoutZookeeper = (heard: ReadonlyMap<string, string>, answerMs: number) =>
   join(heard, answerMs, undefined);
 
-/** @param found the id that ZooKeeper answers. */
+/** @param found the ID that ZooKeeper returns. */
 function join(
   heard: ReadonlyMap<string, string>,
   answerMs: number,
@@ -42,7 +42,7 @@ function join(
 }
 
 describe('the first node of a new cluster, which cannot reach ZooKeeper', () => {
-  it('leaves a node that has just come the time to bring an id from there', async () => {
+  it('gives a newly connected peer time to fetch an ID from ZooKeeper', async () => {
     const heard = new Map([['b', '']]);
     const { time, ownData } = joinWithoutZookeeper(heard, 1);
     await time.advance(60_000);
@@ -54,7 +54,7 @@ describe('the first node of a new cluster, which cannot reach ZooKeeper', () => 
     assert.equal(ownData.clusterId, 'from ZooKeeper');
   });
 
-  it('takes the id that another brings while it waits for an answer', async () => {
+  it('adopts an ID that a peer supplies during the ZooKeeper call', async () => {
     const heard = new Map([
       ['b', ''],
       ['c', ''],
@@ -67,7 +67,7 @@ describe('the first node of a new cluster, which cannot reach ZooKeeper', () => 
     assert.equal(ownData.clusterId, 'from ZooKeeper');
   });
 
-  it('draws an id when no other node brings one', async () => {
+  it('generates an ID when no peer supplies one', async () => {
     const heard = new Map([
       ['b', ''],
       ['c', ''],
@@ -79,7 +79,7 @@ describe('the first node of a new cluster, which cannot reach ZooKeeper', () => 
 });
 
 describe('a node that rebuilds its data', () => {
-  it('founds no cluster in a ZooKeeper that has lost its own', async () => {
+  it('does not create a cluster ID in a ZooKeeper that lost its data', async () => {
     const heard = new Map<string, string>();
     const { time, ownData } = join(heard, 1, 'new', true);
     await time.advance(60_000);
@@ -89,7 +89,7 @@ describe('a node that rebuilds its data', () => {
     assert.equal(ownData.clusterId, 'that of the others');
   });
 
-  it('takes the id in ZooKeeper when none of the others has one', async () => {
+  it('adopts the ID in ZooKeeper when no peer has one', async () => {
     const heard = new Map([
       ['b', ''],
       ['c', ''],

@@ -10,7 +10,7 @@ import {
 } from '../../../src/server/peers/data-history.ts';
 import { dataOf } from './fake-streams.ts';
 
-/** Another node: what it says to the data that a node comes with. It learns from what it accepts. */
+/** A peer that checks a node's data and remembers the data that it accepts. */
 class Peer {
   known: KnownData | undefined;
 
@@ -21,14 +21,14 @@ class Peer {
     return 'welcome';
   }
 
-  /** What it tells a node that is rebuilding, which keeps it. */
+  /** The former data IDs that this peer sends to a rebuilding node. */
   tellFormer(data: DataOrigin): DataOrigin {
     const former = formerIds(data.id, this.known);
     return { ...data, replaced: [...new Set([...data.replaced, ...former])] };
   }
 }
 
-/** The data after some more marks. */
+/** The same data with additional marks. */
 function marked(data: DataOrigin, times: number, chance = 1n): DataOrigin {
   const marks = [...data.marks];
   for (let count = 0; count < times; count++) marks.push(nextMark(marks.at(-1) ?? 0n, chance));
@@ -37,8 +37,8 @@ function marked(data: DataOrigin, times: number, chance = 1n): DataOrigin {
 
 const first = dataOf('first');
 
-describe('the data of a node, to its peers,', () => {
-  it('is known by its id', () => {
+describe('the data of a peer', () => {
+  it('is identified by its ID', () => {
     const peer = new Peer();
     assert.equal(peer.hears(first), 'welcome');
     assert.equal(peer.hears(first), 'welcome');
@@ -47,14 +47,14 @@ describe('the data of a node, to its peers,', () => {
     assert.equal(peer.hears(first), 'welcome', 'a refusal has taught it nothing');
   });
 
-  it('may always have been in memory, and then have got a directory', () => {
+  it('may move from memory to a data directory', () => {
     const peer = new Peer();
     assert.equal(peer.hears(dataOf('')), 'welcome');
     assert.equal(peer.hears(dataOf('')), 'welcome');
     assert.equal(peer.hears(first), 'welcome');
   });
 
-  it('is replaced while it is rebuilt, by no other data, and never comes back', () => {
+  it('can be replaced only by a rebuild, and is refused afterwards', () => {
     const peer = new Peer();
     peer.hears(first);
     const second = dataOf('second', { isRebuilding: true });
@@ -66,7 +66,7 @@ describe('the data of a node, to its peers,', () => {
     assert.equal(peer.hears(dataOf('fourth')), 'other');
   });
 
-  it('shows what it has replaced to a peer that was away, however often that happened', () => {
+  it('is accepted by a peer that missed several rebuilds', () => {
     const [present, away] = [new Peer(), new Peer()];
     present.hears(first);
     away.hears(first);
@@ -82,7 +82,7 @@ describe('the data of a node, to its peers,', () => {
     assert.equal(away.hears(dataOf('second')), 'replaced');
   });
 
-  it('is an old copy when it lacks the latest mark, whatever numbers it has reached since', () => {
+  it('is stale without the latest mark, whatever its sequence number', () => {
     const peer = new Peer();
     const then = marked(first, 5);
     const now = marked(then, 3);
@@ -95,7 +95,7 @@ describe('the data of a node, to its peers,', () => {
     assert.equal(peer.hears(marked(now, 1)), 'welcome');
   });
 
-  it('is welcome to a peer that was away for more marks than are kept', () => {
+  it('is accepted by a peer whose last known mark has aged out', () => {
     const peer = new Peer();
     const then = marked(first, 5);
     peer.hears(then);

@@ -21,7 +21,7 @@ class FullTables extends MemoryTables {
   }
 }
 
-describe('what is known of the data of peers', () => {
+describe('DurablePeerData', () => {
   const open = () => new FullTables({ clock: new SimulatedHost(new SimulatedTime()) });
 
   const known = (id: string, mark = 0n, replaced: readonly string[] = []) => ({
@@ -30,7 +30,7 @@ describe('what is known of the data of peers', () => {
     replaced,
   });
 
-  it('is forgotten for good, also while the disk is full', () => {
+  it('deletes an entry durably, even while the disk is full', () => {
     const tables = open();
     const book = new DurablePeerData(tables);
     book.remember('b', known('b1'));
@@ -42,7 +42,7 @@ describe('what is known of the data of peers', () => {
     assert.equal(new DurablePeerData(tables).knownOf('b'), undefined);
   });
 
-  it('is there for the next run', () => {
+  it('preserves entries across a restart', () => {
     const tables = open();
     const book = new DurablePeerData(tables);
     assert.equal(book.knownOf('b'), undefined);
@@ -54,7 +54,7 @@ describe('what is known of the data of peers', () => {
     assert.deepEqual(next.knownOf('c'), known('c1'));
   });
 
-  it('is kept while the disk is full, and written when it has room again', () => {
+  it('buffers updates while the disk is full and writes them once space is available', () => {
     const tables = open();
     const book = new DurablePeerData(tables);
     book.remember('b', known('b1'));

@@ -10,9 +10,9 @@ import type {
 import { protocolVersion } from '../../../src/server/peers/handshake.ts';
 import type { PeerLinkOptions } from '../../../src/server/peers/peer-link.ts';
 
-/** Streams whose other end is the test. */
+/** Fake peer streams, whose remote end the test controls. */
 
-/** Of a node that lacks nothing. */
+/** The status of a healthy replica. */
 export const ableToAll = { servesReads: true, takesWrites: true } as const;
 export const someNews = {
   entries: 5,
@@ -37,21 +37,21 @@ export function helloOf(node: string, change: Partial<Hello> = {}): Hello {
   };
 }
 
-/** Data with an id. */
+/** A DataOrigin with the given ID. */
 export function dataOf(id: string, change: Partial<DataOrigin> = {}): DataOrigin {
   return { id, isRebuilding: false, replaced: [], marks: [], ...change };
 }
 
-/** A welcome of a node that knew the other one by no other data. */
+/** A welcome frame with no former data IDs. */
 export function welcomeOf(hello: Hello): ResponseFrame {
   return { kind: 'welcome', hello, replaced: [] };
 }
 
-/** A channel that notes what is sent on it. */
+/** A channel that records the frames sent on it. */
 export class FakeChannel<Sent extends { readonly kind: string }> implements FrameChannel<Sent> {
   readonly sent: Sent[] = [];
   isClosed = false;
-  /** What the next sends say: whether more may be sent. */
+  /** The return value of `send`; false simulates backpressure. */
   hasCapacity = true;
 
   send(frame: Sent): boolean {
@@ -81,7 +81,7 @@ interface Dialled {
   readonly atMs: number;
 }
 
-/** A way to a peer that the test plays. */
+/** A dialer whose peer is controlled by the test. */
 export class FakeDialer implements FrameDialer {
   readonly streams: Dialled[] = [];
   readonly #nowMs: () => number;
@@ -108,7 +108,7 @@ export class FakeDialer implements FrameDialer {
     this.stream.handlers.onFrame(frame);
   }
 
-  /** Says whether a stream is the peer's, if that was asked. */
+  /** Responds to pending confirmation requests. */
   confirm(stream: bigint, isOwn: boolean): void {
     const wasAsked = this.streams
       .at(-1)
@@ -117,7 +117,7 @@ export class FakeDialer implements FrameDialer {
     if (wasAsked) this.answer({ kind: 'confirmed', stream, isOwn });
   }
 
-  /** Answers all pings so far. */
+  /** Responds to pending pings. */
   pong(clockMs = 0, mark = 0n): void {
     for (const { id } of this.stream.channel.take('ping')) {
       this.answer({ kind: 'pong', id, clockMs, standing: ableToAll, mark, news: someNews });
@@ -125,7 +125,7 @@ export class FakeDialer implements FrameDialer {
   }
 }
 
-/** Options of a link whose news nobody wants. */
+/** Link options with a no-op listener. */
 export function quietLink(dialer: FrameDialer): PeerLinkOptions {
   const ignore = () => undefined;
   return {

@@ -22,43 +22,43 @@ describe('judgeHello', () => {
     ['unknown-node', { node: 'z', clusterId: '' }, ['"z"']],
     ['ring', { ringOrigin: 'circle' }, ['ring', 'circle']],
   ] as const) {
-    it(`refuses another ${reason} and names both sides`, () => {
+    it(`refuses a mismatch of ${reason} and names both sides`, () => {
       const refusal = judge(change);
       assert.equal(refusal?.reason, reason);
       for (const name of ['a', ...named]) assert.ok(refusal?.message.includes(name), name);
     });
   }
 
-  it('tells a node that has left the ring that nobody needs it any more', () => {
+  it('tells a removed node that its data was handed off', () => {
     const refusal = judge({ node: 'z' });
     assert.equal(refusal?.reason, 'unknown-node');
     assert.match(refusal.message, /^z has left the cluster, and a and the others have all that/);
   });
 
-  it('never advises to rebuild a node that has met another cluster, nor prints a whole id', () => {
+  it('neither advises a rebuild nor prints full IDs on a cluster ID mismatch', () => {
     const { message = '' } = judge({ clusterId: '22222222bbbb' }) ?? {};
     assert.match(message, /do not rebuild it/);
     assert.doesNotMatch(message, /--rebuild|aaaa|bbbb/);
   });
 
-  it('accepts a node that is in no cluster yet, and any while it is in none itself', () => {
+  it('accepts a peer when either side has no cluster ID yet', () => {
     assert.equal(judge({ clusterId: '' }), undefined);
     assert.equal(judge({ clusterId: '2' }, { ...own, clusterId: '' }), undefined);
   });
 
-  it('refuses snapshots of two rings, and minds no epoch among nodes of a cluster', () => {
+  it('requires equal epochs of restored nodes, but not of cluster members', () => {
     assert.equal(judge({ epoch: 9 }), undefined);
     const refusal = judge({ epoch: 9, clusterId: '' }, { ...own, clusterId: '' });
     assert.match(refusal?.message ?? '', /a was restored with epoch 1 of the ring, .* epoch 9/);
   });
 
-  it('asks a node to wait that has joined a newer ring than its own', () => {
+  it('temporarily refuses a node that joined in a newer ring', () => {
     const refusal = judge({ node: 'z', epoch: 2 });
     assert.equal(refusal?.reason, 'unconfirmed');
     assert.match(refusal.message, /a has not heard yet that z has joined/);
   });
 
-  it('refuses who uses its own name, and says so when that is the node itself', () => {
+  it('refuses a peer with its own name and recognizes a connection to itself', () => {
     const other = judge({ node: 'a', incarnation: 2n });
     assert.deepEqual(
       [other?.reason, judge({ node: 'a' })?.reason],
@@ -68,7 +68,7 @@ describe('judgeHello', () => {
     assert.match(judge({ node: 'a' })?.message ?? '', /a has called itself/);
   });
 
-  it('names the difference that explains the others', () => {
+  it('reports the root cause when several fields differ', () => {
     const change = { protocolVersion: 1, clusterName: 'other', node: 'z', ringOrigin: 'circle' };
     assert.equal(judge(change)?.reason, 'protocol-version');
     assert.equal(judge({ ...change, protocolVersion })?.reason, 'cluster-name');

@@ -26,7 +26,7 @@ const ring = ringOf('a', 'b', 'c');
 const hello = (node: string, incarnation = 1n) =>
   helloOf(node, { incarnation, ringOrigin: ring.digest() });
 
-/** What a node keeps of its own data, in memory. */
+/** An in-memory OwnData. */
 class FakeOwnData implements OwnData {
   origin = dataOf('1-a');
   clusterId = 'cluster';
@@ -98,9 +98,9 @@ describe('LinkSet', () => {
     dialerTo(node).answer(welcomeOf(hello(node, incarnation)));
 
   /**
-   * Somebody opens a stream and says that he is a node: what he hears once that node was asked.
+   * Opens an inbound stream that claims to be from a node, and completes the confirmation.
    *
-   * @param isOwn what the node at the address of that name says of it.
+   * @param isOwn whether the node at that name's address confirms the stream.
    */
   function call(greeting: Hello, isOwn: boolean | 'no answer' = true) {
     const channel = new FakeChannel<ResponseFrame>();
@@ -113,7 +113,7 @@ describe('LinkSet', () => {
     return { channel, session, answers };
   }
 
-  it('dials each other node of the ring with the same hello that it answers with', () => {
+  it('dials every peer with the same hello that it sends in welcomes', () => {
     void links.start();
     const said = {
       incarnation: 100n,
@@ -145,7 +145,7 @@ describe('LinkSet', () => {
     assert.deepEqual([gate.versionOf('c'), gate.allSupport('release-info')], ['0.1.0', false]);
   });
 
-  it('serves a caller only when the node of its name says that the call is its own', async () => {
+  it('serves a caller only after the named node confirms the stream', async () => {
     void links.start();
     const unheard = call(hello('b'), 'no answer');
     assert.deepEqual(unheard.answers(), []);
@@ -160,7 +160,7 @@ describe('LinkSet', () => {
     assert.deepEqual(mute.answers(), ['unconfirmed']);
   });
 
-  it('learns nothing from who calls, be it true or forged', () => {
+  it('stores nothing from an inbound hello, genuine or forged', () => {
     void links.start();
     const forged = { ...hello('b', 9n), data: dataOf('forged') };
     for (const isOwn of ['no answer', false, true] as const) call(forged, isOwn);
@@ -171,7 +171,7 @@ describe('LinkSet', () => {
     assert.equal(links.isLive('b'), true);
   });
 
-  it('dials a peer that greets it at once, not at its next turn, and no peer twice', async () => {
+  it('skips the backoff for a peer that connects, without dialing twice', async () => {
     call(hello('b'), 'no answer');
     assert.equal(dialerTo('b').streams.length, 0, 'it has not started');
     void links.start();
@@ -187,7 +187,7 @@ describe('LinkSet', () => {
     assert.equal(links.isLive('b'), true);
   });
 
-  it('is settled when each link was up or has failed once', async () => {
+  it('finishes starting once every link has connected or failed', async () => {
     let isSettled = false;
     const started = links.start().then(() => {
       isSettled = true;
@@ -204,7 +204,7 @@ describe('LinkSet', () => {
     assert.equal(links.isUnknown('c'), false);
   });
 
-  it('is settled after 2 s whatever the peers do', async () => {
+  it('finishes starting after 2 s even if no peer responds', async () => {
     let isSettled = false;
     void links.start().then(() => {
       isSettled = true;
@@ -215,7 +215,7 @@ describe('LinkSet', () => {
     assert.equal(isSettled, true);
   });
 
-  it('is itself always live, and a peer while its link is', () => {
+  it('reports itself as always live, and a peer as live while its link is', () => {
     void links.start();
     assert.deepEqual(
       ['a', 'b', 'z'].map((node) => links.isLive(node)),
@@ -228,21 +228,21 @@ describe('LinkSet', () => {
     assert.deepEqual(live, ['b']);
   });
 
-  it('tells membership of the incarnations that it meets', () => {
+  it('reports peer incarnations to the membership', () => {
     void links.start();
     welcome('b', 7n);
     assert.deepEqual(recovered, ['b']);
     assert.equal(membership.view().incarnations.get('b'), 7n);
   });
 
-  it('ends the old stream of a node that opens another', () => {
+  it('closes the old stream of a node that opens a new one', () => {
     void links.start();
     const old = call(hello('b'));
     assert.deepEqual(call(hello('b')).answers(), ['welcome']);
     assert.equal(old.channel.isClosed, true);
   });
 
-  it('logs once why it refuses a node that calls again and again, and once more after it was let in', () => {
+  it('logs a repeated refusal once, and again after the node has been accepted', () => {
     void links.start();
     const wrong = { ...hello('b'), ringOrigin: 'another ring' };
     for (let round = 0; round < 3; round++) assert.deepEqual(call(wrong).answers(), ['ring']);
@@ -256,7 +256,7 @@ describe('LinkSet', () => {
     assert.deepEqual(call(hello('a', 200n)).answers(), ['duplicate-node']);
   });
 
-  it('brings the clocks of pongs to the monitor, and forgets those of nodes that are gone', async () => {
+  it('feeds clock samples to the monitor and drops those of unreachable peers', async () => {
     void links.start();
     for (const node of ['b', 'c']) {
       welcome(node);
@@ -268,7 +268,7 @@ describe('LinkSet', () => {
     assert.equal(clockMonitor.aheadMs('c'), 30);
   });
 
-  it('is an outcast while peers refuse it for good and none talks to it', async () => {
+  it('reports permanent refusals only while no peer accepts it', async () => {
     void links.start();
     const refusal = { reason: 'ring', message: 'the rings differ' } as const;
     dialerTo('b').answer({ kind: 'refusal', refusal });
@@ -281,7 +281,7 @@ describe('LinkSet', () => {
     assert.deepEqual(links.outcastFor(), []);
   });
 
-  it('tells when one peer refuses it for its data, whoever else talks to it', async () => {
+  it('reports a data refusal even if other peers accept it', async () => {
     const heard: string[] = [];
     links.onDataRefused(({ message }) => heard.push(message));
     void links.start();
@@ -295,7 +295,7 @@ describe('LinkSet', () => {
     assert.deepEqual(heard, ['data']);
   });
 
-  it('is no outcast where it is the peer that lost its data', () => {
+  it('does not report itself as refused when the peer lost its data', () => {
     known.set('b', { id: '1-b', replaced: [], mark: 0n });
     const heard: string[] = [];
     links.onDataRefused(({ message }) => heard.push(message));
@@ -306,7 +306,7 @@ describe('LinkSet', () => {
     assert.deepEqual(heard, []);
   });
 
-  it('ends all streams and takes no more when it is stopped', () => {
+  it('closes all streams and rejects new ones after stop', () => {
     void links.start();
     const before = call(hello('b'));
     links.stop();
@@ -315,7 +315,7 @@ describe('LinkSet', () => {
     assert.equal(call(hello('c')).channel.isClosed, true);
   });
 
-  it('tells what the peers do for others, as their last hello or pong says', () => {
+  it('reports the replica status from the latest hello or pong', () => {
     void links.start();
     const rebuilding = { servesReads: false, takesWrites: true };
     dialerTo('b').answer(welcomeOf({ ...hello('b'), standing: rebuilding }));
@@ -326,7 +326,7 @@ describe('LinkSet', () => {
     assert.deepEqual(links.replicaStatusOf('c'), { servesReads: false, takesWrites: false });
   });
 
-  it('refuses a node with other data than it had, and tells the node itself', () => {
+  it('sends a refusal to a node whose data ID has changed', () => {
     void links.start();
     known.set('b', { id: '1-b', replaced: [], mark: 0n });
     const caller = call({ ...hello('b'), data: dataOf('2-b') });
@@ -336,7 +336,7 @@ describe('LinkSet', () => {
     assert.equal(known.get('b')?.id, '1-b');
   });
 
-  it('lets a node that has left come back with other data', async () => {
+  it('lets a removed node rejoin with new data', async () => {
     void links.start();
     known.set('b', { id: '1-b', replaced: [], mark: 0n });
     const withoutB = nextEpoch(ring, { owners: evenOwners(['a', 'c']) });
@@ -347,7 +347,7 @@ describe('LinkSet', () => {
     assert.deepEqual(call(back).answers(), ['welcome']);
   });
 
-  it('tells a node that rebuilds by which ids it knew it, and keeps those that it is told', () => {
+  it('sends former data IDs to a rebuilding peer and stores those it receives', () => {
     void links.start();
     known.set('b', { id: '1-b', replaced: ['0-b'], mark: 0n });
     const rebuilding = { ...hello('b'), data: dataOf('2-b', { isRebuilding: true }) };
@@ -358,7 +358,7 @@ describe('LinkSet', () => {
     assert.deepEqual(own.origin.replaced, ['1-a']);
   });
 
-  it('remembers the marks of pongs, and takes a hello of the same run that is older', () => {
+  it('stores marks from pongs and accepts an older hello from the same incarnation', () => {
     void links.start();
     const data = dataOf('1-b', { marks: [1n << 40n] });
     dialerTo('b').answer(welcomeOf({ ...hello('b'), data }));
@@ -368,7 +368,7 @@ describe('LinkSet', () => {
     assert.deepEqual(call({ ...hello('b', 2n), data }).answers(), ['data'], 'an old copy');
   });
 
-  it('asks a peer whose data was marked between its welcome and the joining of this node', async () => {
+  it('accepts a peer that added a mark between its welcome and this node joining', async () => {
     own.clusterId = '';
     void links.start();
     dialerTo('b').answer(welcomeOf({ ...hello('b'), clusterId: '', data: dataOf('1-b') }));
@@ -379,7 +379,7 @@ describe('LinkSet', () => {
     assert.equal(links.isLive('b'), true);
   });
 
-  it('serves nobody before it is in a cluster, and all it has met from then on', async () => {
+  it('serves no peer until it has a cluster ID, then all connected peers', async () => {
     own.clusterId = '';
     void links.start();
     const caller = call(hello('c'));

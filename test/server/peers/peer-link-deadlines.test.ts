@@ -24,7 +24,7 @@ function up() {
 }
 const store = { operation: 'store', key: numberKey(1), record: textRecord(versionAt(1)) } as const;
 
-describe('PeerLink, when time passes between asking and sending,', () => {
+describe('PeerLink with a delay between queueing and sending', () => {
   it('sends no store after its deadline when the channel drains late', async () => {
     const { time, dialer, link } = up();
     const { channel, handlers } = dialer.stream;
@@ -40,7 +40,7 @@ describe('PeerLink, when time passes between asking and sending,', () => {
     assert.deepEqual(channel.take('requests'), []);
   });
 
-  it('gives the time that is left when it sends, not when it queued', async () => {
+  it('computes the remaining timeout at send time', async () => {
     const { time, dialer, link } = up();
     const { channel, handlers } = dialer.stream;
     channel.hasCapacity = false;
@@ -63,7 +63,7 @@ describe('PeerLink, when time passes between asking and sending,', () => {
     assert.deepEqual(dialer.stream.channel.take('requests'), []);
   });
 
-  it('tells of a peer heard again after 1.9 s', async () => {
+  it('reports a peer as live again after 1.9 s of silence', async () => {
     const { time, dialer, link, events } = up();
     await time.advance(100);
     dialer.pong();

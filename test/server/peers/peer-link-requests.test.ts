@@ -30,7 +30,7 @@ function accept(bytes: number): ReplicaRequest {
   return { operation: 'accept', key: numberKey(0), ballot: versionAt(1), proposal };
 }
 
-describe('PeerLink, for requests,', () => {
+describe('PeerLink request handling', () => {
   let time: SimulatedTime;
   let dialer: FakeDialer;
   let link: PeerLink;
@@ -54,7 +54,7 @@ describe('PeerLink, for requests,', () => {
   const turn = () => time.advance(0);
   const frames = () => dialer.stream.channel.take('requests');
 
-  it('refuses what it is asked before it is up, as not sent', async () => {
+  it('fails requests as not-sent until the link is up', async () => {
     send(read(1));
     assert.deepEqual(replies, [notSent]);
     welcome();
@@ -62,7 +62,7 @@ describe('PeerLink, for requests,', () => {
     assert.deepEqual(frames(), []);
   });
 
-  it('sends all of one turn in one frame, with ids of their own and the time left', async () => {
+  it('batches requests with unique IDs and their remaining timeouts', async () => {
     welcome();
     send(read(1), 1_000);
     send(read(2), 30.9);
@@ -81,7 +81,7 @@ describe('PeerLink, for requests,', () => {
     assert.equal(frames().length, 1);
   });
 
-  it('asks for the newest clock once for all who ask before it leaves, for the longest of them', async () => {
+  it('coalesces queued clock queries under the latest deadline', async () => {
     welcome();
     const ask = (timeoutMs: number) => send({ operation: 'query-clock' }, timeoutMs);
     ask(100);
@@ -107,13 +107,14 @@ describe('PeerLink, for requests,', () => {
     assert.equal(replies.length, 4);
   });
 
-  it('lets nobody join a question for the newest clock whose time is over', async () => {
+  it('does not coalesce with an expired clock query', async () => {
     welcome();
     const { channel, handlers } = dialer.stream;
     channel.hasCapacity = false;
     send(read(1));
     await turn();
-    // While the link is blocked, what waits grows too old; who asks when that ends, asks in time.
+    // The queued query expires while the link is blocked. A query made at that moment is still
+    // valid.
     const ask = (timeoutMs: number) => send({ operation: 'query-clock' }, timeoutMs);
     link.send(read(2), time.nowMs + 5, () => ask(1_000));
     ask(5);
@@ -127,7 +128,7 @@ describe('PeerLink, for requests,', () => {
     assert.deepEqual(replies, [notSent]);
   });
 
-  it('ends all who ask for the newest clock with the stream, and asks anew on the next', async () => {
+  it('fails coalesced clock queries on disconnect and starts afresh on the next stream', async () => {
     welcome();
     for (let count = 0; count < 2; count++) send({ operation: 'query-clock' });
     dialer.stream.handlers.onClosed('cut');
@@ -142,7 +143,7 @@ describe('PeerLink, for requests,', () => {
     );
   });
 
-  it('gives each reply to its request, once, in any order', async () => {
+  it('delivers each reply to its request once, in any order', async () => {
     welcome();
     const heard: string[] = [];
     const to = (name: string) => (reply: ReplicaReply) => heard.push(`${name} ${reply.outcome}`);
@@ -162,7 +163,7 @@ describe('PeerLink, for requests,', () => {
   });
 
   for (const requestOf of [store, accept]) {
-    it(`splits a turn into frames of at most 1 MiB: ${requestOf.name}`, async () => {
+    it(`splits a batch into frames of at most 1 MiB: ${requestOf.name}`, async () => {
       welcome();
       for (let index = 0; index < 5; index++) send(requestOf(400_000));
       await turn();
@@ -173,7 +174,7 @@ describe('PeerLink, for requests,', () => {
     });
   }
 
-  it('ends sent requests as unknown and unsent ones as not sent when it breaks', async () => {
+  it('fails sent requests as unknown and queued ones as not-sent on disconnect', async () => {
     welcome();
     send(read(1));
     await turn();
@@ -183,7 +184,7 @@ describe('PeerLink, for requests,', () => {
     assert.equal(link.openRequests, 0);
   });
 
-  it('sends nothing again on the next stream', async () => {
+  it('never resends a request after reconnecting', async () => {
     welcome();
     send(read(1));
     await turn();
@@ -199,7 +200,7 @@ describe('PeerLink, for requests,', () => {
     assert.equal(replies.length, 2);
   });
 
-  it('takes no reply of an old stream for one of the new', async () => {
+  it('ignores replies from a previous stream', async () => {
     welcome();
     send(read(1));
     await turn();
@@ -214,7 +215,7 @@ describe('PeerLink, for requests,', () => {
     assert.deepEqual(replies, [broken]);
   });
 
-  it('holds back while the channel is full, and goes on when it drains', async () => {
+  it('queues requests while the channel is full and resumes on drain', async () => {
     welcome();
     const { channel, handlers } = dialer.stream;
     channel.hasCapacity = false;
@@ -233,7 +234,7 @@ describe('PeerLink, for requests,', () => {
     );
   });
 
-  it('knows what was not sent behind a full channel', async () => {
+  it('reports requests queued behind a full channel as not-sent', async () => {
     welcome();
     dialer.stream.channel.hasCapacity = false;
     send(store(600_000));
@@ -243,7 +244,7 @@ describe('PeerLink, for requests,', () => {
     assert.deepEqual(replies, [broken, notSent]);
   });
 
-  it(`takes ${linkRequestsMax} requests at once and no more until one is answered`, async () => {
+  it(`limits open requests to ${linkRequestsMax}`, async () => {
     welcome();
     for (let index = 0; index < linkRequestsMax; index++) send(read(1));
     assert.equal(link.hasCapacity(1), false);
@@ -256,7 +257,7 @@ describe('PeerLink, for requests,', () => {
     assert.equal(link.hasCapacity(1), true);
   });
 
-  it('takes 32 MiB at once and no more until some is answered', async () => {
+  it('limits open requests to 32 MiB', async () => {
     welcome();
     for (let sent = 0; sent < 31; sent++) send(store(1024 * 1024));
     assert.equal(link.hasCapacity(linkBytesMax), false);
@@ -273,7 +274,7 @@ describe('PeerLink, for requests,', () => {
     assert.equal(link.hasCapacity(linkBytesMax), true);
   });
 
-  it('refuses what has no time left, as not sent', async () => {
+  it('fails an expired request as not-sent', async () => {
     welcome();
     send(read(1), 0);
     send(read(1), 0.9);
@@ -282,7 +283,7 @@ describe('PeerLink, for requests,', () => {
     assert.deepEqual(frames(), []);
   });
 
-  it('ends a request without an answer within 500 ms of its deadline', async () => {
+  it('times out a request within 500 ms of its deadline', async () => {
     welcome();
     send(read(1), 1_200);
     for (let passedMs = 0; passedMs < 1_000; passedMs += 250) {
@@ -294,7 +295,7 @@ describe('PeerLink, for requests,', () => {
     assert.deepEqual(replies, [{ outcome: 'unknown', reason: 'timed-out' }]);
   });
 
-  it('ends each request exactly once when it is stopped', async () => {
+  it('completes each request exactly once on stop', async () => {
     welcome();
     send(read(1));
     await turn();
@@ -303,7 +304,7 @@ describe('PeerLink, for requests,', () => {
     assert.deepEqual(replies, [broken, notSent]);
   });
 
-  it('loses no request that is asked while overdue ones end in the same turn', async () => {
+  it('does not lose a request submitted while expired ones are being failed', async () => {
     welcome();
     const clock = time.nowMs;
     link.send(read(1), clock + 0.5, () => link.send(read(2), clock + 1_000, () => undefined));
@@ -316,7 +317,7 @@ describe('PeerLink, for requests,', () => {
     assert.deepEqual(keys, [3, 2]);
   });
 
-  it('warns once a minute of answers that make no sense', async () => {
+  it('logs malformed replies once a minute', async () => {
     welcome();
     const failed: ReplicaReply = { outcome: 'unknown', reason: 'failed' };
     for (const key of [1, 2]) {

@@ -49,7 +49,7 @@ describe('PeerLink', () => {
 
   const welcome = () => dialer.answer(welcomeOf(helloOf('b')));
 
-  it('begins with its hello, and is live after the welcome', () => {
+  it('sends a hello first and is live after the welcome', () => {
     link.start();
     const [first] = dialer.stream.channel.sent;
     assert.deepEqual(first, {
@@ -64,7 +64,7 @@ describe('PeerLink', () => {
     assert.deepEqual(events.sort(), ['attempted', 'live', 'welcome 1']);
   });
 
-  it('tries again after at most 100 ms, then twice that, and at last each second', async () => {
+  it('reconnects with exponential backoff from 100 ms to 1 s', async () => {
     link.start();
     for (let attempt = 0; attempt < 7; attempt++) {
       dialer.stream.handlers.onClosed('connection refused');
@@ -81,7 +81,7 @@ describe('PeerLink', () => {
     assert.equal(link.problem, 'connection refused');
   });
 
-  it('waits a random part less, so that peers do not dial together', async () => {
+  it('adds jitter to the backoff', async () => {
     chance = 0;
     link.start();
     const startMs = time.nowMs;
@@ -90,7 +90,7 @@ describe('PeerLink', () => {
     assert.equal(dialer.stream.atMs - startMs, 75);
   });
 
-  it('begins at 100 ms again after it was up', async () => {
+  it('resets the backoff after a successful connection', async () => {
     link.start();
     for (let attempt = 0; attempt < 4; attempt++) {
       dialer.stream.handlers.onClosed('connection refused');
@@ -103,7 +103,7 @@ describe('PeerLink', () => {
     assert.equal(dialer.streams.length, length + 1);
   });
 
-  it('gives up a stream on which the handshake gets no answer in 2 s', async () => {
+  it('times out a handshake after 2 s', async () => {
     link.start();
     const { channel } = dialer.stream;
     await time.advance(1_999);
@@ -114,7 +114,7 @@ describe('PeerLink', () => {
     assert.equal(dialer.streams.length, 2);
   });
 
-  it('pings every 500 ms and tells of the other clock', async () => {
+  it('pings every 500 ms and reports the peer clock', async () => {
     link.start();
     welcome();
     await time.advance(3);
@@ -125,7 +125,7 @@ describe('PeerLink', () => {
     assert.equal(dialer.stream.channel.take('ping').length, 3);
   });
 
-  it('pings in the same moments as the other links of its node, whenever it came up', async () => {
+  it('aligns its pings with the other links of its node', async () => {
     await time.advance(320);
     link.start();
     welcome();
@@ -136,11 +136,12 @@ describe('PeerLink', () => {
       await time.advance(1);
       dialer.answer({ kind: 'replies', replies: [] });
     }
-    // The first after the welcome, the others at the phase: so soon after it that one is left out.
+    // The first ping follows the welcome. Later ones are aligned, skipping a tick that is too
+    // close.
     assert.deepEqual(moments, [1_320, 2_000, 2_500, 3_000]);
   });
 
-  it('is not live when nothing was heard for more than 1.5 s, and says so within 500 ms', async () => {
+  it('reports the peer as not live within 500 ms of a 1.5 s silence', async () => {
     link.start();
     welcome();
     events.length = 0;
@@ -153,7 +154,7 @@ describe('PeerLink', () => {
     assert.deepEqual(events, ['not live']);
   });
 
-  it('is live again when it hears something on the same stream', async () => {
+  it('becomes live again when a frame arrives on the same stream', async () => {
     link.start();
     welcome();
     await time.advance(3_000);
@@ -164,7 +165,7 @@ describe('PeerLink', () => {
     assert.equal(dialer.streams.length, 1);
   });
 
-  it('builds its stream anew after 5 s of silence', async () => {
+  it('reconnects after 5 s of silence', async () => {
     link.start();
     welcome();
     await time.advance(5_000);
@@ -179,7 +180,7 @@ describe('PeerLink', () => {
     );
   });
 
-  it('hears nothing of a stream that it has given up', async () => {
+  it('ignores events from an abandoned stream', async () => {
     link.start();
     const [old] = dialer.streams;
     await time.advance(2_100);
@@ -190,7 +191,7 @@ describe('PeerLink', () => {
     assert.equal(link.isLive(), true);
   });
 
-  it('is refused by the peer, says why, and tries again until it is not', async () => {
+  it('reports a refusal and retries until it is accepted', async () => {
     link.start();
     const refusal = { reason: 'duplicate-node', message: 'another a runs' } as const;
     dialer.answer({ kind: 'refusal', refusal });
@@ -202,7 +203,7 @@ describe('PeerLink', () => {
     assert.equal(link.isLive(), true);
   });
 
-  it('refuses a peer that it does not agree with', () => {
+  it('refuses a peer whose welcome fails validation', () => {
     isWelcome = false;
     link.start();
     welcome();
@@ -212,14 +213,14 @@ describe('PeerLink', () => {
     assert.ok(!events.includes('live'));
   });
 
-  it('refuses a node that is not the one at this address', () => {
+  it('refuses a peer with an unexpected name', () => {
     link.start();
     dialer.answer(welcomeOf(helloOf('c')));
     assert.equal(link.refusal?.reason, 'unknown-node');
     assert.equal(link.isLive(), false);
   });
 
-  it('is met, and can be asked when both are in the same cluster', () => {
+  it('carries requests only once both nodes have the same cluster ID', () => {
     ownCluster = '';
     link.start();
     dialer.answer(welcomeOf(helloOf('b', { clusterId: '' })));
@@ -234,7 +235,7 @@ describe('PeerLink', () => {
     assert.equal(link.isLive(), true);
   });
 
-  it('asks the peer whether a stream is its own, on each connection until it says', async () => {
+  it('repeats a confirmation request on each connection until the peer responds', async () => {
     link.start();
     const answers: boolean[] = [];
     const asked = () => dialer.stream.channel.take('confirm').map(({ stream }) => stream);
@@ -250,7 +251,7 @@ describe('PeerLink', () => {
     assert.deepEqual(asked(), []);
   });
 
-  it('dials anew for a peer that calls while nothing is heard on the old stream', async () => {
+  it('reconnects when the peer calls while the outbound stream is silent', async () => {
     link.start();
     welcome();
     await time.advance(1_501);
@@ -262,7 +263,7 @@ describe('PeerLink', () => {
     );
   });
 
-  it('tells of each mark of the data of the peer once', () => {
+  it('reports each new data mark once', () => {
     link.start();
     welcome();
     for (const mark of [0n, 3n, 3n, 4n]) {
@@ -281,14 +282,14 @@ describe('PeerLink', () => {
     );
   });
 
-  it('breaks with a peer that welcomes it twice', () => {
+  it('disconnects on a second welcome', () => {
     link.start();
     welcome();
     welcome();
     assert.equal(link.isLive(), false);
   });
 
-  it('dials no more when it was stopped', async () => {
+  it('does not reconnect after stop', async () => {
     link.start();
     welcome();
     link.stop();
@@ -298,7 +299,7 @@ describe('PeerLink', () => {
     assert.equal(dialer.streams.length, 1);
   });
 
-  it('dials no more when it was stopped between two tries', async () => {
+  it('does not reconnect when stopped during the backoff', async () => {
     link.start();
     dialer.stream.handlers.onClosed('connection refused');
     link.stop();

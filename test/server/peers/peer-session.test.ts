@@ -66,14 +66,14 @@ describe('PeerSession', () => {
   const ask = (...requests: LinkRequest[]) => session.onFrame({ kind: 'requests', requests });
   const turn = () => time.advance(0);
 
-  it('answers a hello with its own, and knows its peer from then on', () => {
+  it('responds to a hello with a welcome and records the peer', () => {
     assert.equal(session.peer, undefined);
     greet();
     assert.deepEqual(channel.sent, [welcomeOf(helloOf('b'))]);
     assert.deepEqual(session.peer, helloOf('a'));
   });
 
-  it('answers a hello that is not admitted with the refusal and ends', () => {
+  it('sends a refusal and closes when the hello is rejected', () => {
     const refusal = { reason: 'ring', message: 'the rings differ' } as const;
     onHello = (_hello, _stream, greeted) => greeted.refuse(refusal);
     greet();
@@ -87,7 +87,7 @@ describe('PeerSession', () => {
     { kind: 'requests', requests: [reading(1)] },
     { kind: 'ping', id: 1 },
   ] as const) {
-    it(`refuses ${frame.kind} before a hello and asks its replica nothing`, () => {
+    it(`refuses ${frame.kind} before a hello without calling the replica`, () => {
       session.onFrame(frame);
       assert.deepEqual(
         channel.sent.map((sent) => sent.kind === 'refusal' && sent.refusal.reason),
@@ -107,7 +107,7 @@ describe('PeerSession', () => {
     assert.equal(channel.isClosed, true);
   });
 
-  it('answers a ping at once with its clock', () => {
+  it('responds to a ping immediately with its clock', () => {
     greet();
     session.onFrame({ kind: 'ping', id: 9 });
     assert.deepEqual(channel.take('pong'), [
@@ -122,13 +122,13 @@ describe('PeerSession', () => {
     ]);
   });
 
-  it('hands requests that arrived together to the replica together', () => {
+  it('passes a batch of requests to the replica in one call', () => {
     greet();
     ask(reading(5), reading(6));
     assert.deepEqual(batches, [[reading(5).request, reading(6).request]]);
   });
 
-  it('drops requests whose time is over, and answers the others by their id', async () => {
+  it('drops expired requests and replies to the others by ID', async () => {
     greet();
     ask(reading(5, 0), reading(6));
     assert.deepEqual(batches, [[reading(6).request]]);
@@ -137,7 +137,7 @@ describe('PeerSession', () => {
     assert.deepEqual(channel.take('replies')[0]?.replies, [{ id: 6, reply: done }]);
   });
 
-  it('sends the answers of one turn in one frame', async () => {
+  it('batches the replies of one event loop iteration', async () => {
     greet();
     ask(reading(5), reading(6));
     respond(1, done);
@@ -169,7 +169,7 @@ describe('PeerSession', () => {
     { outcome: 'changes', changes: keyed, position, isComplete: true, hasMore: false },
     { outcome: 'listed', keys: keyed, damaged: [], next: undefined },
   ] as const) {
-    it(`splits answers into frames of at most 1 MiB: ${reply.outcome}`, async () => {
+    it(`splits replies into frames of at most 1 MiB: ${reply.outcome}`, async () => {
       greet();
       ask(reading(5), reading(6), reading(7));
       for (const index of [0, 1, 2]) respond(index, reply);
@@ -181,7 +181,7 @@ describe('PeerSession', () => {
     });
   }
 
-  it('holds answers back while the channel is full, and goes on when it drains', async () => {
+  it('buffers replies while the channel is full and resumes on drain', async () => {
     greet();
     ask(reading(5), reading(6), reading(7));
     channel.hasCapacity = false;
@@ -197,7 +197,7 @@ describe('PeerSession', () => {
     assert.deepEqual(ids, [6, 7]);
   });
 
-  it('only confirms its own streams until it is welcomed, and takes requests in a cluster', () => {
+  it('only confirms streams before the welcome, and serves requests once in a cluster', () => {
     onHello = () => undefined;
     greet();
     const confirm = (stream: bigint) => session.onFrame({ kind: 'confirm', stream });
@@ -218,7 +218,7 @@ describe('PeerSession', () => {
 
   for (const clusterId of [undefined, '']) {
     const when = clusterId === undefined ? 'before the welcome' : 'while it is in no cluster';
-    it(`refuses requests ${when} and asks its replica nothing`, () => {
+    it(`refuses requests ${when} without calling the replica`, () => {
       onHello = (_hello, _stream, greeted) =>
         clusterId === undefined ? undefined : greeted.welcome(helloOf('b', { clusterId }), []);
       greet();
@@ -229,7 +229,7 @@ describe('PeerSession', () => {
     });
   }
 
-  it('answers nothing after its end, and ends once', async () => {
+  it('closes once and sends no replies afterwards', async () => {
     greet();
     ask(reading(5), reading(6));
     respond(0, done);
@@ -244,7 +244,7 @@ describe('PeerSession', () => {
     assert.equal(ended, 1);
   });
 
-  it('reads values only while there is room for them behind a slow stream', async () => {
+  it('pauses reads while a slow stream fills the reply buffer', async () => {
     const record = textRecord(versionAt(1), 'x'.repeat(1024 * 1024));
     const reply = { outcome: 'ok', version: versionAt(1), record, clockMs: 0 } as const;
     let valuesRead = 0;
@@ -277,7 +277,7 @@ describe('PeerSession', () => {
     assert.equal(replies.length, 100);
   });
 
-  it('goes on to the reads behind those whose time is over', async () => {
+  it('skips expired reads and serves those queued behind them', async () => {
     const record = textRecord(versionAt(1), 'x'.repeat(1024 * 1024));
     const reply = { outcome: 'ok', version: versionAt(1), record, clockMs: 0 } as const;
     let valuesRead = 0;

@@ -6,8 +6,8 @@ import { nextEpoch } from '../../../src/server/ring/ring-change.ts';
 import { ringOf } from '../../support/node-context.ts';
 import { settlePromises } from '../../support/simulated-time.ts';
 
-describe('what follows a newer ring on a stream', () => {
-  it('waits until that ring is durable, and keeps its order', async () => {
+describe('RingGate', () => {
+  it('buffers frames in order until the preceding ring is durable', async () => {
     const rings = [ringOf('a', 'b')];
     for (const ring of rings) if (rings.length < 3) rings.push(nextEpoch(ring, {}));
     const writes: (() => void)[] = [];

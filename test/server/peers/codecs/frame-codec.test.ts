@@ -43,7 +43,7 @@ import {
   comparable,
 } from '../../../wire/frames.ts';
 
-// The numbers of peer.proto, written down once more: a changed number is a changed protocol.
+// Duplicates the numbers in peer.proto on purpose: changing one breaks the protocol.
 const kinds = { text: 2, bytes: 3, json: 4 } as const;
 const operations = {
   'read-value': 1,
@@ -329,7 +329,7 @@ function comparing(change: { readonly key?: Buffer; readonly node?: string }) {
   };
 }
 
-/** A store of a peer with the id 2, with fields of request and record that no node of ours would send. */
+/** Encodes a store request with ID 2 and the given invalid request and record fields. */
 function sentRequest(change: Readonly<Record<string, unknown>>): PeerRequest {
   const record = {
     clock: 1n,
@@ -364,7 +364,7 @@ function sentRequest(change: Readonly<Record<string, unknown>>): PeerRequest {
     record,
     ...change,
   };
-  // Numbers that the types do not know are what this is about.
+  // The test needs enum values outside the generated types.
   return request as PeerRequest;
 }
 
@@ -378,7 +378,7 @@ function done(id: number): PeerReply {
 }
 
 describe('the frame codec', () => {
-  it('brings back every frame', () => {
+  it('round-trips every frame', () => {
     fc.assert(
       fc.property(arbitraryRequestFrame, arbitraryResponseFrame, (request, response) => {
         const back = decodeRequestFrame(encodeRequestFrame(request));
@@ -390,7 +390,7 @@ describe('the frame codec', () => {
     );
   });
 
-  it('writes batches that the generated code reads as they were meant', () => {
+  it('encodes batches that the generated code decodes identically', () => {
     fc.assert(
       fc.property(arbitraryRequests, arbitraryReplies, (requests, replies) => {
         const request = ConnectRequest.decode(encodeRequestFrame({ kind: 'requests', requests }));
@@ -402,7 +402,7 @@ describe('the frame codec', () => {
     );
   });
 
-  it('reads batches that the generated code has written', () => {
+  it('decodes batches that the generated code encoded', () => {
     fc.assert(
       fc.property(arbitraryRequests, arbitraryReplies, (requests, replies) => {
         const request = ConnectRequest.encode(wireRequests(requests)).finish();
@@ -420,7 +420,7 @@ describe('the frame codec', () => {
     );
   });
 
-  it('writes the other frames as the generated code reads them', () => {
+  it('encodes the other frames compatibly with the generated code', () => {
     const { frame } = ConnectResponse.decode(
       encodeResponseFrame({
         kind: 'refusal',
@@ -472,7 +472,7 @@ describe('the frame codec', () => {
     });
   });
 
-  it('tells a tombstone from an empty value', () => {
+  it('distinguishes a tombstone from an empty value', () => {
     const empty = { kind: 'text', bytes: new Uint8Array() } as const;
     for (const value of [undefined, empty]) {
       const request = {
@@ -486,7 +486,7 @@ describe('the frame codec', () => {
     }
   });
 
-  it('throws an error for bytes that are no frame, and lets nothing through that a node would not send', () => {
+  it('either rejects arbitrary bytes or decodes them to valid requests', () => {
     const damaged = fc
       .tuple(arbitraryRequestFrame, arbitraryResponseFrame, fc.nat(), fc.nat({ max: 255 }))
       .map(([request, response, at, byte]) => {
@@ -542,7 +542,7 @@ describe('the frame codec', () => {
     ['a number over 53 bits', { number: 2n ** 53n, requestId: 'r' }],
     ['a vote without a ballot', { operation: 15 }],
   ] as const) {
-    it(`reads all but ${what} from a peer`, () => {
+    it(`decodes the rest of a batch that contains ${what}`, () => {
       const request = sentRequest(change);
       const encoded = ConnectRequest.encode({
         frame: { $case: 'requests', value: { requests: [sound(1), request, sound(3)] } },
@@ -561,11 +561,11 @@ describe('the frame codec', () => {
     });
   }
 
-  it('reads all but a request that ends in the middle of a field', () => {
+  it('decodes the rest of a batch that contains a truncated request', () => {
     const requests = [sound(1), sentRequest({}), sound(3)];
     const frame = { $case: 'requests', value: { requests } } as const;
     const encoded = asBuffer(ConnectRequest.encode({ frame }).finish());
-    // The length of the second key, which now goes on into the third request.
+    // Makes the length of the second key extend into the third request.
     const second = encoded.indexOf(Buffer.of(2, 16, 4, 24), 0);
     encoded[encoded.indexOf('k', second) - 1] = 100;
     const read = decodeRequestFrame(encoded);
@@ -574,7 +574,7 @@ describe('the frame codec', () => {
     assert.deepEqual(operations, ['1 store', '2 unreadable', '3 store']);
   });
 
-  it('reads all but an answer that makes no sense, and knows nothing of what was done', () => {
+  it('decodes a malformed reply as an unknown outcome and keeps the other replies', () => {
     const replies = [done(1), { ...done(2), outcome: 11 as const }, done(3)];
     const frame = { $case: 'replies', value: { clockMs: 7n, replies } } as const;
     const read = decodeResponseFrame(asBuffer(ConnectResponse.encode({ frame }).finish()));
@@ -590,7 +590,7 @@ describe('the frame codec', () => {
     );
   });
 
-  it('writes all but what cannot be written', () => {
+  it('encodes the rest of a batch when one item cannot be encoded', () => {
     const version = { clock: -1n, node: 'a' };
     const key = Uint8Array.of(1);
     const reading = (id: number): LinkRequest => {
@@ -616,7 +616,7 @@ describe('the frame codec', () => {
     );
   });
 
-  it('refuses frames of no kind and trailing bytes', () => {
+  it('rejects unknown frame kinds and trailing bytes', () => {
     for (const decode of [decodeRequestFrame, decodeResponseFrame]) {
       assert.throws(() => decode(Buffer.alloc(0)), { code: 'INVALID_ARGUMENT' });
     }

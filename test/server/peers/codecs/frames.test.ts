@@ -5,7 +5,7 @@ import { frameBytesMax } from '../../../../src/base/limits.ts';
 import { splitIntoFrames } from '../../../../src/server/peers/codecs/frames.ts';
 
 describe('splitIntoFrames', () => {
-  it('keeps all items in order, each frame within 1 MiB or of one item, and none too many', () => {
+  it('packs items in order into the fewest frames of at most 1 MiB or one item', () => {
     const sizes = fc.array(fc.integer({ min: 1, max: frameBytesMax + 10 }), { maxLength: 30 });
     const small = fc.array(fc.integer({ min: 1, max: 100_000 }), { maxLength: 60 });
     fc.assert(
