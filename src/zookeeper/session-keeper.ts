@@ -216,12 +216,12 @@ export class SessionKeeper {
     this.#tickTimer = this.#components.clock.schedule(intervalMs, () => this.#tick());
     const nowMs = this.#nowMs();
     const gapMs = lease.tick(nowMs);
-    if (gapMs !== undefined) this.#components.logger.warn('the process did not run', { gapMs });
+    if (gapMs !== undefined) this.#components.logger.warn('the event loop stalled', { gapMs });
     const standing = lease.standing(nowMs);
     if (standing === 'over') {
       this.#drop();
       this.#retryLater();
-      this.#lose('no answer in two thirds of a session', {});
+      this.#lose('no response within two thirds of the session timeout', {});
       return;
     }
     if (standing === 'doubtful' && this.#state === 'connected') this.#suspend('no answer', {});

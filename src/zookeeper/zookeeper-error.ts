@@ -13,8 +13,11 @@ interface CodeTraits {
 const traits = {
   NOT_CONNECTED: { mayHaveApplied: false, message: 'There is no valid session' },
   OVERLOADED: { mayHaveApplied: false, message: 'Too many calls are open' },
-  CONNECTION_LOST: { mayHaveApplied: true, message: 'The connection ended before the answer' },
-  TIMEOUT: { mayHaveApplied: true, message: 'The answer did not come in time' },
+  CONNECTION_LOST: {
+    mayHaveApplied: true,
+    message: 'The connection closed before the response arrived',
+  },
+  TIMEOUT: { mayHaveApplied: true, message: 'The request timed out' },
   SESSION_EXPIRED: { mayHaveApplied: false, message: 'The server has ended the session' },
   NO_NODE: { mayHaveApplied: false, message: 'The znode does not exist' },
   NODE_EXISTS: { mayHaveApplied: false, message: 'The znode exists already' },

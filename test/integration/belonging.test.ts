@@ -81,7 +81,7 @@ describe('the peers of a node', () => {
     for (let start = 0; start < 3; start++) {
       await assert.rejects(
         cluster.restart('replica1'),
-        /quorate: replica1 comes with an old copy of its data directory: .*--rebuild/,
+        /quorate: replica1 has an old copy of its data directory: .*--rebuild/,
       );
     }
     await cluster.restart('replica1', '--rebuild');
@@ -94,7 +94,7 @@ describe('the peers of a node', () => {
     cluster.skew('replica1', yearMs);
     await assert.rejects(
       cluster.restart('replica1', '--rebuild'),
-      /quorate: replica1 cannot rebuild its data, for its clock is 3153\d{4}\.\d s ahead of the others: set it right/,
+      /quorate: replica1 cannot rebuild its data because its clock is 3153\d{4}\.\d s ahead of the others: correct the clock/,
     );
     cluster.skew('replica1', 0);
     for (const isWiped of [false, true]) {

@@ -66,7 +66,8 @@ describe('the port for nodes', () => {
         kind: 'refusal',
         refusal: {
           reason: 'protocol',
-          message: 'replica2 comes with the certificate of replica1: give it its own',
+          message:
+            'replica2 presented the certificate of replica1: each node needs its own certificate',
         },
       },
     ]);

@@ -224,7 +224,7 @@ describe('the commands of a client', () => {
     assert.match(dropped.stderr, /^dropped 0 hints for/);
     const unknown = await run('replica0', ['hints', 'drop', 'replica9']);
     assert.deepEqual([unknown.code, unknown.stdout], [4, '']);
-    assert.match(unknown.stderr, /no node "replica9": say one of replica0/);
+    assert.match(unknown.stderr, /no node "replica9": use one of replica0/);
     const unnamed = await run('replica0', ['hints', 'drop']);
     assert.equal(unnamed.code, 2);
     assert.equal((await run('replica0', ['hints', 'dorp', 'replica1'])).code, 2);

@@ -98,7 +98,9 @@ describe('quorate replica with a data directory', () => {
     // It has to hear from the others which cluster it is in.
     const rebuilding = start([...flags, '--rebuild']);
     const waits = () =>
-      rebuilding.stderr.includes('in no cluster yet and serves nobody: it waits for replica1');
+      rebuilding.stderr.includes(
+        'has not joined a cluster and serves no requests: waiting for replica1',
+      );
     await rebuilding.until('waiting', waits);
     assert.equal(rebuilding.isReady, false);
     await ready(otherFlags, 'replica1');
@@ -150,7 +152,7 @@ describe('quorate replica with a data directory', () => {
       assert.equal((await lost.exited).code, 2, lost.stderr);
       assert.match(
         lost.stderr,
-        /quorate: replica0 comes with(out the| another) data directory.*--rebuild/,
+        /quorate: replica0 (started without the|has a different) data directory.*--rebuild/,
       );
       await knowing.kill();
     }

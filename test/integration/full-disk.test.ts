@@ -40,7 +40,7 @@ describe('a node that was killed on a full disk', () => {
     const ballast = join(directory, 'discarded-ballast');
     fill(ballast);
     await cluster.restart('replica0');
-    assert.match(cluster.node('replica0').stderr, /the disk is full: this node answers reads/);
+    assert.match(cluster.node('replica0').stderr, /the disk is full: this node serves reads/);
     await cluster.untilMet();
     await assert.rejects(put('refused'), { code: 'DISK_FULL' });
     const { value } = await cluster.client('replica0').get('a', { consistency });

@@ -80,11 +80,15 @@ describe('a node that no replicas file names', () => {
   });
 
   const refusals: readonly [what: string, () => Partial<QuorateNodeOptions>, RegExp][] = [
-    ['without a cluster', () => ({}), /of no cluster yet: .* join a running one with --join/],
+    [
+      'without a cluster',
+      () => ({}),
+      /does not belong to a cluster yet: .* join a running one with --join/,
+    ],
     [
       'where nobody answers',
       () => ({ join: `${host}:${portOf(2)}` }),
-      /no node answers at .* \(connection refused\): say --join with the address of a running node/,
+      /no node answers at .* \(connection refused\): pass --join the client address of a running node/,
     ],
     [
       'another cluster',

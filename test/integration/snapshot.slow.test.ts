@@ -134,9 +134,9 @@ describe('a snapshot', () => {
     await assert.rejects(cluster.restart('replica1'), /holds a snapshot of 20.*--rebuild/);
     await assert.rejects(
       cluster.restart('replica1', '--restore'),
-      /replica1 comes with another data directory/,
+      /replica1 has a different data directory/,
     );
-    await assert.rejects(cluster.restart('replica1'), /replica1 comes with another data directory/);
+    await assert.rejects(cluster.restart('replica1'), /replica1 has a different data directory/);
     rmSync(cluster.directory('replica1'), { recursive: true });
     renameSync(own, cluster.directory('replica1'));
     await cluster.restart('replica1');
@@ -159,7 +159,7 @@ describe('a snapshot', () => {
     putBack('replica1');
     await assert.rejects(
       cluster.restart('replica1', '--restore'),
-      /replica1 comes with another data directory/,
+      /replica1 has a different data directory/,
     );
     putBack('replica1');
     await cluster.restart('replica1', '--rebuild');

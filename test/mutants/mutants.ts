@@ -911,10 +911,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: '(marks.at(-1) ?? 0n) < mark',
       },
     ],
-    test: [
-      'test/server/peers/data-history.test.js',
-      'is stale without the latest mark',
-    ],
+    test: ['test/server/peers/data-history.test.js', 'is stale without the latest mark'],
   },
   {
     name: 'founds a cluster while one that may have an identity is away',

@@ -261,11 +261,11 @@ async function dropHints(
 ): Promise<DropHintsResponse> {
   const { nodes } = ring.current;
   if (!nodes.includes(node)) {
-    const message = `The ring has no node "${node}": say one of ${nodes.join(', ')}`;
+    const message = `The ring has no node "${node}": use one of ${nodes.join(', ')}`;
     throw QuorateError.invalid('node', message);
   }
   const dropped = ledger.dropHints(node);
-  logger.warn('hints dropped by hand', { target: node, dropped });
+  logger.warn('hints dropped by an operator', { target: node, dropped });
   await ledger.settled();
   return { dropped: BigInt(dropped) };
 }

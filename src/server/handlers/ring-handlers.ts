@@ -52,7 +52,7 @@ export function ringHandlers(
       if (action === undefined) {
         throw QuorateError.invalid(
           'action',
-          'say what is to be done: join, replace, leave, move, balance, zone, pause, resume or abort',
+          'specify an action: join, replace, leave, move, balance, zone, pause, resume or abort',
         );
       }
       if (action === 'pause' || action === 'resume' || action === 'abort') {
@@ -60,7 +60,8 @@ export function ringHandlers(
         return toResponse(components.ring.current, undefined, false);
       }
       if (storageKind === 'memory') {
-        const message = 'nodes that keep all in memory forget the ring too: it cannot change';
+        const message =
+          'the ring of an in-memory cluster cannot change, because its nodes do not persist it';
         throw QuorateError.invalid('action', message);
       }
       const { node, replaced } = request;
@@ -112,7 +113,7 @@ async function change(
     if (now.epoch !== current.epoch) throw stalePlan(now);
     return beginChange(now, wanted);
   });
-  logger.info('a change of the ring has begun', { command, id });
+  logger.info('ring change started', { command, id });
   return toResponse(ring.current, plan, true);
 }
 
@@ -142,7 +143,7 @@ function requireNoChange({ change }: Ring): void {
 }
 
 function stalePlan({ epoch }: Ring): QuorateError {
-  const message = `the ring has changed since this plan, its epoch is ${epoch}: look at the new plan`;
+  const message = `the ring has changed since this plan, its epoch is ${epoch}: review the new plan`;
   return QuorateError.invalid('plan_id', message);
 }
 
@@ -164,7 +165,7 @@ async function controlChange(
 function abort(ring: Ring): Ring | undefined {
   if (isTurnedBack(ring)) return undefined;
   if (!areTokensSettled(ring)) return abortChange(ring);
-  const message = `all tokens have moved: ${ring.change?.leaver} only hands over what others may lack`;
+  const message = `all tokens have moved: ${ring.change?.leaver} is only handing off its remaining writes`;
   throw QuorateError.invalid('action', message);
 }
 
@@ -174,10 +175,11 @@ function abort(ring: Ring): Ring | undefined {
 function requireDispensable({ links }: RingComponents, ring: Ring, node: string): void {
   const refuse = (message: string) => QuorateError.invalid('without', message);
   requireNode(ring, node, 'without');
-  if (links.isLive(node)) throw refuse(`${node} answers: nothing has to go on without it`);
+  if (links.isLive(node))
+    throw refuse(`${node} is reachable: --without applies only to failed nodes`);
   if (canDoWithout(ring, node)) return;
   throw refuse(
-    `the change needs ${node}, for it is to get tokens, or too few others have what it has: start it, with --rebuild if its disk is lost, or abort the change`,
+    `the change needs ${node}, because it receives tokens or too few other replicas hold its data: start it, with --rebuild if its disk is lost, or abort the change`,
   );
 }
 

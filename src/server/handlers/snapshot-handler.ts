@@ -32,7 +32,7 @@ export async function* snapshot(
   }
   if (ring.current.change !== undefined) {
     const message =
-      'The ring is changing, and keys could be missing in a snapshot: wait until it is over';
+      'The ring is changing, and keys could be missing from a snapshot: wait for the change to finish';
     throw new QuorateError('NODE_NOT_READY', { mayHaveApplied: false }, message);
   }
   const writing = snapshots.write(directory);

@@ -134,7 +134,7 @@ export class ClockSupervisor {
     const before = this.#reported;
     this.#reported = { verdict, isAlarming, steppedMs };
     if (verdict !== before.verdict) {
-      logger[verdict === 'apart' ? 'error' : 'info']('clock judged by the others', { verdict });
+      logger[verdict === 'apart' ? 'error' : 'info']('clock skew status changed', { verdict });
       onVerdict?.(verdict);
     }
     if (isAlarming && !before.isAlarming) {

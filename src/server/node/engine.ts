@@ -4,8 +4,8 @@ import type { EngineStats, PeerActivity } from '../api/request/engine.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';
 import type { TombstoneGc } from '../gc/tombstone-gc.ts';
 import type { HealthMonitor } from '../handlers/health-monitor.ts';
-import type { RepairBacklog } from '../hinted-handoff/repair-backlog.ts';
 import { Healer } from '../hinted-handoff/healer.ts';
+import type { RepairBacklog } from '../hinted-handoff/repair-backlog.ts';
 import type { Membership } from '../membership/membership.ts';
 import type { LinkSet } from '../peers/link-set.ts';
 import type { Activity } from '../protocol/activity.ts';
@@ -161,7 +161,7 @@ export class Engine {
     if (this.#parts.clocks.verdict !== 'apart') return undefined;
     const aheadMs = this.clockMonitor.aheadOfOthersMs();
     const distance = `${Math.abs(aheadMs / 1_000).toFixed(1)} s ${aheadMs > 0 ? 'ahead of' : 'behind'}`;
-    return `${this.context.node} cannot rebuild its data, for its clock is ${distance} the others: set it right, then start again`;
+    return `${this.context.node} cannot rebuild its data because its clock is ${distance} the others: correct the clock and restart the node`;
   }
 
   /** Statistics for the metrics endpoint. */
@@ -249,10 +249,10 @@ export class Engine {
     const { logger } = this.context;
     const takesWrites = space === 'available';
     const takesOnlyDeletes = space === 'reserve-only';
-    if (takesWrites) logger.info('the disk has room again: this node takes writes');
+    if (takesWrites) logger.info('disk space is available again: this node accepts writes');
     else
       logger.error(
-        `the disk is full: this node answers reads${takesOnlyDeletes ? ' and deletes' : ''} only`,
+        `the disk is full: this node serves reads${takesOnlyDeletes ? ' and deletes' : ''} only`,
       );
     this.#parts.replica.setStatus({ takesWrites, takesOnlyDeletes });
     if (takesWrites) this.#wakeRepairSchedulers();
@@ -286,7 +286,7 @@ export class Engine {
     if (this.#isOutdated) return;
     this.#isOutdated = true;
     const { node, logger } = this.context;
-    const message = `the data of ${node} is an older copy: the others have purged tombstones since that it never saw, so deleted keys could return; start it with --rebuild`;
+    const message = `the data of ${node} is an older copy: its peers have purged tombstones that it never received, so deleted keys could return; start it with --rebuild`;
     logger.error(message);
     this.#options.onOutdated?.(message);
   }

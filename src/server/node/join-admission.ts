@@ -57,7 +57,7 @@ export class JoinAdmission {
         (await this.#checkReachable(address, request.sign)) ??
         (await this.#addToRing(address, request));
       if (refusal !== undefined) {
-        logger.warn('a node may not join', { node: name, reason: refusal });
+        logger.warn('join request refused', { node: name, reason: refusal });
         return { refusal, ring: '', clusterId: '' };
       }
       logger.info('a node has joined the ring', { node: name, address: formatHostPort(address) });
@@ -81,10 +81,10 @@ export class JoinAdmission {
       return `${node} speaks peer protocol ${protocolVersion}, ${name} speaks ${request.protocolVersion}: run the same version of Quorate on both`;
     }
     if (proven !== undefined && proven !== name) {
-      return `${name} comes with the certificate of ${proven}: give it its own, which quorate certificates makes`;
+      return `${name} presented the certificate of ${proven}: issue its own with quorate certificates`;
     }
     if (request.clusterName !== clusterName) {
-      return `${node} is in cluster "${clusterName}", not in "${request.clusterName}": name the right one with --cluster-name, or another node with --join`;
+      return `${node} is in cluster "${clusterName}", not in "${request.clusterName}": correct --cluster-name or --join`;
     }
     if (ownData.clusterId === '' && !this.#isRestoredPeer(request)) {
       return `${node} is in no cluster yet: wait until it is ready`;
@@ -93,7 +93,7 @@ export class JoinAdmission {
       return `the data of ${name} belongs to cluster ${shortId(request.clusterId)}, and this is ${shortId(ownData.clusterId)}: start it with another --data-dir`;
     }
     if (isDurable) return undefined;
-    return 'the nodes of this cluster keep all in memory and would forget who has joined: it cannot grow';
+    return 'an in-memory cluster cannot grow, because its nodes do not persist the ring';
   }
 
   /** Adds the node by consensus. Each attempt rechecks for conflicts and returns any refusal. */
@@ -134,7 +134,7 @@ export class JoinAdmission {
     }
     const known = addresses.find(name);
     if (known === undefined && addresses.all.length >= tokenCount) {
-      return `the ring has ${tokenCount} nodes, the most that it can have: take one out first, with quorate ring leave`;
+      return `the ring has ${tokenCount} nodes, which is the maximum: remove one first with quorate ring leave`;
     }
     // The caller served the nonce at this node's known address, so no other process is there.
     if (occupant !== undefined) return undefined;
@@ -153,7 +153,7 @@ export class JoinAdmission {
     const problem = await this.#probe(address, sign);
     if (problem === undefined) return undefined;
     const endpoint = formatHostPort({ host: address.host, port: peerPortOf(address) });
-    return `${this.#components.node} cannot reach ${address.name} at ${endpoint} (${problem}): open that port for the other nodes, or say with --host by which name or address they reach the machine`;
+    return `${this.#components.node} cannot reach ${address.name} at ${endpoint} (${problem}): open that port for the other nodes, or set --host to an address that they can reach`;
   }
 
   #probe(address: NodeAddress, sign: string): Promise<string | undefined> {

@@ -101,7 +101,7 @@ function localHostTowards(
 ): Promise<string> {
   return new Promise((resolve, reject) => {
     const fail = (reason: string) => {
-      const message = `no node answers at ${formatHostPort(target)} (${reason}): say --join with the address of a running node, as replicas.txt has it`;
+      const message = `no node answers at ${formatHostPort(target)} (${reason}): pass --join the client address of a running node`;
       reject(new QuorateError('CONNECTION_FAILED', { reason }, message));
     };
     const socket = dial(clock, target, connectMsMax);

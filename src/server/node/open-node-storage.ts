@@ -133,7 +133,7 @@ async function join(
   } catch (error: unknown) {
     const { code, message } = QuorateError.from(error);
     if (known === undefined || code !== 'CONNECTION_FAILED') throw error;
-    logger.warn('starting with the ring that this node knows', { reason: message });
+    logger.warn('seed node is unreachable; starting with the stored ring', { reason: message });
     return undefined;
   }
 }
@@ -175,15 +175,15 @@ function requireCluster({ dataDirectory, join: through, node, replicas }: HomeOp
 
 function notListedError({ node, replicas }: Pick<HomeOptions, 'node' | 'replicas'>): QuorateError {
   if (replicas.length === 0) {
-    const message = `${node} is no node of its cluster any more: to let it join again, delete its data directory and say --join host:port`;
+    const message = `${node} is no longer a member of its cluster: to rejoin, delete its data directory and pass --join host:port`;
     return new QuorateError('CONFIGURATION', { node }, message);
   }
   const names = replicas.map(({ name }) => name).join(', ');
-  const message = `the replicas file has no node named "${node}"; it has ${names}; to add a node to a running cluster, leave the file out and say --join host:port`;
+  const message = `the replicas file has no node named "${node}"; it has ${names}; to add a node to a running cluster, omit the file and pass --join host:port`;
   return new QuorateError('CONFIGURATION', { node }, message);
 }
 
 function noClusterError(node: string): QuorateError {
-  const message = `${node} is of no cluster yet: name the replicas file of a new one, or join a running one with --join host:port`;
+  const message = `${node} does not belong to a cluster yet: pass the replicas file of a new one, or join a running one with --join host:port`;
   return new QuorateError('CONFIGURATION', { node }, message);
 }

@@ -91,7 +91,7 @@ export function peerHandlers(components: {
       call.on('data', (frame: RequestFrame) => {
         try {
           if (frame.kind === 'hello' && proven !== undefined && proven !== frame.hello.node) {
-            const message = `${frame.hello.node} comes with the certificate of ${proven}: give it its own`;
+            const message = `${frame.hello.node} presented the certificate of ${proven}: each node needs its own certificate`;
             return session.refuse({ reason: 'protocol', message });
           }
           session.onFrame(frame);

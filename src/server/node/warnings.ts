@@ -51,5 +51,5 @@ function openAccessWarning({ host, port }: SecuritySettings['address']): string 
   const isLocal =
     host === 'localhost' || host === '::1' || (isIP(host) === 4 && /^127\./.test(host));
   if (isLocal) return undefined;
-  return `whoever reaches ${formatHostPort({ host, port })} can read and write everything: see docs/security.md`;
+  return `anyone who can reach ${formatHostPort({ host, port })} can read and write everything: see docs/security.md`;
 }

@@ -118,7 +118,7 @@ export class ClusterJoining {
     this.#lastMissing = missing;
     this.#warnedAtMs = nowMs;
     this.#context.logger.warn(
-      `this node is in no cluster yet and serves nobody: it waits for ${missing}; a new cluster starts when all nodes in the replicas file have met`,
+      `this node has not joined a cluster and serves no requests: waiting for ${missing}; a new cluster starts when all nodes in the replicas file are connected`,
     );
   }
 

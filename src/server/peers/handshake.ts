@@ -98,7 +98,7 @@ function refuseNonMember(other: Hello, { clusterId, epoch, node }: Hello): Refus
   if (other.epoch > epoch) {
     return {
       reason: 'unconfirmed',
-      message: `${node} has not heard yet that ${other.node} has joined: this ends when another node has told it`,
+      message: `${node} has not heard yet that ${other.node} has joined: this resolves when it receives the new ring`,
     };
   }
   // A node is removed from the ring only after it has handed off all its data.
@@ -106,7 +106,7 @@ function refuseNonMember(other: Hello, { clusterId, epoch, node }: Hello): Refus
   return {
     reason: 'unknown-node',
     message: hasLeft
-      ? `${other.node} has left the cluster, and ${node} and the others have all that it had: do not start it again, and delete its data directory`
+      ? `${other.node} has left the cluster, and ${node} and its peers have taken over its data: do not start it again, and delete its data directory`
       : `${node} knows no node named "${other.node}": use the same replicas file on both`,
   };
 }
@@ -134,11 +134,11 @@ export function refuseData(node: string, by: string, fault: DataFault): Refusal 
 
 const dataFaultMessages: Record<DataFault, (node: string, by: string) => string> = {
   'in-memory': (node, by) =>
-    `${node} comes without the data directory that ${by} knows: start it with that directory, or with --rebuild if it is lost`,
+    `${node} started without the data directory that ${by} knows: start it with that directory, or with --rebuild if it is lost`,
   other: (node, by) =>
-    `${node} comes with another data directory than the one that ${by} knows: start it with its own directory, or with --rebuild if that is lost`,
+    `${node} has a different data directory from the one that ${by} knows: start it with its own directory, or with --rebuild if that is lost`,
   replaced: (node, by) =>
-    `${node} comes with a data directory that has been replaced, as ${by} knows: start it with the newer one, or with --rebuild if that is lost`,
+    `${node} has a data directory that has been replaced, according to ${by}: start it with the newer one, or with --rebuild if that is lost`,
   'old-copy': (node, by) =>
-    `${node} comes with an old copy of its data directory: ${by} has seen a newer one, whose writes are missing here; start ${node} with the newest one, or with --rebuild if that is lost`,
+    `${node} has an old copy of its data directory: ${by} has seen a newer one, whose writes are missing here; start ${node} with the newest one, or with --rebuild if that is lost`,
 };

@@ -130,7 +130,7 @@ export class PeerLink {
 
   stop(): void {
     this.#isStopping = true;
-    this.#disconnect('the link is no longer wanted');
+    this.#disconnect('the link was stopped');
     this.#state = 'stopped';
     this.#timer?.cancel();
   }
@@ -275,7 +275,7 @@ export class PeerLink {
       if (requests.length === 0) break;
       this.#isBlocked = this.#channel?.send({ kind: 'requests', requests }) === false;
     }
-    if (this.#nextId > requestIdMax) this.#disconnect('request ids are used up');
+    if (this.#nextId > requestIdMax) this.#disconnect('request IDs are exhausted');
   }
 
   #connect(): void {
@@ -283,7 +283,7 @@ export class PeerLink {
     this.#state = 'connecting';
     this.#stream = random.uint64();
     this.#timer = clock.schedule(connectingMsMax, () =>
-      this.#disconnect('no answer to the handshake'),
+      this.#disconnect('the handshake timed out'),
     );
     const gate = new RingGate<ResponseFrame>(this.#context.ring, (frame) => {
       if (this.#isCurrent(channel)) this.#onFrame(frame);
@@ -322,7 +322,7 @@ export class PeerLink {
   #onReply({ id, reply, problem }: LinkReply): void {
     if (problem !== undefined) {
       this.#warnings.warn(
-        'an answer of another node makes no sense: run the same version of Quorate on all nodes, and report it if they do',
+        'malformed reply from a peer: run the same version of Quorate on all nodes, and report it if they do',
         { peer: this.#options.peer, reason: problem },
       );
     }

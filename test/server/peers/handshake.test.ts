@@ -32,7 +32,7 @@ describe('judgeHello', () => {
   it('tells a removed node that its data was handed off', () => {
     const refusal = judge({ node: 'z' });
     assert.equal(refusal?.reason, 'unknown-node');
-    assert.match(refusal.message, /^z has left the cluster, and a and the others have all that/);
+    assert.match(refusal.message, /^z has left the cluster, and a and its peers have taken over/);
   });
 
   it('neither advises a rebuild nor prints full IDs on a cluster ID mismatch', () => {

@@ -317,5 +317,5 @@ function msToWire(ms: number): bigint {
 }
 
 function malformedFrame(): QuorateError {
-  return new QuorateError('INVALID_ARGUMENT', {}, 'the frame is not understood');
+  return new QuorateError('INVALID_ARGUMENT', {}, 'the frame is malformed');
 }

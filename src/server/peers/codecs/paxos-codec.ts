@@ -65,7 +65,7 @@ function versionToWire({ clock, node, number = 0 }: Version): WireVersion {
 }
 
 function versionFromWire({ clock, node, number }: WireVersion): Version {
-  check(node !== '' && number <= Number.MAX_SAFE_INTEGER, 'a version that is none');
+  check(node !== '' && number <= Number.MAX_SAFE_INTEGER, 'an invalid version');
   return versionWith(clock, node, Number(number));
 }
 
@@ -89,7 +89,10 @@ export function readVote(reader: PeerReader): VoteParts {
 }
 
 function attemptFromWire({ requestId, attemptedAt }: Vote, version: Version): EarlierTry {
-  check(version.number !== undefined && isRequestId(requestId), 'an earlier try of no request');
+  check(
+    version.number !== undefined && isRequestId(requestId),
+    'an earlier attempt with an invalid version or request ID',
+  );
   return { version, requestId, madeAt: attemptedAt };
 }
 

@@ -92,11 +92,14 @@ export function readRecord(reader: PeerReader): VersionedValue {
   }
   check(node !== '' && node.length <= nodeNameLengthMax, 'a version without a node');
   check(value.length <= valueBytesMax, 'a value that is too long');
-  check(expireTimeMs <= Number.MAX_SAFE_INTEGER, 'a time of expiry that is no time');
+  check(expireTimeMs <= Number.MAX_SAFE_INTEGER, 'an expiry time that is out of range');
   const stored = storedValue(kind, value, expireTimeMs);
   if (origin === undefined) return { version: { clock, node }, value: stored };
   const { number, ...others } = origin;
-  check(number > 0 && isRequestId(origin.requestId), 'a conditional write of no request');
+  check(
+    number > 0 && isRequestId(origin.requestId),
+    'a conditional write with an invalid version or request ID',
+  );
   return { version: { clock, node, number }, value: stored, origin: others };
 }
 
@@ -140,7 +143,7 @@ export function readVersionMessage(reader: PeerReader): Version {
     else if (tag === versionTags.number) number = readNumber(reader);
     else reader.skip(tag & 7, tag >>> 3);
   }
-  check(node.length <= nodeNameLengthMax, 'a version of a node with a long name');
+  check(node.length <= nodeNameLengthMax, 'a version whose node name is too long');
   return versionWith(clock, node, number);
 }
 
@@ -164,7 +167,7 @@ export function readKeyedProposal(reader: PeerReader): KeyedProposal {
     else if (tag === keyedProposalTags.record) record = readRecord(reader);
     else reader.skip(tag & 7, tag >>> 3);
   }
-  check(key.length >= 1 && key.length <= keyBytesMax, 'a key of a wrong length');
+  check(key.length >= 1 && key.length <= keyBytesMax, 'a key of invalid length');
   check(ballot !== undefined && record !== undefined, 'an empty proposal');
   return { key, ballot, record };
 }
@@ -180,7 +183,7 @@ export function writeKeyedVersion(writer: BinaryWriter, { key, version }: Compar
 /** Reads a key and its version, if it has one. */
 export function readComparedVersion(reader: PeerReader): ComparedVersion {
   const { key, version } = readVersioned(reader);
-  check(key.length >= 1 && key.length <= keyBytesMax, 'a key of a wrong length');
+  check(key.length >= 1 && key.length <= keyBytesMax, 'a key of invalid length');
   return { key, version };
 }
 
@@ -234,7 +237,7 @@ function storedValue(kind: number, value: Uint8Array, expireTimeMs: number): Val
   check(known !== undefined, 'a record of an unknown kind');
   if (known === 'tombstone') return undefined;
   if (known === 'dropped') {
-    check(expireTimeMs > 0, 'a value that expired at no time');
+    check(expireTimeMs > 0, 'an expired value without an expiry time');
     return droppedValue(expireTimeMs);
   }
   return expiringValue(
@@ -249,14 +252,14 @@ export const noBytes = new Uint8Array();
 
 /** Builds a version from decoded fields. An empty node name means that there is no version. */
 export function versionOf(clock: bigint, node: string, number: number): Version | undefined {
-  check(node.length <= nodeNameLengthMax, 'a version of a node with a long name');
+  check(node.length <= nodeNameLengthMax, 'a version whose node name is too long');
   return node === '' ? undefined : versionWith(clock, node, number);
 }
 
 /** Reads a length prefix and returns the offset at which the nested message ends. */
 export function endOf(reader: PeerReader): number {
   const length = reader.uint32();
-  check(reader.pos + length <= reader.len, 'a message that ends early');
+  check(reader.pos + length <= reader.len, 'a truncated message');
   return reader.pos + length;
 }
 

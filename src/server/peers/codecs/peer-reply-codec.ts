@@ -122,7 +122,7 @@ export function readReply(reader: PeerReader, clockMs: number): LinkReply {
   const start = reader.pos;
   try {
     const reply = readParts(reader, end, clockMs);
-    check(reader.pos === end, 'a reply that ends late');
+    check(reader.pos === end, 'a reply that exceeds its declared length');
     return reply;
   } catch (error: unknown) {
     return { ...failed(readId(reader, start, end)), problem: String(error) };
@@ -237,15 +237,15 @@ function rareReplyOf(outcome: number, clock: bigint, rare: RareReply): ReplicaRe
     case PeerReply_Outcome.LISTED:
       return { outcome: 'listed', keys, damaged, next };
     case PeerReply_Outcome.FLOORS:
-      check(floors.length === thresholdsBytes, 'floors of a wrong length');
+      check(floors.length === thresholdsBytes, 'floors of invalid length');
       return { outcome: 'floors', floors };
     case PeerReply_Outcome.COMPARED:
       return { outcome: 'compared', differences };
     case PeerReply_Outcome.CHANGES:
-      check(rare.changes !== undefined, 'changes up to nowhere');
+      check(rare.changes !== undefined, 'changes without a position');
       return { outcome: 'changes', changes: keys, ...rare.changes };
     case PeerReply_Outcome.ARRIVED:
-      check(rare.tokens.length === tokenSetBytes, 'tokens of a wrong length');
+      check(rare.tokens.length === tokenSetBytes, 'tokens of invalid length');
       return { outcome: 'arrived', tokens: rare.tokens };
     case PeerReply_Outcome.RING_PROMISED:
       return { outcome: 'ring-promised', accepted: rare.accepted };
@@ -254,7 +254,7 @@ function rareReplyOf(outcome: number, clock: bigint, rare: RareReply): ReplicaRe
     case PeerReply_Outcome.DIGESTED:
       return { outcome: 'digested', digests: rare.digests };
     case PeerReply_Outcome.SLICE:
-      check(rare.slice !== undefined, 'no slice in its place');
+      check(rare.slice !== undefined, 'a slice reply without a slice');
       return rare.slice;
     case PeerReply_Outcome.OUTVOTED: {
       const { promised } = rare.promise;

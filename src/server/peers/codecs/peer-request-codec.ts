@@ -84,7 +84,7 @@ export function readRequest(reader: PeerReader): LinkRequest {
   const start = reader.pos;
   try {
     const request = readParts(reader, end);
-    check(reader.pos === end, 'a request that ends late');
+    check(reader.pos === end, 'a request that exceeds its declared length');
     return request;
   } catch (error: unknown) {
     return unreadable(readId(reader, start, end), String(error));
@@ -226,12 +226,12 @@ function voteOf(
   { isDecisive, ...vote }: VoteParts,
 ): ReplicaRequest {
   if (operation === 'prepare') return { operation, epoch, key, ...vote };
-  check(record?.origin !== undefined, 'a proposal that is no conditional write');
+  check(record?.origin !== undefined, 'a proposal that is not a conditional write');
   return { operation, epoch, key, ballot: vote.ballot, proposal: record, isDecisive };
 }
 
 function checkKey(key: Uint8Array): void {
-  check(key.length >= 1 && key.length <= keyBytesMax, 'a key of a wrong length');
+  check(key.length >= 1 && key.length <= keyBytesMax, 'a key of invalid length');
 }
 
 function rareRequestOf(
@@ -249,12 +249,15 @@ function rareRequestOf(
     case 'promise-ring':
     case 'accept-ring':
       check(ringVote !== undefined, 'a vote without a ballot');
-      check(operation === 'promise-ring' || ringVote.ring !== undefined, 'a vote for no ring');
+      check(
+        operation === 'promise-ring' || ringVote.ring !== undefined,
+        'a ring vote without a ring',
+      );
       return { operation, vote: ringVote };
     case 'compare':
       return { operation, compared };
     case 'watch':
-      check(watched !== undefined && key.length <= keyBytesMax, 'a watch of no range');
+      check(watched !== undefined && key.length <= keyBytesMax, 'a watch without a valid range');
       return { operation, key, ...watched };
     case 'promise-reclaim':
     case 'commit-reclaim':
@@ -272,27 +275,27 @@ function rareRequestOf(
       checkKey(key);
       return { operation, key, round };
     case 'list-reclaim':
-      check(key.length <= keyBytesMax, 'a place in a list that is too long');
+      check(key.length <= keyBytesMax, 'a list cursor that is too long');
       return { operation, round, key };
     case 'open-reclaim':
-      check(floors.length === thresholdsBytes, 'floors of a wrong length');
+      check(floors.length === thresholdsBytes, 'floors of invalid length');
       return { operation, round, floors };
     default:
   }
-  check(tokens.length === tokenSetBytes, 'tokens of a wrong length');
+  check(tokens.length === tokenSetBytes, 'tokens of invalid length');
   if (operation === 'copy') return { operation, tokens, round };
   if (operation === 'join-reclaim') return { operation, tokens, round, clock };
   if (operation === 'read-slice') {
-    check(slice !== undefined, 'a request for no slice');
+    check(slice !== undefined, 'a slice request without a range');
     return { operation, tokens, ...slice };
   }
   // A range can start at the successor of a key, which is one byte longer.
-  check(key.length <= keyBytesMax + 1, 'a key of a wrong length');
+  check(key.length <= keyBytesMax + 1, 'a key of invalid length');
   if (operation === 'list-proposals') return { operation, key, tokens };
   const { end, partKeys, firstNumber, coversValues } = rest;
-  check(end === undefined || end.length <= keyBytesMax + 1, 'a range of keys that are too long');
+  check(end === undefined || end.length <= keyBytesMax + 1, 'a range bound that is too long');
   if (operation === 'list') return { operation, key, end, tokens };
-  check(partKeys > 0, 'a digest of no keys');
+  check(partKeys > 0, 'a digest request with zero keys per part');
   const digest = { operation, key, end, tokens, partKeys, round, firstNumber };
   return coversValues ? { ...digest, coversValues } : digest;
 }

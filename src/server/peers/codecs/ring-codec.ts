@@ -40,6 +40,6 @@ export function readRingVote(reader: PeerReader): RingVote {
 /** @throws QuorateError INVALID_ARGUMENT for a malformed ring. */
 export function ringFromText(text: string): Ring {
   const ring = parseRing(text);
-  check(ring !== undefined, 'a ring that is not understood');
+  check(ring !== undefined, 'a malformed ring');
   return ring;
 }

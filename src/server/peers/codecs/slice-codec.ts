@@ -29,9 +29,9 @@ export function readSliceRequest(reader: PeerReader): SliceParts {
   const { start, end, ...others } = WireSliceRequest.decode(reader, reader.uint32());
   // A bound can be the successor of a key, which is one byte longer.
   const isRange = Math.max(start.length, end.length) <= keyBytesMax + 1;
-  check(isRange, 'a range of keys that are too long');
+  check(isRange, 'a range bound that is too long');
   const areTokens = [others.sent, ...others.groups].every(({ length }) => length === tokenSetBytes);
-  check(areTokens, 'tokens of a wrong length');
+  check(areTokens, 'tokens of invalid length');
   return { range: { start, end: end.length === 0 ? undefined : end }, ...others };
 }
 
@@ -59,7 +59,7 @@ export function readSlice(reader: PeerReader): SliceReply {
     else reader.skip(tag & 7, tag >>> 3);
   }
   const records = PackedRecords.from(asBuffer(packed));
-  check(records !== undefined, 'records that are none');
+  check(records !== undefined, 'malformed packed records');
   return { outcome: 'slice', records, digests, damaged, last };
 }
 

@@ -46,7 +46,7 @@ export function writeChanges(
 
 export function readChanges(reader: PeerReader): ChangesParts {
   const { position, isIncomplete, hasMore } = Changes.decode(reader, reader.uint32());
-  check(position !== undefined, 'changes up to nowhere');
+  check(position !== undefined, 'changes without a position');
   return { position: positionFromWire(position), isComplete: !isIncomplete, hasMore };
 }
 
@@ -55,6 +55,6 @@ function positionToWire({ memory, number }: ChangePosition): WirePosition {
 }
 
 function positionFromWire({ memory, number }: WirePosition): ChangePosition {
-  check(number <= Number.MAX_SAFE_INTEGER, 'a position that is too far');
+  check(number <= Number.MAX_SAFE_INTEGER, 'a position that is out of range');
   return { memory, number: Number(number) };
 }
