@@ -711,8 +711,8 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: 'src/server/storage/records/shared-digests.js',
-        find: 'kept.number >= firstNumber',
-        replace: 'kept.number > 0',
+        find: 'cached.number >= firstNumber',
+        replace: 'cached.number > 0',
       },
     ],
     test: [

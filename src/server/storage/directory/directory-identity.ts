@@ -1,44 +1,52 @@
 import { decodeText, encodeText } from '../../../base/bytes.ts';
 
 /**
- * Whose data a directory holds. It is stored with the data, so that data that came back without
- * it, or another's, is noticed before it votes: an empty disk that answers "absent" breaks what
- * the quorums promise.
+ * Identifies the owner of a data directory. It is stored inside the database, so that missing or
+ * foreign data is detected before the node serves. An empty replica that reported keys as absent
+ * would break quorum intersection.
  */
 export interface DirectoryIdentity {
   readonly cluster: string;
   readonly node: string;
-  /** The meaning of what the data holds, {@link dataFormat}. */
+  /** See {@link dataFormat}. */
   readonly format: number;
-  /** Random, 32 hexadecimal digits: peers know the data by it. */
+  /** The random id by which peers recognize this data, 32 hexadecimal digits. */
   readonly dataId: string;
-  /** When the data was begun, in milliseconds since 1970. */
+  /** Creation time in Unix milliseconds. */
   readonly createdMs: number;
-  /** When this copy was made, in a snapshot that was not restored yet. */
+  /** When the snapshot was taken; present only until it is restored. */
   readonly snapshotMs?: number;
   /** The cluster's lineage, in a snapshot and in data restored from one. */
   readonly lineage?: string;
 }
 
 /**
- * The fifth one. In the first, which had no number, the number 7 and the text `7` were two keys. The second
- * had no conditional writes, up to the third a ring never changed, and up to the fourth there was no journal.
- * These three are opened as they are, and become the fifth: a program that knows only them would take some
- * records for damaged, look for keys where they were once, or miss what is in the journal.
+ * The current data format.
+ *
+ * 1. Stored no format number. The number 7 and the text `7` were different keys. Needs `quorate
+ *    migrate`.
+ * 2. Unified number and text keys.
+ * 3. Added conditional writes.
+ * 4. Added ring changes.
+ * 5. Added the journal.
+ *
+ * Opening formats 2 to 4 relabels them as 5. This locks out older releases, which would treat new
+ * records as corrupt, use an outdated ring or ignore the journal.
  */
 export const dataFormat = 5;
+/** The oldest format that opens without a migration. */
 export const dataFormatBefore = 2;
 
 /** The keys in the table `meta` that belong to the data directory. */
 export const metaKeys = {
   identity: encodeText('identity'),
-  /** The ring that says where the records belong. */
+  /** The origin of the cluster's initial ring, which determines record placement. */
   ring: encodeText('ring'),
-  /** There while the node has not yet copied its tokens from all other replicas of them. */
+  /** Present until the node has streamed its tokens from all their other replicas. */
   rebuilding: encodeText('rebuilding'),
-  /** How far that has come: a record of whoever copies, removed with the mark. */
+  /** The rebuild's resume position, deleted together with `rebuilding`. */
   rebuildProgress: encodeText('rebuild-progress'),
-  /** Before the name of another node: what this one knows of that node's data. */
+  /** Followed by a peer's name; holds the last known identity of that peer's data. */
   peerPrefix: encodeText('peer/'),
 } as const;
 
@@ -56,7 +64,7 @@ export function encodeIdentity(identity: DirectoryIdentity): Uint8Array {
   return encodeText(JSON.stringify(stored));
 }
 
-/** The identity in some bytes, or `undefined` if they hold none. */
+/** Reverses {@link encodeIdentity}; `undefined` if the bytes are malformed. */
 export function decodeIdentity(bytes: Uint8Array): DirectoryIdentity | undefined {
   const parsed = parseJson(decodeText(bytes) ?? '');
   const { cluster, node, format = 1, dataId, createdMs, snapshotMs, lineage } = parsed;

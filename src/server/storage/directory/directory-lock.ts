@@ -4,50 +4,43 @@ import { type Clock, sleep } from '../../../runtime/clock.ts';
 import { makeFolder } from './files.ts';
 import { isAlive, ownRun, type ProcessRun } from './process-life.ts';
 
-/** What this process holds: it tells its own locks from those of an earlier process with its id. */
+/** Distinguishes this process's locks from those of an earlier process with the same pid. */
 const heldHere = new Set<string>();
 
-/** A holder that was just told to end may need this long; a refusal has to come soon, though. */
+/** Long enough for a holder that is exiting, short enough to report a conflict promptly. */
 const waitMs = 700;
 const pollMs = 50;
-/** Old numbers that are kept, see below. */
-const keptNumbers = 8;
-/** What a number says that a holder has left. */
+const retainedGenerations = 8;
+/** The link target of a released lock. */
 const nobody = 'nobody';
 
 /**
- * One process at a time on a data directory. Node has no file locks that end with their process,
- * so the holder writes down who it is, and whoever finds a holder that is gone takes over.
+ * An exclusive lock on a data directory. Node has no `flock`, so the holder records its process
+ * identity, and a contender takes over if that process is dead.
  *
- * Taking away a stale lock is where such locks break: between looking and removing, somebody else
- * may have taken it. Here nothing that counts is ever removed. The folder `lock` holds numbers, and
- * the highest one names the holder. To take over, a starter makes the next number, which fails if
- * that is there: of any number of starters one succeeds, and the others look again. A stop makes one
- * that names nobody. Only numbers far behind the highest are swept away, and a starter that slept
- * through all of those and made one of them again sees the higher ones and gives way.
+ * Deleting a stale lock would race with another contender acquiring it, so the current lock is
+ * never deleted. Instead the `lock` folder holds numbered generations, and the highest names the
+ * holder. A contender creates the next generation exclusively: one succeeds and the others retry.
+ * Releasing creates a generation without a holder. Only much older generations are deleted. A
+ * stalled contender that recreates one of them sees the higher ones and backs off.
  *
- * Each number is a symbolic link to nowhere, whose target is the name of the holder. It is there at
- * once and whole, and has its place in the directory entry and the inode: a node that was killed on a
- * full disk can start again.
+ * Each generation is a dangling symbolic link whose target names the holder. Creating it is atomic
+ * and needs no data block, so a node can restart on a full disk.
  *
- * It does not see processes of other machines or of other containers that share the directory;
- * the links between the nodes refuse a second process of one name.
+ * The lock cannot see processes on other machines or in other containers. Peers cover that case by
+ * rejecting a second process with the same node name.
  */
 export class DirectoryLock {
   readonly #folder: string;
-  readonly #number: number;
+  readonly #generation: number;
 
   private constructor(folder: string, number: number) {
     this.#folder = folder;
-    this.#number = number;
+    this.#generation = number;
     heldHere.add(join(folder, String(number)));
   }
 
-  /**
-   * Takes the lock of a directory.
-   *
-   * @returns the lock, or the process that holds it and still did after a short wait.
-   */
+  /** @returns the lock, or its holder if it is still held after a short wait. */
   static async take(
     directory: string,
     { clock }: { readonly clock: Clock },
@@ -64,21 +57,20 @@ export class DirectoryLock {
     }
   }
 
-  /** Lets the next process in. */
   release(): void {
-    heldHere.delete(join(this.#folder, String(this.#number)));
+    heldHere.delete(join(this.#folder, String(this.#generation)));
     try {
-      symlinkSync(nobody, join(this.#folder, String(this.#number + 1)));
+      symlinkSync(nobody, join(this.#folder, String(this.#generation + 1)));
     } catch {
-      // It ends with this process then.
+      // The lock is then released when this process exits.
     }
   }
 }
 
-/** @returns the number that was taken, the holder, or `undefined` to look again. */
+/** @returns the acquired generation, the live holder, or `undefined` after losing a race. */
 function tryToTake(folder: string): number | ProcessRun | undefined {
   const highest = highestIn(folder);
-  const holder = highest === 0 ? undefined : readRun(join(folder, String(highest)));
+  const holder = highest === 0 ? undefined : readHolder(join(folder, String(highest)));
   if (holder !== undefined && isHeld(holder, join(folder, String(highest)))) return holder;
   const own = join(folder, String(highest + 1));
   const { pid, start } = ownRun();
@@ -101,15 +93,15 @@ function isHeld(holder: ProcessRun, path: string): boolean {
 }
 
 function highestIn(folder: string): number {
-  return Math.max(0, ...readdirSync(folder).map(numberOf));
+  return Math.max(0, ...readdirSync(folder).map(generationOf));
 }
 
-function numberOf(name: string): number {
+function generationOf(name: string): number {
   return /^\d+$/.test(name) ? Number(name) : 0;
 }
 
-/** Whom a number names; `undefined` for nobody. */
-function readRun(path: string): ProcessRun | undefined {
+/** The holder that a generation names, if any. */
+function readHolder(path: string): ProcessRun | undefined {
   try {
     const [, pid, start = ''] = /^(\d+)\/(.*)$/.exec(readlinkSync(path)) ?? [];
     return pid === undefined ? undefined : { pid: Number(pid), start };
@@ -118,10 +110,10 @@ function readRun(path: string): ProcessRun | undefined {
   }
 }
 
-/** Removes numbers far behind the highest. */
+/** Deletes old generations. */
 function sweep(folder: string, highest: number): void {
   for (const name of readdirSync(folder)) {
-    const number = numberOf(name);
-    if (number > 0 && number <= highest - keptNumbers) rmSync(join(folder, name), { force: true });
+    const number = generationOf(name);
+    if (number > 0 && number <= highest - retainedGenerations) rmSync(join(folder, name), { force: true });
   }
 }

@@ -16,14 +16,14 @@ import {
 import { dirname, join } from 'node:path';
 import { formatTime } from '../../../runtime/format-time.ts';
 
-/** The names in a data directory, and moving them about so that a power cut leaves no halves. */
+/** The file names of a data directory, and crash-safe operations on those files. */
 
 export const dataFileName = 'data.mdb';
 export const stateFileName = 'state';
 export const ringFileName = 'ring';
 export const journalFileName = 'journal';
 const creatingFileName = 'creating';
-/** What is moved aside together. */
+/** The files that a rebuild moves aside together. */
 const ownFiles = [
   dataFileName,
   `${dataFileName}-lock`,
@@ -31,12 +31,12 @@ const ownFiles = [
   stateFileName,
   ringFileName,
 ] as const;
-/** The copy in a snapshot that is not complete: no node takes it for its data. */
+/** The database of an unfinished snapshot, under a name that no node opens. */
 export const partFileName = 'data.mdb.part';
-/** What an empty directory may hold: the lock, what was moved aside, what file systems make. */
+/** Entries that may exist in a directory that is considered empty. */
 const harmless = /^(lock|lost\+found|discarded-.*|creating\.new|\.DS_Store)$/;
 
-/** Makes a folder and those above it. The recursive one of Node hides why it could not. */
+/** Like `mkdir -p`. Node's `recursive` option obscures the cause of a failure. */
 export function makeFolder(path: string): void {
   try {
     mkdirSync(path);
@@ -51,18 +51,18 @@ export function makeFolder(path: string): void {
   }
 }
 
-/** Whether there is something under a name, an empty file not counted. */
+/** Whether a file exists and is not empty. */
 export function hasContent(directory: string, name: string): boolean {
   const status = statSync(join(directory, name), { throwIfNoEntry: false });
   return status !== undefined && status.size > 0;
 }
 
-/** Whether the directory holds files of a node, be they whole or not. */
+/** Whether the directory contains any of a node's files, intact or not. */
 export function hasOwnFiles(directory: string): boolean {
   return [...ownFiles, creatingFileName].some((name) => existsSync(join(directory, name)));
 }
 
-/** A file of the node that this user may not read and write: of what is in it nothing is known. */
+/** The first of the node's files that this user cannot both read and write. */
 export function firstDenied(directory: string): string | undefined {
   return ownFiles.find((name) => {
     try {
@@ -74,23 +74,23 @@ export function firstDenied(directory: string): string | undefined {
   });
 }
 
-/** A file that Quorate did not make, if there is one. */
+/** The first entry that prevents treating the directory as empty. */
 export function firstOtherFile(directory: string): string | undefined {
   return readdirSync(directory).find((name) => !harmless.test(name));
 }
 
-/** That data is being begun and nothing was stored yet: a start that finds it begins again. */
+/** The marker of an unfinished creation. No write was acknowledged, so startup can redo it. */
 export interface Beginning {
   readonly cluster: string;
   readonly node: string;
   readonly isRebuilding: boolean;
-  /** The folder for what was there before; a start that begins again uses the same one. */
+  /** The folder for the previous files, reused if creation is repeated. */
   readonly discarded?: string;
-  /** Kept here too, since the files that had it are moved aside before the new ones are written. */
+  /** Saved here because its source files are moved aside before the new ones are written. */
   readonly inherited?: Inherited;
 }
 
-/** What outlives the data that is replaced, as bytes in hexadecimal digits. */
+/** State that survives a rebuild. `state` and `ring` are hex-encoded state file payloads. */
 export interface Inherited {
   readonly state: string;
   readonly ring: string;
@@ -98,7 +98,7 @@ export interface Inherited {
   readonly origin: string | undefined;
 }
 
-/** The beginning that never ended, if there is one. */
+/** Reads the creation marker, if there is one. */
 export function readBeginning(directory: string): Beginning | undefined {
   const path = join(directory, creatingFileName);
   if (!existsSync(path)) return undefined;
@@ -117,7 +117,7 @@ export function readBeginning(directory: string): Beginning | undefined {
   };
 }
 
-/** Notes durably that data is being begun. */
+/** Writes the creation marker atomically and durably. */
 export function writeBeginning(directory: string, beginning: Beginning): void {
   const draft = join(directory, `${creatingFileName}.new`);
   const { inherited } = beginning;
@@ -138,7 +138,7 @@ export function writeBeginning(directory: string, beginning: Beginning): void {
   flushFolder(directory);
 }
 
-/** Notes durably that the data is complete, all its files included. */
+/** Removes the creation marker, after making the new directory entries durable. */
 export function endBeginning(directory: string): void {
   flushFolder(directory);
   rmSync(join(directory, creatingFileName));
@@ -146,8 +146,8 @@ export function endBeginning(directory: string): void {
 }
 
 /**
- * Moves the files of a node, if there are any, to a folder in the directory. What is in that folder already was
- * there first: the files beside it are those of a beginning that failed, and go.
+ * Moves the node's files into the `discarded` folder. A file already in that folder is the
+ * original; its namesake comes from an interrupted creation and is deleted.
  */
 export function moveAside(directory: string, discarded: string): void {
   const names = ownFiles.filter((name) => existsSync(join(directory, name)));
@@ -162,9 +162,9 @@ export function moveAside(directory: string, discarded: string): void {
   flushFolder(directory);
 }
 
-/** The name of a folder that is not there yet. */
+/** Returns an unused folder name for {@link moveAside}. */
 export function discardedName(directory: string, realtimeMs: number): string {
-  // Colons are no part of names on some systems.
+  // Some file systems do not allow colons in names.
   const time = formatTime(realtimeMs).replaceAll(':', '-');
   for (let count = 1; ; count++) {
     const name = `discarded-${time}${count === 1 ? '' : `-${count}`}`;
@@ -172,7 +172,7 @@ export function discardedName(directory: string, realtimeMs: number): string {
   }
 }
 
-/** Makes the names in a folder durable. */
+/** Fsyncs a directory, making its entries durable. */
 export function flushFolder(path: string): void {
   const descriptor = openSync(path, 'r');
   try {

@@ -11,15 +11,16 @@ import type { TableChange } from '../tables/tables.ts';
 import { journalFileName } from './files.ts';
 import { damaged } from './refusal.ts';
 
-/** Makes the journal of new data, or makes it anew. */
+/** Creates an empty journal, replacing any existing one. */
 export function createJournal(directory: string, dataId: string): void {
   DiskJournalFile.create(join(directory, journalFileName), Journal.blank(ownerOf(dataId)));
 }
 
 /**
- * Puts the journal of a directory in front of its database.
+ * Recovers a directory's journal and layers it over the database.
  *
- * @throws QuorateError CONFIGURATION, with the database closed, if the journal lacks anything.
+ * @throws QuorateError CONFIGURATION, after closing the database, if the journal is missing or
+ * corrupt.
  */
 export async function openJournal(
   components: { readonly clock: Clock },

@@ -1,42 +1,37 @@
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 
 /**
- * A look at the structure of an LMDB file without LMDB, which ends the whole process when it meets
- * a page that is not there or not what it should be: reads the two heads of the file, takes the
- * newer one as LMDB does, and follows the trees from it: that of free pages, that of the named
- * tables, and each of these. Every page has to lie within the file, bear its own number and its
- * kind, and keep its entries inside itself. Records are not judged: their checksums do that when
- * they are read.
+ * Validates the structure of an LMDB file without LMDB, which crashes on a missing or malformed
+ * page. The check takes the newer of the two meta pages, as LMDB does, and walks the main tree,
+ * each named table and the free list. Every page must lie within the file, have the expected number
+ * and type, and contain its entries. Records are verified later, by their checksums.
  *
- * A file that grew beyond its last page, or that ends in a part of a page, is sound: a write that
- * failed leaves it like that. So is one that ends before its last page, if the trees need nothing
- * of what is missing.
+ * A failed write can leave extra or partial pages at the end of the file, which is valid. So is a
+ * file that ends early, provided that no tree references the missing pages.
  *
- * The branches are few and all followed, so that each leaf is known to lie within the file. Of the
- * leaves, which are many, a bounded number is read, spread evenly over each tree. Where even that
- * takes too long, the rest is left to the reader of the records.
+ * All branch pages are read, which proves that every leaf lies within the file. Leaves are sampled
+ * evenly, up to a limit. The walk ends early if it runs out of time.
  *
- * The layout is that of mdb.c of lmdb 3.5 (data version 2): 24 bytes of page head, then the
- * offsets of the entries, counted from the end of that head; all numbers little-endian.
+ * The layout follows mdb.c in lmdb 3.5 (data version 2): a 24-byte page header, then entry offsets
+ * relative to the end of that header. Numbers are little-endian.
  */
 
-/** What a look at a file may cost. */
+/** Bounds the cost of a check. */
 export interface LookLimits {
-  /** Leaves read for each tree, at most. */
+  /** Maximum number of leaves read per tree. */
   readonly leavesMax: number;
-  /** Whether to leave alone what was not read yet. */
+  /** Whether the time limit has passed. */
   readonly isOver: () => boolean;
 }
 
-/** What a look found. */
 export interface LookResult {
-  /** What is wrong, as the end of a sentence about the file; `undefined` if nothing is. */
+  /** The problem, phrased to follow the file name in a message; `undefined` if none was found. */
   readonly fault: string | undefined;
   readonly pagesRead: number;
 }
 
-const pageHeadBytes = 24;
-const entryHeadBytes = 8;
+const pageHeaderBytes = 24;
+const entryHeaderBytes = 8;
 const magic = 0xbeefc0de;
 const dataVersion = 2;
 const kindBranch = 0x01;
@@ -44,20 +39,20 @@ const kindLeaf = 0x02;
 const kindMeta = 0x08;
 const flagBigValue = 0x01;
 const flagTable = 0x02;
-/** A tree of fewer than 2^48 pages with two entries a branch, far beyond what can be. */
+/** Page numbers have 48 bits and a branch has at least two children. */
 const depthMax = 48;
 const noPage = 0xffff_ffff_ffff_ffffn;
 
-/** Looks at a file. @throws the error of the system if it cannot be read. */
+/** Checks a file. @throws the system error if the file cannot be read. */
 export function lookAtLmdbFile(path: string, limits: LookLimits): LookResult {
   const descriptor = openSync(path, 'r');
-  const look = new Look(descriptor, limits);
+  const check = new StructureCheck(descriptor, limits);
   try {
-    look.followAll();
-    return { fault: undefined, pagesRead: look.pagesRead };
+    check.walkAll();
+    return { fault: undefined, pagesRead: check.pagesRead };
   } catch (error: unknown) {
     if (!(error instanceof Fault)) throw error;
-    return { fault: error.message, pagesRead: look.pagesRead };
+    return { fault: error.message, pagesRead: check.pagesRead };
   } finally {
     closeSync(descriptor);
   }
@@ -65,13 +60,12 @@ export function lookAtLmdbFile(path: string, limits: LookLimits): LookResult {
 
 class Fault extends Error {}
 
-/** The root of a tree, with the number of its levels. */
 interface Tree {
   readonly depth: number;
   readonly root: bigint;
 }
 
-class Look {
+class StructureCheck {
   readonly #descriptor: number;
   readonly #limits: LookLimits;
   readonly #fileBytes: number;
@@ -85,21 +79,21 @@ class Look {
     this.#fileBytes = fstatSync(descriptor).size;
   }
 
-  followAll(): void {
-    const [free, main] = this.#readHeads();
-    for (const table of this.#follow(main)) this.#follow(table);
-    this.#follow(free);
+  walkAll(): void {
+    const [free, main] = this.#readMetaPages();
+    for (const table of this.#walk(main)) this.#walk(table);
+    this.#walk(free);
   }
 
-  /** The trees of free pages and of named tables, from the newer head. */
-  #readHeads(): readonly [Tree, Tree] {
-    const first = this.#readHead(0);
+  /** Returns the free list and the main tree from the newer meta page. */
+  #readMetaPages(): readonly [Tree, Tree] {
+    const first = this.#readMetaPage(0);
     this.#pageBytes = first.readUInt32LE(48);
     const isPower = (this.#pageBytes & (this.#pageBytes - 1)) === 0;
     if (this.#pageBytes < 512 || this.#pageBytes > 65_536 || !isPower) {
       throw new Fault(`is damaged: it claims pages of ${this.#pageBytes} bytes`);
     }
-    const second = this.#readHead(this.#pageBytes);
+    const second = this.#readMetaPage(this.#pageBytes);
     if (second.readUInt32LE(48) !== this.#pageBytes) {
       throw new Fault('is damaged: its two heads contradict each other');
     }
@@ -108,7 +102,7 @@ class Look {
     return [treeAt(head, 48), treeAt(head, 96)];
   }
 
-  #readHead(position: number): Buffer {
+  #readMetaPage(position: number): Buffer {
     const head = Buffer.alloc(160);
     if (readSync(this.#descriptor, head, 0, head.length, position) !== head.length) {
       throw new Fault(`was cut short: it has ${this.#fileBytes} bytes and no complete head`);
@@ -123,8 +117,8 @@ class Look {
     return head;
   }
 
-  /** Follows one tree level by level. @returns the trees of the tables that its leaves name. */
-  #follow({ depth, root }: Tree): readonly Tree[] {
+  /** Walks a tree breadth-first. @returns the named tables that its leaves reference. */
+  #walk({ depth, root }: Tree): readonly Tree[] {
     if (root === noPage) return [];
     if (depth < 1 || depth > depthMax) throw new Fault(`is damaged: a tree of ${depth} levels`);
     let level: readonly number[] = [this.#locate(root)];
@@ -152,7 +146,7 @@ class Look {
     return tables;
   }
 
-  /** Asks now and then only: a clock costs as much as a page that is in memory. */
+  /** Checks the time every 64 pages, because reading the clock costs as much as a cached page. */
   #isOver(): boolean {
     return this.pagesRead % 64 === 63 && this.#limits.isOver();
   }
@@ -173,26 +167,26 @@ class Look {
       const valueBytes = page.readUInt32LE(node);
       const isBig = (flags & flagBigValue) !== 0;
       const inside = isBig ? 24 : valueBytes;
-      if (value + inside > page.length) throw damagedPage(number, 'an entry leaves it');
+      if (value + inside > page.length) throw corruptPage(number, 'an entry leaves it');
       if (isBig) this.#locateRun(page.readBigUInt64LE(value), page.readBigUInt64LE(value + 16));
       if ((flags & flagTable) !== 0 && valueBytes >= 48) tables.push(treeAt(page, value));
     }
   }
 
-  /** Where the entries of a page begin. */
+  /** Returns the validated offsets of a page's entries. */
   #nodesOf(number: number, page: Buffer): readonly number[] {
     const lower = page.readUInt16LE(20);
     const upper = page.readUInt16LE(22);
-    if (lower > upper || pageHeadBytes + upper > page.length || lower % 2 !== 0) {
-      throw damagedPage(number, 'its entries overlap');
+    if (lower > upper || pageHeaderBytes + upper > page.length || lower % 2 !== 0) {
+      throw corruptPage(number, 'its entries overlap');
     }
     return Array.from({ length: lower / 2 }, (_, index) => {
-      const node = pageHeadBytes + page.readUInt16LE(pageHeadBytes + 2 * index);
-      if (node < pageHeadBytes + upper || node + entryHeadBytes > page.length) {
-        throw damagedPage(number, 'an entry lies outside of it');
+      const node = pageHeaderBytes + page.readUInt16LE(pageHeaderBytes + 2 * index);
+      if (node < pageHeaderBytes + upper || node + entryHeaderBytes > page.length) {
+        throw corruptPage(number, 'an entry lies outside of it');
       }
-      const keyEnd = node + entryHeadBytes + page.readUInt16LE(node + 6);
-      if (keyEnd > page.length) throw damagedPage(number, 'a key leaves it');
+      const keyEnd = node + entryHeaderBytes + page.readUInt16LE(node + 6);
+      if (keyEnd > page.length) throw corruptPage(number, 'a key leaves it');
       return node;
     });
   }
@@ -201,18 +195,18 @@ class Look {
     const page = this.#page;
     this.pagesRead++;
     const bytes = readSync(this.#descriptor, page, 0, page.length, number * this.#pageBytes);
-    if (bytes !== page.length) throw this.#cutShort(BigInt(number));
+    if (bytes !== page.length) throw this.#truncated(BigInt(number));
     if (page.readBigUInt64LE(0) !== BigInt(number)) {
       const isZero = page.every((byte) => byte === 0);
-      throw damagedPage(number, isZero ? 'it is all zeros' : 'it bears another number');
+      throw corruptPage(number, isZero ? 'it is all zeros' : 'it bears another number');
     }
     if ((page.readUInt16LE(18) & (kindBranch | kindLeaf)) !== kind) {
-      throw damagedPage(number, 'it is of another kind');
+      throw corruptPage(number, 'it is of another kind');
     }
     return page;
   }
 
-  /** The number of a page that must lie within the file. */
+  /** Checks that a page lies within the file and returns its number. */
   #locate(number: bigint): number {
     this.#locateRun(number, 1n);
     return Number(number);
@@ -221,10 +215,10 @@ class Look {
   #locateRun(first: bigint, count: bigint): void {
     if (first < 2n) throw new Fault('is damaged: a tree leads into its head');
     const end = (first + count) * BigInt(this.#pageBytes);
-    if (end > BigInt(this.#fileBytes)) throw this.#cutShort(first);
+    if (end > BigInt(this.#fileBytes)) throw this.#truncated(first);
   }
 
-  #cutShort(number: bigint): Fault {
+  #truncated(number: bigint): Fault {
     const pages = Math.floor(this.#fileBytes / this.#pageBytes);
     return new Fault(`was cut short: it needs page ${number} and has ${pages} pages`);
   }
@@ -234,6 +228,6 @@ function treeAt(bytes: Buffer, offset: number): Tree {
   return { depth: bytes.readUInt16LE(offset + 6), root: bytes.readBigUInt64LE(offset + 40) };
 }
 
-function damagedPage(number: number, sentence: string): Fault {
-  return new Fault(`is damaged at page ${number}: ${sentence}`);
+function corruptPage(number: number, problem: string): Fault {
+  return new Fault(`is damaged at page ${number}: ${problem}`);
 }

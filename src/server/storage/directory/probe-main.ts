@@ -1,10 +1,10 @@
 /**
- * The child process that looks at the data of a node before the node opens it, because LMDB ends
- * the process when it meets certain damage. First the structure of the file, which can say what is
- * wrong; then LMDB itself, read-only, at the first and last records of every table. It prints one
- * line of JSON, a Finding of probe.ts, and ends; how it ends says the rest.
+ * Checks a database before the node opens it. This runs as a child process because LMDB crashes on
+ * some kinds of corruption. It validates the file structure first, which gives precise errors, and
+ * then reads both ends of every table through LMDB. It prints a {@link Finding} as one line of
+ * JSON.
  *
- *     node probe-main.js <file of the database>
+ *     node probe-main.js <database file>
  */
 
 import { type Database, open } from 'lmdb';
@@ -15,14 +15,14 @@ import { decodeIdentity, metaKeys } from './directory-identity.ts';
 import { lookAtLmdbFile } from './lmdb-file.ts';
 import type { Finding } from './probe.ts';
 
-/** Some 0.3 s where the file is in memory; the clock ends it on slow disks. */
+/** About 0.3 s for a cached file. On slow disks the time limit applies first. */
 const leavesMax = 16_384;
-const lookMsMax = 800;
+const checkMsMax = 800;
 const recordsAtEachEnd = 64;
 
 const [path = ''] = process.argv.slice(2);
 const clock = new SystemClock();
-const endMs = clock.monotonicMs() + lookMsMax;
+const endMs = clock.monotonicMs() + checkMsMax;
 const isOver = () => clock.monotonicMs() > endMs;
 const { fault } = lookAtLmdbFile(path, { leavesMax, isOver });
 const finding: Finding = fault === undefined ? await readWithLmdb() : { fault };
@@ -32,7 +32,7 @@ async function readWithLmdb(): Promise<Finding> {
   const encodings = { keyEncoding: 'binary', encoding: 'binary' } as const;
   const environment = open<Buffer, Uint8Array>({ path, ...encodings, readOnly: true });
   const tables = tableNames.flatMap((name) => {
-    // A database of somebody else need not have it.
+    // A foreign database may not have this table.
     const table: Database<Buffer, Uint8Array> | undefined = environment.openDB({
       name,
       ...encodings,

@@ -12,15 +12,15 @@ const probeMsMax = 30_000;
 /** Signals from an operator or the OOM killer. They say nothing about the data. */
 const externalSignals: readonly NodeJS.Signals[] = ['SIGKILL', 'SIGTERM', 'SIGINT', 'SIGHUP'];
 
-/** What a look at a database found. */
+/** The result of an integrity check. */
 export interface Finding {
-  /** What is wrong with it, as the end of a sentence about the file. */
+  /** The problem, phrased to follow the file name in a message. */
   readonly fault?: string;
-  /** Whose it is, unless something is wrong with it or it does not say. */
+  /** Absent if the database is corrupt or has no identity row. */
   readonly identity?: DirectoryIdentity | undefined;
 }
 
-/** Looks at a database in a child process, which may die of what it finds. */
+/** Checks a database in a child process, so that an LMDB crash cannot kill the caller. */
 export function probe(path: string, clock: Clock): Promise<Finding> {
   return new Promise((resolve, reject) => {
     const child = spawn(process.execPath, [mainPath, path], { stdio: ['ignore', 'pipe', 'pipe'] });
@@ -41,18 +41,18 @@ export function probe(path: string, clock: Clock): Promise<Finding> {
           : `was killed by ${signal}`;
         return reject(unchecked(dirname(path), cause));
       }
-      resolve(judge(Buffer.concat(output).toString(), { code, signal, errors }));
+      resolve(parseResult(Buffer.concat(output).toString(), { code, signal, errors }));
     });
   });
 }
 
-interface Ending {
+interface ChildExit {
   readonly code: number | null;
   readonly signal: NodeJS.Signals | null;
   readonly errors: readonly Buffer[];
 }
 
-function judge(output: string, { code, signal, errors }: Ending): Finding {
+function parseResult(output: string, { code, signal, errors }: ChildExit): Finding {
   if (signal !== null) return { fault: `is damaged: reading it ended in ${signal}` };
   if (code === 0 && output !== '') return JSON.parse(output) as Finding;
   const reason = /^\w*Error.*$/m.exec(Buffer.concat(errors).toString())?.[0];

@@ -1,13 +1,12 @@
 import { readdirSync, readFileSync } from 'node:fs';
 
 /**
- * Which run of a program a process id means. Ids are used again, after a restart of the machine
- * and in every container from 1 on; on Linux the moment of the start and the boot of the machine
- * tell two apart.
+ * Identifies a process despite pid reuse, which is common after a reboot and in containers. On
+ * Linux, the boot id and the start time distinguish processes with the same pid.
  */
 export interface ProcessRun {
   readonly pid: number;
-  /** Differs for every process that had or will have this id; empty where that cannot be known. */
+  /** Boot id and start time; empty on platforms that do not expose them. */
   readonly start: string;
 }
 
@@ -16,7 +15,7 @@ export function ownRun(): ProcessRun {
   return { pid: process.pid, start: readStart(process.pid)?.start ?? '' };
 }
 
-/** Whether a process is still there, or something of it that may write: `false` once it is gone. */
+/** Whether the process, or any of its threads, may still write. */
 export function isAlive({ pid, start }: ProcessRun): boolean {
   if (!isPresent(pid)) return false;
   const found = readStart(pid);
@@ -37,7 +36,7 @@ function readStart(pid: number): { readonly start: string; readonly isGone: bool
   try {
     const boot = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
     const text = readFileSync(`/proc/${pid}/stat`, 'utf8');
-    // The name of the program, in parentheses, may hold blanks and parentheses itself.
+    // The command name is in parentheses and may itself contain spaces and parentheses.
     const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
     const [state = ''] = fields;
     const startTicks = fields[19] ?? '';
@@ -47,7 +46,7 @@ function readStart(pid: number): { readonly start: string; readonly isGone: bool
   }
 }
 
-/** A killed process stays as a zombie until its parent looks; a thread of it may still end a write. */
+/** A zombie process may still have a thread that is finishing a write. */
 function hasThreads(pid: number): boolean {
   try {
     return readdirSync(`/proc/${pid}/task`).length > 1;

@@ -1,21 +1,21 @@
 import { open } from 'node:fs/promises';
 
-const bytesAtOnce = 1024 * 1024;
+const chunkBytes = 1024 * 1024;
 
 /**
- * Reads a file from its beginning to its end, so that the system has it in memory before clients ask. Page by
- * page, as they ask, a disk would need many times as long. Leaves out what would not fit into half of the memory.
+ * Warms the page cache by reading a file sequentially, which is much faster than faulting pages in
+ * on demand. Stops at half of the available memory.
  *
- * @returns how many bytes it has read.
+ * @returns the number of bytes read.
  */
 export async function readAhead(path: string, signal: AbortSignal): Promise<number> {
   const bytesMax = process.availableMemory() / 2;
-  const buffer = Buffer.allocUnsafe(bytesAtOnce);
+  const buffer = Buffer.allocUnsafe(chunkBytes);
   const file = await open(path);
   try {
     let total = 0;
     while (!signal.aborted && total < bytesMax) {
-      const { bytesRead } = await file.read(buffer, 0, bytesAtOnce, total);
+      const { bytesRead } = await file.read(buffer, 0, chunkBytes, total);
       if (bytesRead === 0) break;
       total += bytesRead;
     }

@@ -4,11 +4,11 @@ import { StorageError } from '../tables/storage-error.ts';
 import type { DirectoryIdentity } from './directory-identity.ts';
 
 /**
- * Why a node does not start on a directory: what was found, and what to do next, in one sentence.
- * Nothing was changed, and nothing will be without the flag that the sentence names.
+ * The errors with which a node refuses a data directory. Each names the problem and the remedy. A
+ * refused directory is left unchanged.
  */
 
-/** What is wrong with a directory: in the details of the error, for programs. */
+/** The machine-readable `refused` detail. `former` covers every data format mismatch. */
 export type DirectoryRefusalReason =
   | 'unusable'
   | 'foreign'
@@ -18,7 +18,7 @@ export type DirectoryRefusalReason =
   | 'damaged'
   | 'snapshot';
 
-/** The reason of a refusal, or `undefined` if an error is none. */
+/** Returns the reason, or `undefined` if the error is not a directory refusal. */
 export function refusalReason(error: unknown): DirectoryRefusalReason | undefined {
   if (!(error instanceof QuorateError) || error.details['directory'] === undefined) return;
   return error.details['refused'] as DirectoryRefusalReason | undefined;
@@ -27,11 +27,11 @@ export function refusalReason(error: unknown): DirectoryRefusalReason | undefine
 function refusal(
   reason: DirectoryRefusalReason,
   directory: string,
-  sentence: string,
+  problem: string,
   cause?: unknown,
 ) {
   const details = { directory, refused: reason };
-  const message = `${directory} ${sentence}`;
+  const message = `${directory} ${problem}`;
   return new QuorateError('CONFIGURATION', details, message, { cause });
 }
 
@@ -42,14 +42,14 @@ const rebuild =
 export function unusable(directory: string, cause: unknown): QuorateError {
   const reason = cause instanceof Error ? cause.message : String(cause);
   const remedy = isFull(cause) ? 'make room on its disk' : 'make it writable for this user';
-  const sentence = `cannot be used as a data directory (${reason}): ${remedy}, or ${elsewhere}.`;
-  return refusal('unusable', directory, sentence, cause);
+  const problem = `cannot be used as a data directory (${reason}): ${remedy}, or ${elsewhere}.`;
+  return refusal('unusable', directory, problem, cause);
 }
 
-/** @param name of the file. */
+/** @param name the inaccessible file. */
 export function denied(directory: string, name: string): QuorateError {
-  const sentence = `has data that this user may not use: make ${name} readable and writable for the user that runs this node (see its owner and its mode). Do not rebuild: nothing says that the data is lost.`;
-  return refusal('unusable', directory, sentence);
+  const problem = `has data that this user may not use: make ${name} readable and writable for the user that runs this node (see its owner and its mode). Do not rebuild: nothing says that the data is lost.`;
+  return refusal('unusable', directory, problem);
 }
 
 /** The integrity check did not finish, so the state of the data is unknown. */
@@ -64,8 +64,8 @@ function isFull(error: unknown): boolean {
 }
 
 export function otherFiles(directory: string, name: string): QuorateError {
-  const sentence = `is no data directory of Quorate, for it holds "${name}": ${elsewhere}, an empty or a new one.`;
-  return refusal('foreign', directory, sentence);
+  const problem = `is no data directory of Quorate, for it holds "${name}": ${elsewhere}, an empty or a new one.`;
+  return refusal('foreign', directory, problem);
 }
 
 export function otherOwner(
@@ -75,43 +75,43 @@ export function otherOwner(
 ): QuorateError {
   const has = `node ${found.node} of cluster ${found.cluster}`;
   const wants = `node ${expected.node} of cluster ${expected.clusterName}`;
-  const sentence = `holds the data of ${has}, not of ${wants}: ${elsewhere}, or correct the name of the node or --cluster-name.`;
-  return refusal('foreign', directory, sentence);
+  const problem = `holds the data of ${has}, not of ${wants}: ${elsewhere}, or correct the name of the node or --cluster-name.`;
+  return refusal('foreign', directory, problem);
 }
 
 /** @param command migrates the cluster that the directory belongs to. */
 export function needsMigration(directory: string, command: string): QuorateError {
-  const sentence = `holds data of an earlier Quorate (data format 1). Stop all nodes and migrate their directories together; the originals are kept. Run: ${command}`;
-  return refusal('former', directory, sentence);
+  const problem = `holds data of an earlier Quorate (data format 1). Stop all nodes and migrate their directories together; the originals are stored. Run: ${command}`;
+  return refusal('former', directory, problem);
 }
 
 /** The folder that exists in a data directory until its migration has finished. */
 export const stagingFolderName = 'migrating';
 
 export function unfinishedMigration(directory: string): QuorateError {
-  const sentence = 'has an interrupted migration: run the same `quorate migrate` command again.';
-  return refusal('former', directory, sentence);
+  const problem = 'has an interrupted migration: run the same `quorate migrate` command again.';
+  return refusal('former', directory, problem);
 }
 
 export function later(directory: string): QuorateError {
-  const sentence =
+  const problem =
     'holds data of a later Quorate: start this node with the version that wrote it, or a later one.';
-  return refusal('former', directory, sentence);
+  return refusal('former', directory, problem);
 }
 
 export function otherRing(directory: string, found: string, expected: string): QuorateError {
-  const [kept, wanted] = [found, expected].map((text) => ringOfOrigin(text)?.partitioner.name);
-  if (kept !== wanted) {
-    const sentence = `holds keys that were placed with --partitioner ${kept}, not ${wanted}, which a cluster keeps: leave the flag out; to change it, export all keys, start all nodes with new directories (--data-dir), and import them.`;
-    return refusal('foreign', directory, sentence);
+  const [stored, wanted] = [found, expected].map((text) => ringOfOrigin(text)?.partitioner.name);
+  if (stored !== wanted) {
+    const problem = `holds keys that were placed with --partitioner ${stored}, not ${wanted}, which a cluster keeps: leave the flag out; to change it, export all keys, start all nodes with new directories (--data-dir), and import them.`;
+    return refusal('foreign', directory, problem);
   }
-  const sentence = `holds records that were placed by the ring ${found}, not by ${expected}: start with the replicas file, --partitioner and --replication-factor that they were written with, or ${elsewhere}.`;
-  return refusal('foreign', directory, sentence);
+  const problem = `holds records that were placed by the ring ${found}, not by ${expected}: start with the replicas file, --partitioner and --replication-factor that they were written with, or ${elsewhere}.`;
+  return refusal('foreign', directory, problem);
 }
 
 export function inUse(directory: string, pid: number): QuorateError {
-  const sentence = `is in use by process ${pid}: stop that one first, or ${elsewhere}.`;
-  return refusal('in-use', directory, sentence);
+  const problem = `is in use by process ${pid}: stop that one first, or ${elsewhere}.`;
+  return refusal('in-use', directory, problem);
 }
 
 /** @param what such as `data.mdb is empty`. */
@@ -121,11 +121,11 @@ export function lostIdentity(directory: string, what: string): QuorateError {
 
 /** @param time when the snapshot was made. */
 export function snapshot(directory: string, time: string): QuorateError {
-  const sentence = `holds a snapshot of ${time}, which lacks all that was acknowledged since: start every node of the cluster on its own snapshot, once with --restore; to bring back this node alone, start it with --rebuild.`;
-  return refusal('snapshot', directory, sentence);
+  const problem = `holds a snapshot of ${time}, which lacks all that was acknowledged since: start every node of the cluster on its own snapshot, once with --restore; to bring back this node alone, start it with --rebuild.`;
+  return refusal('snapshot', directory, problem);
 }
 
-/** @param what such as `data.mdb was cut short`. */
+/** @param what such as `data.mdb is truncated`. */
 export function damaged(directory: string, what: string): QuorateError {
   return refusal('damaged', directory, `cannot be trusted, ${what}: ${rebuild}.`);
 }

@@ -34,38 +34,37 @@ import { createJournal } from './journaled-data.ts';
 import { damaged } from './refusal.ts';
 
 /**
- * A copy of a data directory, made while its node serves, and how a node takes it for its data.
+ * Writes online snapshots of a data directory and restores them.
  *
- * One node must never vote with an old copy of its data, because it lacks what was acknowledged
- * since. Two things see to that. The identity in a snapshot says that it is one, and no node starts
- * on it unless it is told to restore it. Restoring then makes it other data: it gets an id of its
- * own, which peers refuse that know this node by another, and it forgets what it knew of its peers,
- * its cluster and the floors.
- * So the nodes of a cluster that were all restored accept each other, and those of one that lives
- * on refuse the restored one, however often a snapshot is restored.
+ * A node must never rejoin a live cluster with an old copy of its data, because the copy is missing
+ * acknowledged writes. Two measures prevent that. A snapshot's identity marks it as a snapshot, and
+ * a node opens it only with --restore. Each restore then assigns a new data id, and the data has no
+ * peer records, cluster id or GC thresholds. Nodes that were all restored therefore accept each
+ * other, while live peers reject a restored node because they know it by another id.
  *
- * The snapshots of one cluster are of different moments, so hints may have arrived in between that
- * neither their holder nor their target has. The state of a snapshot is therefore that of a node
- * which ended in the middle of writes to all tokens: the restored nodes copy from each other what
- * they miss.
+ * Nodes take their snapshots at different times, so a hint delivered in between may be in neither
+ * the sender's snapshot nor the target's. A snapshot therefore records an unclean stop with writes
+ * in flight on all tokens, which makes the restored nodes repair each other.
  */
+
+/** The open data directory from which a snapshot is taken. */
 export interface SnapshotSource {
   readonly identity: DirectoryIdentity;
-  /** Copies all that is durable to a new file. */
+  /** Copies all durable data to a new file. */
   readonly copyTo: (path: string) => Promise<void>;
-  /** What the node keeps in its small files, asked for when the copy of the data is complete. */
+  /** Returns the contents of the state files. Called after the data has been copied. */
   readonly readState: () => SnapshotState;
 }
 
 export interface SnapshotState {
   readonly state: NodeState;
-  /** `undefined` as long as it is the first one. */
+  /** `undefined` while the initial ring is current. */
   readonly ring: Ring | undefined;
 }
 
 /**
- * Writes a snapshot. What is incomplete has names that no node starts on; after an error nothing
- * is left but the directory.
+ * Writes a snapshot. The database gets its final name last, so no node can start on an incomplete
+ * snapshot. On failure the partial files are removed.
  *
  * @throws QuorateError INVALID_ARGUMENT naming the directory.
  */
@@ -85,8 +84,8 @@ export async function writeSnapshot(
     const lineage = lineageOf(readState().state.provenance.clusterId);
     await writeIdentity(components, part, { ...identity, snapshotMs, ...(lineage && { lineage }) });
     const { state, ring } = readState();
-    const keptRing = { ...noStoredRing, ring };
-    DiskStateFile.create(ringFormat, join(directory, ringFileName), identity.dataId, keptRing);
+    const storedRing = { ...noStoredRing, ring };
+    DiskStateFile.create(ringFormat, join(directory, ringFileName), identity.dataId, storedRing);
     DiskStateFile.create(nodeStateFormat, join(directory, stateFileName), identity.dataId, {
       ...state,
       writing: allTokens,
@@ -104,7 +103,7 @@ export async function writeSnapshot(
   }
 }
 
-/** How many bytes a snapshot has by now. */
+/** The number of bytes written to a snapshot so far. */
 export function snapshotBytes(directory: string): number {
   const sizes = [partFileName, dataFileName, stateFileName, ringFileName].map(
     (name) => statSync(join(directory, name), { throwIfNoEntry: false })?.size ?? 0,
@@ -113,10 +112,10 @@ export function snapshotBytes(directory: string): number {
 }
 
 /**
- * Makes a snapshot the data of its node, in steps that a start after a crash takes again.
+ * Converts a snapshot into a data directory, in place. Safe to repeat after a crash.
  *
- * @returns the identity that it has now.
- * @throws QuorateError CONFIGURATION if its state file is missing.
+ * @returns the new identity.
+ * @throws QuorateError CONFIGURATION if the state file is missing.
  */
 export async function restoreSnapshot(
   components: { readonly clock: Clock; readonly random: Random },
@@ -128,11 +127,11 @@ export async function restoreSnapshot(
   if (salvaged === undefined) throw damaged(directory, `the file ${stateFileName} is missing`);
   const dataId = drawId(components.random);
   const ringPath = join(directory, ringFileName);
-  // There is none in a snapshot of an older version.
-  const kept = DiskStateFile.salvage(ringFormat, ringPath)?.state ?? noStoredRing;
+  // Snapshots from older releases have no ring file.
+  const stored = DiskStateFile.salvage(ringFormat, ringPath)?.state ?? noStoredRing;
   // The restored nodes agree on a new baseline before they serve clients.
-  const ring = kept.ring && new Ring({ ...kept.ring, versionBaseline: 0n });
-  replaceFile(ringFormat, ringPath, dataId, { ...kept, ring });
+  const ring = stored.ring && new Ring({ ...stored.ring, versionBaseline: 0n });
+  replaceFile(ringFormat, ringPath, dataId, { ...stored, ring });
   replaceFile(nodeStateFormat, statePath, dataId, salvaged.state);
   createJournal(directory, dataId);
   flushFolder(directory);
@@ -153,7 +152,7 @@ function replaceFile<State>(
   renameSync(draft, path);
 }
 
-/** Changes whose data a file is, durably, and what it knows of others. */
+/** Durably replaces a database's identity and clears its knowledge of the cluster. */
 async function writeIdentity(
   components: { readonly clock: Clock },
   path: string,
@@ -168,11 +167,11 @@ async function writeIdentity(
     return isPeer;
   });
   try {
-    // That is a look at every record, and whoever writes a snapshot serves meanwhile.
-    if (identity.snapshotMs === undefined) makeOrdinary(tables);
+    // This scans every record, so it runs during the restore, when the node is not serving.
+    if (identity.snapshotMs === undefined) resetPaxosState(tables);
     tables.writeNow([
       ...metaChanges(metaKeys.identity, encodeIdentity(identity)),
-      // The floors of snapshots of different moments would contradict each other.
+      // GC thresholds from snapshots taken at different times would be inconsistent.
       { table: 'meta', key: thresholdsKey, value: undefined },
       ...checkpointChanges(undefined),
       ...(identity.snapshotMs === undefined ? [RestoreMarker.change] : []),
@@ -184,14 +183,14 @@ async function writeIdentity(
 }
 
 /**
- * Gives conditional writes versions of their own, and forgets what was voted on. The snapshots of a
- * cluster are of different moments: one may have a write that the others will never hear of, and the next
- * write would get the same version.
+ * Gives conditional writes plain timestamp versions and deletes all proposals. One snapshot may
+ * contain a write that the others miss, and the next conditional write could otherwise reuse its
+ * version.
  */
-function makeOrdinary(tables: Tables): void {
+function resetPaxosState(tables: Tables): void {
   const rewrite = (table: TableName, rewritten: (entry: Entry) => Uint8Array | undefined) => {
     for (let start: Uint8Array | undefined = new Uint8Array(); start !== undefined; ) {
-      const found = tables.range(table, { start, limit: walkedAtOnce, bytesMax: walkedBytes });
+      const found = tables.range(table, { start, limit: sliceRowsMax, bytesMax: sliceBytesMax });
       const changes = found.flatMap((entry): TableChange | readonly [] => {
         const value = rewritten(entry);
         return value === undefined ? [] : { table, key: entry.key, value };
@@ -203,24 +202,24 @@ function makeOrdinary(tables: Tables): void {
   };
   rewrite('data', ({ key, value }) => {
     const record = decodeRecord(key, value);
-    return record?.origin && encodeRecord(key, ordinary(record));
+    return record?.origin && encodeRecord(key, withPlainVersion(record));
   });
   rewrite('hints', ({ key: rowKey, value }) => {
     const { key = rowKey, keptAtMs = 0, record } = decodeHint(rowKey, value) ?? {};
-    return record?.origin && encodeHint(rowKey, key, keptAtMs, ordinary(record));
+    return record?.origin && encodeHint(rowKey, key, keptAtMs, withPlainVersion(record));
   });
   const proposals = tables.keys('proposals', everything, Number.MAX_SAFE_INTEGER);
   tables.writeNow(proposals.map((key) => ({ table: 'proposals', key, value: undefined })));
 }
 
-/** Puts are always newer than what was made before them, so this keeps the order. */
-function ordinary(record: VersionedValue): VersionedValue {
+/** Using the write's own clock preserves order, because any later put has a higher one. */
+function withPlainVersion(record: VersionedValue): VersionedValue {
   return { version: { clock: madeAt(record), node: restoredNode }, value: record.value };
 }
 
-const walkedAtOnce = 10_000;
-const walkedBytes = 16 * 1024 * 1024;
-/** The node in the versions of restored conditional writes. */
+const sliceRowsMax = 10_000;
+const sliceBytesMax = 16 * 1024 * 1024;
+/** The node name in the versions of restored conditional writes. */
 const restoredNode = 'restored';
 
 function removeParts(directory: string): void {
@@ -230,9 +229,9 @@ function removeParts(directory: string): void {
   }
 }
 
-function refused(directory: string, sentence: string, cause?: unknown): QuorateError {
+function refused(directory: string, problem: string, cause?: unknown): QuorateError {
   const details = { field: 'directory', mayHaveApplied: false };
-  return new QuorateError('INVALID_ARGUMENT', details, `${directory} ${sentence}`, { cause });
+  return new QuorateError('INVALID_ARGUMENT', details, `${directory} ${problem}`, { cause });
 }
 
 const allTokens = TokenSet.of(Array.from({ length: tokenCount }, (_, token) => token));

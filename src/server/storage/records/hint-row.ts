@@ -4,29 +4,29 @@ import { recordChecksum } from '../tables/checksum.ts';
 import { decodeRecord, encodeRecord } from './record-format.ts';
 
 /**
- * A hint as one row of the table `hints`. The rows of one target stand together, the oldest first:
- * the key of a row is the target's name, a zero byte, and a number of 8 bytes. Its value:
+ * A row of the `hints` table. The row key is the target's name, a zero byte and an 8-byte sequence
+ * number, so a target's hints are adjacent and ordered by age. The value is:
  *
  *     offset  bytes
- *     0       4      CRC-32C of the row's key and of everything below up to the record
+ *     0       4      CRC-32C of the row key and the remaining fields before the record
  *     4       1      format, 1
- *     5       8      when the first version was kept, in milliseconds since 1970
+ *     5       8      when the key's first hint was stored, in Unix milliseconds
  *     13      2      length n of the key
  *     15      n      the key
  *     15+n           the record as in `record-format.ts`, with its own checksum
  *
- * Numbers are big-endian. If only the record is damaged, target and key can still be told.
+ * Numbers are big-endian. The separate checksums keep target and key readable if only the record is
+ * corrupt.
  */
 export interface HintRow {
   readonly target: string;
   readonly sequence: number;
   readonly key: Uint8Array;
   readonly keptAtMs: number;
-  /** `undefined` if it is damaged. */
+  /** `undefined` if the record is corrupt. */
   readonly record: VersionedValue | undefined;
 }
 
-/** The key of a row. */
 export function hintRowKey(target: string, sequence: number): Uint8Array {
   const name = encodeText(target);
   const bytes = Buffer.alloc(name.length + 1 + sequenceBytes);
@@ -35,7 +35,7 @@ export function hintRowKey(target: string, sequence: number): Uint8Array {
   return bytes;
 }
 
-/** The value of a row. */
+/** Encodes the value of a {@link HintRow}. */
 export function encodeHint(
   rowKey: Uint8Array,
   key: Uint8Array,
@@ -54,7 +54,7 @@ export function encodeHint(
   return bytes;
 }
 
-/** What a row holds, as views of its bytes; `undefined` if more than its record is damaged. */
+/** Decodes a row without copying; `undefined` if its key or header is corrupt. */
 export function decodeHint(rowKey: Uint8Array, value: Uint8Array): HintRow | undefined {
   const bytes = asBuffer(value);
   if (bytes.length < keyOffset || bytes[formatOffset] !== format) return undefined;

@@ -1,33 +1,33 @@
 import type { Version } from '../../../model/version.ts';
 import type { TableChange } from '../tables/tables.ts';
 
-/** What is known of a key without a look at the disk. */
+/** The cached state of a key. */
 export interface KnownKey {
-  /** The version of its record that is durable; `undefined` if only the disk knows. */
+  /** The durable version; `undefined` if it is not cached. */
   durable: Version | undefined;
-  /** The newest change of it that is not durable yet. */
+  /** The newest write that is not yet durable. */
   flight: InFlight | undefined;
 }
 
-/** A record that was handed to the tables, to be stored or removed, and is not durable yet. */
+/** A put or removal that was submitted to the tables and is not yet durable. */
 export interface InFlight {
   readonly known: KnownKey;
   version: Version;
   readonly isRemoval: boolean;
-  /** The store, until its transaction begins: until then a newer record can take its place. */
+  /** The queued put, which a newer record can replace until its transaction begins. */
   waiting: StoringChange | undefined;
-  /** Set within the call that entered it. */
+  /** Assigned in the same synchronous call that creates this entry. */
   flushed: Promise<void> | undefined;
-  /** The key if its proposal goes with this. */
+  /** The key, if the transaction also deletes its proposal. */
   settles: Uint8Array | undefined;
 }
 
-/** A store, whose record may be replaced until its transaction begins. */
+/** A put whose value may be replaced until its transaction begins. */
 export interface StoringChange extends TableChange {
   value: Uint8Array;
 }
 
-/** @param waiting the store; `undefined` for a removal. */
+/** Registers a key's newest write. `waiting` is the put, or `undefined` for a removal. */
 export function enterFlight(
   known: KnownKey,
   version: Version,
@@ -46,24 +46,22 @@ export function enterFlight(
 }
 
 /**
- * Recently used keys, so that a store, or a comparison after a read, need not read and check the
- * whole record. Callers look a key up once and keep what they are given.
+ * Caches the versions of recently used keys, so that a write need not read and verify the stored
+ * record. Callers look an entry up once and mutate it in place.
  *
- * Two generations of bounded size replace a list in order of use: a key that is used moves to the
- * young one; when that is full it becomes the old one, and the former old one is forgotten. A key
- * with a change in flight is never forgotten.
+ * Two generations approximate LRU. A lookup promotes the key to the young generation. When that is
+ * full it replaces the old one, whose keys are evicted unless they have a write in flight.
  */
 export class KnownKeys {
   readonly #generationMax: number;
   #young = new Map<string, KnownKey>();
   #old = new Map<string, KnownKey>();
 
-  /** @param generationMax how many keys one generation holds, besides those in flight. */
+  /** @param generationMax keys per generation; writes in flight may exceed it. */
   constructor(generationMax: number) {
     this.#generationMax = generationMax;
   }
 
-  /** What is known of a key, if it is known. */
   find(mapKey: string): KnownKey | undefined {
     const young = this.#young.get(mapKey);
     if (young !== undefined) return young;
@@ -72,22 +70,22 @@ export class KnownKeys {
     return old;
   }
 
-  /** What is known of a key, which is known from now on. */
+  /** Returns the key's entry, creating it if necessary. */
   of(mapKey: string): KnownKey {
     return this.find(mapKey) ?? this.#add(mapKey, { durable: undefined, flight: undefined });
   }
 
   #add(mapKey: string, known: KnownKey): KnownKey {
-    if (this.#young.size >= this.#generationMax) this.#turn();
+    if (this.#young.size >= this.#generationMax) this.#rotate();
     this.#young.set(mapKey, known);
     return known;
   }
 
-  #turn(): void {
-    const forgotten = this.#old;
+  #rotate(): void {
+    const evicted = this.#old;
     this.#old = this.#young;
     this.#young = new Map();
-    for (const [mapKey, known] of forgotten) {
+    for (const [mapKey, known] of evicted) {
       if (known.flight !== undefined) this.#young.set(mapKey, known);
     }
   }

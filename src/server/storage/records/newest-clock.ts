@@ -4,16 +4,15 @@ import type { TableChange, Tables } from '../tables/tables.ts';
 import { decodeVersion, encodeRecord } from './record-format.ts';
 
 /**
- * An upper bound on the clocks of everything that is, ever was or is about to be in the table
- * `data`. It outlives the process as a mark in the table `meta`, up to half a second ahead of what
- * it covers, so that few stores have to raise it; those write the higher mark in their own
- * transaction.
+ * An upper bound on the clocks of all records ever written to the `data` table, including writes in
+ * flight. It is persisted as a high-water mark in the `meta` table. The mark runs up to 500 ms
+ * ahead, so few writes have to raise it, and those do so in their own transaction.
  */
 export class NewestClock {
   #clock: bigint | undefined;
   #mark: bigint;
 
-  /** If there are records but no readable mark, nobody knows what was there. */
+  /** The bound is unknown if the mark is corrupt, or missing although records exist. */
   constructor(tables: Tables) {
     const bytes = tables.get('meta', markKey);
     if (bytes === undefined) this.#clock = tables.count('data') === 0 ? 0n : undefined;
@@ -26,12 +25,14 @@ export class NewestClock {
     return this.#clock;
   }
 
-  /** A version is to be stored. @returns what has to become durable with it, if anything has. */
+  /**
+   * Raises the bound for a write. @returns a change to commit with that write, if one is needed.
+   */
   cover(clock: bigint): TableChange | undefined {
     if (this.#clock === undefined) return undefined;
     this.#clock = laterClock(this.#clock, clock);
     if (clock <= this.#mark) return undefined;
-    // Not from the clock to be stored, which may be older than what the forgotten mark covered.
+    // Start from the bound: after `forgetMark`, `clock` may be below the mark on disk.
     this.#mark = this.#clock + aheadBy;
     const version = { clock: this.#mark, node: 'mark' };
     return {
@@ -41,7 +42,7 @@ export class NewestClock {
     };
   }
 
-  /** A write has failed, perhaps with the mark: the next store writes it again. */
+  /** Makes the next write persist the mark again, because a failed write may have carried it. */
   forgetMark(): void {
     this.#mark = 0n;
   }

@@ -5,18 +5,18 @@ import { madeAt, type VersionedValue } from '../../../model/versioned-value.ts';
 import type { EarlierTry, TryKnowledge } from '../../protocol/paxos-messages.ts';
 
 /**
- * What became of the latest conditional writes here, for clients that repeat one whose outcome they
- * could not learn. It is kept in memory, and for a limited number of writes. Of requests that are older
- * than what was forgotten it says so, and never that they were not here.
+ * Remembers the outcomes of recent conditional writes, so that a retry can learn whether an earlier
+ * attempt took effect. The cache is in memory and bounded. An attempt that may have been evicted is
+ * reported as `forgotten`, not as `never` seen.
  */
 export class Outcomes {
   readonly #recent: RecentMap<Outcome[]>;
-  /** Requests that were made until then may have been forgotten. */
+  /** Attempts up to this clock may have been forgotten. */
   #horizon: bigint;
 
   /**
-   * @param horizon a clock that nothing accepted by a former run of the process is newer than.
-   * @param recentMax how many versions are remembered at least.
+   * @param horizon an upper bound on the clocks of writes that previous runs accepted.
+   * @param recentMax minimum number of versions retained before eviction.
    */
   constructor(horizon: bigint, recentMax: number = recentMaxDefault) {
     this.#horizon = horizon;
@@ -25,19 +25,19 @@ export class Outcomes {
     });
   }
 
-  /** Requests made until this clock may have been here, and nobody knows. */
+  /** Declares the history of attempts up to this clock incomplete. */
   forget(clock: bigint): void {
     this.#horizon = laterClock(this.#horizon, clock);
   }
 
-  /** Notes that a conditional write was accepted under a ballot of some node. */
+  /** Records that a write was accepted under a ballot of `proposer`. */
   noteAccepted(key: Uint8Array, record: VersionedValue, proposer: string): void {
     this.#note(key, record, (outcome) => {
       if (!outcome.proposers.includes(proposer)) outcome.proposers.push(proposer);
     });
   }
 
-  /** Notes that a conditional write was chosen for its version. */
+  /** Records that a write was chosen for its version. */
   noteChosen(key: Uint8Array, record: VersionedValue): void {
     this.#note(key, record, (outcome) => {
       outcome.isChosen = true;
@@ -46,8 +46,8 @@ export class Outcomes {
 
   #note(key: Uint8Array, record: VersionedValue, change: (outcome: Outcome) => void): void {
     if (record.origin === undefined) return;
-    const name = nameOf(key, record);
-    const outcomes = this.#recent.get(name) ?? [];
+    const cacheKey = cacheKeyOf(key, record);
+    const outcomes = this.#recent.get(cacheKey) ?? [];
     const { requestId } = record.origin;
     let outcome = outcomes.find((known) => known.requestId === requestId);
     if (outcome === undefined) {
@@ -55,21 +55,21 @@ export class Outcomes {
       outcomes.push(outcome);
     }
     change(outcome);
-    this.#recent.set(name, outcomes);
+    this.#recent.set(cacheKey, outcomes);
   }
 
-  /** What is known of an earlier try. @param asker the node that wants to know. */
+  /** Reports this replica's knowledge of an earlier attempt to the node `requester`. */
   knowledgeOf(
     key: Uint8Array,
     { version, requestId, madeAt: at }: EarlierTry,
-    asker?: string,
+requester?: string,
   ): TryKnowledge {
-    const outcomes = this.#recent.get(nameOf(key, { version })) ?? [];
+    const outcomes = this.#recent.get(cacheKeyOf(key, { version })) ?? [];
     const known = outcomes.find((outcome) => outcome.requestId === requestId);
     if (known?.isChosen) return 'chosen';
     if (outcomes.some(({ isChosen }) => isChosen)) return 'other';
     if (known !== undefined) {
-      return known.proposers.every((node) => node === asker) ? 'accepted-from-asker' : 'accepted';
+return known.proposers.every((node) => node === requester) ? 'accepted-from-asker' : 'accepted';
     }
     return at <= this.#horizon ? 'forgotten' : 'never';
   }
@@ -83,9 +83,9 @@ interface Outcome {
   isChosen: boolean;
 }
 
-function nameOf(key: Uint8Array, { version }: Pick<VersionedValue, 'version'>): string {
+function cacheKeyOf(key: Uint8Array, { version }: Pick<VersionedValue, 'version'>): string {
   return `${formatVersion(version)} ${bytesToMapKey(key)}`;
 }
 
-/** Some 10 MiB. */
+/** About 10 MiB. */
 const recentMaxDefault = 32 * 1024;

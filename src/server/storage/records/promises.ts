@@ -5,29 +5,28 @@ import type { Tables } from '../tables/tables.ts';
 import { decodeVersion, encodeRecord } from './record-format.ts';
 
 /**
- * The greatest ballot that this replica has promised for each key. Promises live in memory; what
- * outlives the process is one mark in the table `meta`, a clock above all of them. After a restart every
- * key counts as promised up to the mark. It is kept half a second ahead, so a promise seldom waits for a
- * flush.
+ * The highest Paxos ballot that this replica has promised for each key.
  *
- * For the same reason promises may be forgotten for want of room: then every key counts as promised up
- * to the greatest of those.
+ * Per-key promises live in memory. Only a high-water mark above all of them is persisted, in the
+ * `meta` table, and after a restart every key counts as promised up to that mark. Promising too
+ * much is always safe. The mark runs 500 ms ahead, so a promise rarely waits for a flush.
+ *
+ * Eviction works the same way: every key counts as promised up to the highest evicted ballot.
  */
 export class Promises {
   readonly #tables: Tables;
   readonly #recent: RecentMap<Version>;
-  /** Every key is promised up to here. */
+  /** The ballot that counts as promised for every key. */
   #all: Version;
-  /** The mark on the disk. */
+  /** The durable high-water mark. */
   #durable: bigint;
-  /** The latest clock that the mark had to pass. */
+  /** The highest clock passed to {@link cover}. */
   #latest = 0n;
   #writing: { readonly clock: bigint; readonly written: Promise<void> } | undefined;
 
   /**
-   * @param latest a clock that no former run of the process can have promised more than: every key counts
-   * as promised up to there if the mark is damaged.
-   * @param recentMax how many promises are remembered at least.
+   * @param latest an upper bound on the promises of previous runs, used if the mark is corrupt.
+   * @param recentMax minimum number of promises retained before eviction.
    */
   constructor(tables: Tables, latest: bigint, recentMax: number = recentMaxDefault) {
     this.#tables = tables;
@@ -39,14 +38,14 @@ export class Promises {
     this.#all = { clock: this.#durable, node: '' };
   }
 
-  /** The clock up to which a former run of the process may have promised and accepted. */
+  /** An upper bound on the ballots that previous runs promised or accepted. */
   get all(): bigint {
     return this.#all.clock;
   }
 
   /**
-   * A clock that no ballot which was promised is newer than. The mark would be one too, but it is ahead of the
-   * time: a node that counts everything as promised up to there would refuse all votes for a while.
+   * A tight upper bound on all promised ballots. The mark is also a bound, but it lies in the
+   * future, so a node that adopted it would reject every ballot for a while.
    */
   get bound(): bigint {
     return laterClock(this.#latest, this.#all.clock);
@@ -61,30 +60,29 @@ export class Promises {
   }
 
   /**
-   * Promises a ballot, greater than the one before, at once. It may be told as soon as it outlives the
-   * process.
+   * Records a higher promise immediately. The acceptor must not reply until the mark covers it.
    *
-   * @returns what settles then; `undefined` if that is so now.
-   * @throws StorageError by the promise.
+   * @returns the flush to wait for, which may reject with StorageError; `undefined` if there is
+   * none.
    */
   promise(key: Uint8Array, ballot: Version): Promise<void> | undefined {
     this.#recent.set(bytesToMapKey(key), ballot);
     return this.cover(ballot.clock);
   }
 
-  /** Makes the mark pass a clock; the same as {@link promise} otherwise. */
+  /** Advances the mark past a clock. The result is the same as for {@link promise}. */
   cover(clock: bigint): Promise<void> | undefined {
     this.#latest = laterClock(this.#latest, clock);
     const isCovered = clock < this.#durable;
-    const isEnough = clock + aheadBy / 2n < this.#durable;
-    if (isEnough) return undefined;
+    const hasHeadroom = clock + aheadBy / 2n < this.#durable;
+    if (hasHeadroom) return undefined;
     const writing = this.#writing ?? this.#write(clock + aheadBy);
     if (isCovered) return undefined;
     if (clock < writing.clock) return writing.written;
     return writing.written.then(() => this.cover(clock));
   }
 
-  /** Counts every key as promised up to a clock: what was promised is not known. */
+  /** Treats every key as promised up to a clock, when the actual promises are unknown. */
   async raiseAll(clock: bigint): Promise<void> {
     if (clock <= this.#all.clock) return;
     this.#all = { clock, node: '' };
@@ -104,7 +102,7 @@ export class Promises {
         throw error;
       },
     );
-    // Whoever needs it sees the failure; without anybody it is the disk's, which is reported elsewhere.
+    // An early refresh has no waiter. The tables report the disk failure themselves.
     written.catch(() => undefined);
     this.#writing = { clock: version.clock, written };
     return this.#writing;

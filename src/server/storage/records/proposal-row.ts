@@ -5,14 +5,14 @@ import { recordChecksum } from '../tables/checksum.ts';
 import { decodeRecord, encodeRecord } from './record-format.ts';
 
 /**
- * A proposal as the value of a row of the table `proposals`, whose key is the key itself:
+ * Encodes a row of the `proposals` table, which is keyed by the record's key:
  *
  *     offset  bytes
- *     0       4      CRC-32C of the key and of everything below up to the record
+ *     0       4      CRC-32C of the key and the remaining fields before the record
  *     4       1      format, 1
- *     5       8      clock of the ballot, big-endian
- *     13      1      length n of the name of its node
- *     14      n      the name, UTF-8
+ *     5       8      ballot clock, big-endian
+ *     13      1      length n of the ballot's node name
+ *     14      n      node name, UTF-8
  *     14+n           the record as in `record-format.ts`, with its own checksum
  */
 export function encodeProposal(key: Uint8Array, { ballot, record }: Proposal): Uint8Array {
@@ -29,7 +29,7 @@ export function encodeProposal(key: Uint8Array, { ballot, record }: Proposal): U
   return bytes;
 }
 
-/** The proposal in a row, a view of its bytes; `undefined` if they are damaged. */
+/** Decodes a row without copying; `undefined` if it is corrupt. */
 export function decodeProposal(key: Uint8Array, value: Uint8Array): Proposal | undefined {
   const bytes = asBuffer(value);
   if (bytes.length < nameOffset || bytes[formatOffset] !== format) return undefined;

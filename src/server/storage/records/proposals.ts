@@ -7,37 +7,35 @@ import { decodeProposal, encodeProposal } from './proposal-row.ts';
 import type { ProposalSlice } from './storage.ts';
 
 /**
- * What this replica has accepted of keys and not stored yet: at most one proposal a key, in the table
- * `proposals`. It may be chosen, so it never goes by age, only with the record that takes its place.
- * The table is nearly always empty, and an index in memory spares the look.
+ * The `proposals` table: the Paxos value that this replica has accepted for each key but not yet
+ * applied. A proposal may have been chosen, so it never expires by age. The table is almost always
+ * empty, and an in-memory index avoids reading it.
  *
- * A proposal counts from the call on, and a removal once it is durable: whoever asks in between is told
- * too much, which does no harm, and never too little.
+ * A new proposal is visible immediately, whereas a removal takes effect only once durable.
+ * Reporting an extra proposal is safe; omitting one is not.
  *
- * What the disk held at the start is **in doubt**: the former run of the process may have shown it to
- * readers as the record of its key, and ended before it was in the table of records. So is what was copied
- * from other replicas, which may have done the same.
+ * Proposals found at startup are in doubt: the previous run may have served them as committed and
+ * exited before applying them. The same holds for proposals copied from other replicas.
  */
 export class Proposals {
   readonly #tables: Tables;
-  readonly #kept = new Map<string, Kept>();
+  readonly #index = new Map<string, IndexEntry>();
   readonly #doubted = new Set<string>();
 
   constructor(tables: Tables) {
     this.#tables = tables;
     tables.scan('proposals', new Uint8Array(), ({ key, value }) => {
       const mapKey = bytesToMapKey(key);
-      this.#kept.set(mapKey, { version: decodeProposal(key, value)?.record.version });
+      this.#index.set(mapKey, { version: decodeProposal(key, value)?.record.version });
       this.#doubted.add(mapKey);
       return true;
     });
   }
 
   get count(): number {
-    return this.#kept.size;
+    return this.#index.size;
   }
 
-  /** The keys whose proposals are in doubt. */
   doubtedKeys(): readonly Uint8Array[] {
     return [...this.#doubted].map(mapKeyToBytes);
   }
@@ -46,36 +44,36 @@ export class Proposals {
     return this.#doubted.size > 0 && this.#doubted.has(bytesToMapKey(key));
   }
 
-  /** A proposal comes from another replica. */
+  /** Puts the key's proposal, if it has one, in doubt. */
   doubt(key: Uint8Array): void {
     const mapKey = bytesToMapKey(key);
-    if (this.#kept.has(mapKey)) this.#doubted.add(mapKey);
+    if (this.#index.has(mapKey)) this.#doubted.add(mapKey);
   }
 
-  /** What became of the proposal of a key is known, and done here. */
+  /** Clears the doubt once the proposal's outcome is known and applied. */
   trust(key: Uint8Array): void {
     this.#doubted.delete(bytesToMapKey(key));
   }
 
-  /** The keys whose proposals cannot be read. */
+  /** The keys whose proposals are corrupt. */
   damagedKeys(): readonly Uint8Array[] {
-    return [...this.#kept].flatMap(([mapKey, { version }]) =>
+    return [...this.#index].flatMap(([mapKey, { version }]) =>
       version === undefined ? [mapKeyToBytes(mapKey)] : [],
     );
   }
 
-  /** The proposal of a key; `damaged` if it cannot be read. */
+  /** Returns the key's proposal, or `damaged` if its row is corrupt. */
   of(key: Uint8Array): Proposal | 'damaged' | undefined {
-    if (this.#kept.size === 0) return undefined;
-    const kept = this.#kept.get(bytesToMapKey(key));
-    if (kept === undefined) return undefined;
-    if (kept.unflushed !== undefined) return kept.unflushed;
+    if (this.#index.size === 0) return undefined;
+    const entry = this.#index.get(bytesToMapKey(key));
+    if (entry === undefined) return undefined;
+    if (entry.unflushed !== undefined) return entry.unflushed;
     const bytes = this.#tables.get('proposals', key);
-    // A removal is on the disk a little before its promise settles.
+    // The row may be gone already: a removal reaches the disk shortly before the index.
     return bytes && (decodeProposal(key, bytes) ?? 'damaged');
   }
 
-  /** The next proposals from a key on, itself included, without damaged ones. */
+  /** Lists proposals from `start`, inclusive, skipping corrupt ones. */
   list(start: Uint8Array, limit: number): ProposalSlice {
     const keys = this.#tables.keys('proposals', { start, end: undefined }, limit);
     const last = keys.length < limit ? undefined : keys.at(-1);
@@ -86,7 +84,7 @@ export class Proposals {
     return { found, next: last && keyAfter(last) };
   }
 
-  /** Keeps a proposal in place of the one before. Settles when it is durable, with other changes. */
+  /** Durably replaces the key's proposal, in one transaction with `others`. */
   async keep(
     key: Uint8Array,
     proposal: Proposal,
@@ -95,43 +93,45 @@ export class Proposals {
     const mapKey = bytesToMapKey(key);
     const value = encodeProposal(key, proposal);
     const flushed = this.#tables.write([...others, { table: 'proposals', key, value }]);
-    const kept: Kept = { version: proposal.record.version, unflushed: proposal, flushed };
-    this.#kept.set(mapKey, kept);
+    const entry: IndexEntry = { version: proposal.record.version, unflushed: proposal, flushed };
+    this.#index.set(mapKey, entry);
     try {
       await flushed;
-      kept.unflushed = undefined;
+      entry.unflushed = undefined;
     } catch (error: unknown) {
-      // What the disk holds is what was there before.
-      if (this.#kept.get(mapKey) === kept) this.#reload(key, mapKey);
+      // Roll the index back to the proposal on disk.
+      if (this.#index.get(mapKey) === entry) this.#reload(key, mapKey);
       throw error;
     }
   }
 
-  /** Whether a version was accepted here: `true` if that is durable, else what settles when it is. */
+  /** Whether a version was durably accepted. Returns the flush if that is still pending. */
   hasAccepted(key: Uint8Array, version: Version): boolean | Promise<void> {
-    if (this.#kept.size === 0) return false;
-    const kept = this.#kept.get(bytesToMapKey(key));
-    if (kept === undefined || compareVersions(kept.version, version) !== 0) return false;
-    return kept.unflushed === undefined || (kept.flushed ?? false);
+    if (this.#index.size === 0) return false;
+    const entry = this.#index.get(bytesToMapKey(key));
+    if (entry === undefined || compareVersions(entry.version, version) !== 0) return false;
+    return entry.unflushed === undefined || (entry.flushed ?? false);
   }
 
-  /** Whether the proposal of a key has to go in the transaction that stores a version. */
+  /** Whether the transaction that stores a version must also delete the key's proposal. */
   isSettledBy(key: Uint8Array, stored: Version): boolean {
-    if (this.#kept.size === 0) return false;
-    const kept = this.#kept.get(bytesToMapKey(key));
-    return kept?.version !== undefined && compareVersions(stored, kept.version) >= 0;
+    if (this.#index.size === 0) return false;
+    const entry = this.#index.get(bytesToMapKey(key));
+    return entry?.version !== undefined && compareVersions(stored, entry.version) >= 0;
   }
 
-  /** A removal is durable. A proposal that came after it stays. */
+  /** Updates the index after such a transaction, preserving a newer proposal. */
   removed(key: Uint8Array, stored: Version): void {
     const mapKey = bytesToMapKey(key);
-    const kept = this.#kept.get(mapKey);
-    if (kept === undefined || compareVersions(kept.version, stored) > 0) return;
-    this.#kept.delete(mapKey);
+    const entry = this.#index.get(mapKey);
+    if (entry === undefined || compareVersions(entry.version, stored) > 0) return;
+    this.#index.delete(mapKey);
     this.#doubted.delete(mapKey);
   }
 
-  /** What has to be written to heal a key, given the proposal of the others; then {@link reload}. */
+  /**
+   * The changes that repair a key from its peers' best proposal. Call {@link reload} afterwards.
+   */
   healing(key: Uint8Array, others: Proposal | undefined): readonly TableChange[] {
     const own = this.of(key);
     if (own !== 'damaged' && (others === undefined || !isSucceededBy(own, others, byVersion)))
@@ -139,29 +139,29 @@ export class Proposals {
     return [{ table: 'proposals', key, value: others && encodeProposal(key, others) }];
   }
 
-  /** Takes what the disk holds of a key, some of which came from other replicas. */
+  /** Re-reads a repaired proposal and puts it in doubt, since it may come from another replica. */
   reload(key: Uint8Array): void {
     this.#reload(key, bytesToMapKey(key));
     this.doubt(key);
   }
 
-  /** Removes the proposal of a key. Settles when that is durable. */
+  /** Durably removes the key's proposal. */
   async remove(key: Uint8Array): Promise<void> {
     const mapKey = bytesToMapKey(key);
-    const kept = this.#kept.get(mapKey);
+    const entry = this.#index.get(mapKey);
     await this.#tables.write([{ table: 'proposals', key, value: undefined }]);
-    if (this.#kept.get(mapKey) === kept) this.#kept.delete(mapKey);
+    if (this.#index.get(mapKey) === entry) this.#index.delete(mapKey);
   }
 
   #reload(key: Uint8Array, mapKey: string): void {
     const bytes = this.#tables.get('proposals', key);
-    if (bytes === undefined) this.#kept.delete(mapKey);
-    else this.#kept.set(mapKey, { version: decodeProposal(key, bytes)?.record.version });
+    if (bytes === undefined) this.#index.delete(mapKey);
+    else this.#index.set(mapKey, { version: decodeProposal(key, bytes)?.record.version });
   }
 }
 
-interface Kept {
-  /** `undefined` if the row is damaged. */
+interface IndexEntry {
+  /** `undefined` if the row is corrupt. */
   readonly version: Version | undefined;
   unflushed?: Proposal | undefined;
   readonly flushed?: Promise<void>;

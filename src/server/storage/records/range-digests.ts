@@ -12,14 +12,7 @@ import { decodeRecord } from './record-format.ts';
 import type { RecordStore } from './storage.ts';
 import { VersionSums } from './version-sums.ts';
 
-/**
- * Digests of what this node holds, for comparisons with other replicas. They stand for exactly what a list
- * of the same range would show: not for what is gone below a floor, since replicas remove that at
- * different times.
- *
- * They are made anew from the disk each time. That takes half a microsecond for a key, costs no put
- * anything, and cannot drift away from what is there.
- */
+/** The local state from which digests are computed. */
 export interface RangeDigestsContext {
   readonly ring: RingView;
   readonly storage: Pick<RecordStore, 'isUnsettled' | 'skim'>;
@@ -28,33 +21,41 @@ export interface RangeDigestsContext {
 
 /** Digests of the same range for several sets of tokens. */
 export interface SharedDigest {
-  /** The key behind the range; `undefined` if no key is left. */
+  /** Exclusive end of the digested range; `undefined` at the end of the key space. */
   readonly end: Uint8Array | undefined;
-  /** One for each set; `undefined` where nobody can tell, see RangeDigest. */
+  /** One per set; `undefined` if the range has corrupt or unapplied records. */
   readonly sums: readonly (bigint | undefined)[];
 }
 
 interface DigestOptions {
   readonly round: bigint;
   readonly coversValues?: true | undefined;
-  /** How many keys a digest stands for. */
+  /** Keys per digest. */
   readonly partKeys: number;
-  /** How many keys it passes at most. */
+  /** Maximum number of keys to scan. */
   readonly keysMax: number;
-  /** Whether the first digest ends at the next cut after {@link digestedAtOnce} keys. */
+  /** Whether to stop at the first boundary key after {@link digestedAtOnce} keys. */
   readonly isOpen?: boolean;
 }
 
-/** How many keys are looked through at once: half a millisecond or more in which nobody else is served. */
+/** Keys scanned per call. The scan blocks the event loop for at least half a millisecond. */
 export const digestedAtOnce = 1_024;
-/** Shared digests are made once for all, and each costs several messages, so they stand for more keys. */
+/** Shared digests cover more keys, because each is computed once but costs several messages. */
 const sharedKeysMax = 4 * digestedAtOnce;
 /**
- * Where they end follows from the keys, one in 1,024: so nodes that began at different keys soon have the same
- * ranges, and can share them.
+ * Content-defined boundaries, one key in 1,024. Sessions that start at different keys soon converge
+ * on the same ranges and can share digests.
  */
-const isCut = (key: Uint8Array) => (murmur3(key) & 1_023) === 0;
+const isBoundary = (key: Uint8Array) => (murmur3(key) & 1_023) === 0;
 
+/**
+ * Computes range digests for anti-entropy. A digest covers exactly the records that a listing of
+ * the range returns. It excludes tombstones and expired values below the GC threshold, because
+ * replicas purge those at different times.
+ *
+ * Digests are computed from disk on demand, at about 0.5 µs per key. Unlike a maintained Merkle
+ * tree, this costs writes nothing and cannot drift from the data.
+ */
 export class RangeDigests {
   readonly #context: RangeDigestsContext;
 
@@ -63,9 +64,9 @@ export class RangeDigests {
   }
 
   /**
-   * Digests of the next keys, one for each `partKeys` that it passes.
+   * Returns one digest for every `partKeys` keys of the range.
    *
-   * @param keysMax how many keys it passes at most; then the last digest ends before the range does.
+   * @param keysMax limits the scan; the last digest then ends before the range does.
    */
   make(
     { key: start, end, tokens, partKeys, round, coversValues }: DigestRequest,
@@ -73,10 +74,10 @@ export class RangeDigests {
   ): readonly RangeDigest[] {
     const options = { round, partKeys, keysMax, coversValues };
     const digests = this.#make({ start, end }, [TokenSet.fromBytes(tokens)], options);
-    return digests.map(({ end: behind, sums: [sum] }) => ({ end: behind, sum, number: 0 }));
+    return digests.map(({ end: digestEnd, sums: [sum] }) => ({ end: digestEnd, sum, number: 0 }));
   }
 
-  /** Digests of the next keys for each set of tokens, at the price of one. */
+  /** Digests the leading keys of a range for several token sets in one scan. */
   makeShared(range: KeyRange, sets: readonly TokenSet[], round: bigint): SharedDigest {
     const options = { round, partKeys: sharedKeysMax, keysMax: sharedKeysMax };
     const isOpen = range.end === undefined;
@@ -101,44 +102,44 @@ export class RangeDigests {
       digests.push({ end, sums: isUnsettled ? taken.map(() => undefined) : taken });
       start = end ?? start;
     };
-    let passed = 0;
-    let isOver = false;
+    let scanned = 0;
+    let isDone = false;
     let last: Uint8Array | undefined;
-    const look = (found: Uint8Array, record: Uint8Array) => {
+    const visitRow = (found: Uint8Array, record: Uint8Array) => {
       const token = partitioner.tokenOf(found);
       const to = sumsOf[token];
-      if (to !== undefined && !this.#isGone(token, found, record)) sums.add(found, record, to);
-      passed++;
-      const isEnd = passed === keysMax || (isOpen && passed >= digestedAtOnce && isCut(found));
-      const isFull = passed % partKeys === 0 || isEnd;
-      isOver ||= isEnd;
+      if (to !== undefined && !this.#isPurgeable(token, found, record)) sums.add(found, record, to);
+      scanned++;
+      const isEnd = scanned === keysMax || (isOpen && scanned >= digestedAtOnce && isBoundary(found));
+      const isFull = scanned % partKeys === 0 || isEnd;
+      isDone ||= isEnd;
       last = isFull ? keyAfter(found) : undefined;
       return !isFull;
     };
-    const asked = [...sumsOf.keys()].filter((token) => sumsOf[token] !== undefined);
-    for (const part of partsOf(partitioner, asked, range)) {
-      for (let rest = part; ; rest = { ...part, start: last }) {
+    const tokens = [...sumsOf.keys()].filter((token) => sumsOf[token] !== undefined);
+    for (const part of partsOf(partitioner, tokens, range)) {
+      for (let remaining = part; ; remaining = { ...part, start: last }) {
         last = undefined;
-        storage.skim(rest, look);
+        storage.skim(remaining, visitRow);
         if (last === undefined) break;
         close(last);
-        if (isOver) return digests;
+        if (isDone) return digests;
       }
     }
     close(range.end);
     return digests;
   }
 
-  /** Whether a record says "absent" since before the floor of its token, as if it were not there. */
-  #isGone(token: Token, key: Uint8Array, bytes: Uint8Array): boolean {
-    const floor = this.#context.floors.gcThresholdOf(token);
-    if (floor === 0n || isLasting(bytes)) return false;
+  /** Whether a record was deleted or expired before its token's GC threshold. */
+  #isPurgeable(token: Token, key: Uint8Array, bytes: Uint8Array): boolean {
+    const threshold = this.#context.floors.gcThresholdOf(token);
+    if (threshold === 0n || isLasting(bytes)) return false;
     const record = decodeRecord(key, bytes);
-    return record !== undefined && isAbsentBefore(record, floor);
+    return record !== undefined && isAbsentBefore(record, threshold);
   }
 }
 
-/** By token, the numbers of the sets that have it; `undefined` where none has. */
+/** For each token, the indexes of the sets that contain it; `undefined` if none does. */
 function sumsByToken(sets: readonly TokenSet[]): readonly (readonly number[] | undefined)[] {
   const sumsOf = Array<number[] | undefined>(tokenCount).fill(undefined);
   for (const [number, set] of sets.entries()) {

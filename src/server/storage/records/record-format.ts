@@ -10,8 +10,8 @@ import type { VersionedValue } from '../../../model/versioned-value.ts';
 import { recordChecksum } from '../tables/checksum.ts';
 
 /**
- * Records as bytes, as `record-layout.ts` has them, with the checksum that LMDB does not have. It includes
- * the key, so a record that turns up under another key is damaged too.
+ * Encodes a record (see `record-layout.ts`) with a checksum, since LMDB has none. The checksum
+ * covers the key, so a record found under the wrong key is detected as corrupt.
  */
 export function encodeRecord(key: Uint8Array, record: VersionedValue): Uint8Array {
   const bytes = layOutRecord(record);
@@ -19,23 +19,17 @@ export function encodeRecord(key: Uint8Array, record: VersionedValue): Uint8Arra
   return bytes;
 }
 
-/**
- * The record in bytes that were stored under a key, or `undefined` if they are damaged. Its value
- * is a view of those bytes, not a copy.
- */
+/** Decodes a record without copying its value; `undefined` if it is corrupt. */
 export function decodeRecord(key: Uint8Array, bytes: Uint8Array): VersionedValue | undefined {
   return isIntact(key, bytes) ? recordIn(bytes) : undefined;
 }
 
-/**
- * The version of the record in bytes that were stored under a key, or `undefined` if they are
- * damaged. The whole record is checked; only its value is not decoded.
- */
+/** Verifies the whole record but decodes only its version; `undefined` if it is corrupt. */
 export function decodeVersion(key: Uint8Array, bytes: Uint8Array): Version | undefined {
   return isIntact(key, bytes) ? versionIn(bytes) : undefined;
 }
 
-/** Whether bytes are what was stored under a key. */
+/** Verifies a record's checksum and layout. */
 export function isIntact(key: Uint8Array, bytes: Uint8Array): boolean {
   if (bytes.length < sumBytes) return false;
   const sum = ((bytes[0] ?? 0) << 24) | ((bytes[1] ?? 0) << 16) | ((bytes[2] ?? 0) << 8);

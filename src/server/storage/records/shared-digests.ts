@@ -8,28 +8,21 @@ import type { ReplicaReply } from '../../protocol/replica-messages.ts';
 import { RangeDigests, type RangeDigestsContext, type SharedDigest } from './range-digests.ts';
 import { addSums } from './version-sums.ts';
 
-/**
- * Digests that serve several comparisons. After an unclean stop every replica compares itself with every other
- * one, in the same ranges and at about the same time. So each digest is kept for a while, with a sum for each
- * group of tokens that have the same replicas. These add up to what any two replicas have in common.
- *
- * Digests are numbered in the order in which they were made. Whoever compares says which one is the first that
- * is new enough: one that was made before the comparison began may show less than that has to find.
- */
+/** A digest with its position in the order in which this node computed its digests. */
 export interface NumberedDigest extends SharedDigest {
   readonly number: number;
 }
 
-/** For whoever needs a digest that is made now. */
+/** A `firstNumber` that bypasses the cache. */
 export const madeNow = 0xffff_ffff;
 
 type DigestReply = Extract<ReplicaReply, { readonly outcome: 'digested' }>;
 
-interface KeptDigest extends NumberedDigest {
+interface CachedDigest extends NumberedDigest {
   readonly round: bigint;
 }
 
-/** The tokens of a ring, by their replicas. */
+/** A ring's tokens, grouped by replica set. */
 interface Groups {
   readonly ring: Ring;
   readonly sets: readonly TokenSet[];
@@ -37,16 +30,24 @@ interface Groups {
   readonly numbers: readonly number[];
 }
 
-/** Nodes that compare at the same time are hardly further apart. */
-const keptMax = 1_024;
+/** Concurrent anti-entropy sessions are rarely more than this many ranges apart. */
+const cachedMax = 1_024;
 
+/**
+ * Caches digests across anti-entropy sessions. After a crash, every pair of replicas compares the
+ * same ranges at about the same time. A cached digest has one sum per group of tokens with the same
+ * replicas, and adding the right groups gives the digest for any pair.
+ *
+ * A digest computed before a session began could hide a write that the session must find. Digests
+ * are therefore numbered, and the requester states the lowest number that it accepts.
+ */
 export class SharedDigests {
   readonly #context: RangeDigestsContext;
   readonly #digests: RangeDigests;
-  /** By the key at which their ranges begin, the oldest first. */
-  readonly #kept = new Map<string, KeptDigest>();
+  /** By start key, oldest first. */
+  readonly #cache = new Map<string, CachedDigest>();
   #groups: Groups;
-  #made = 0;
+  #lastNumber = 0;
 
   constructor(context: RangeDigestsContext) {
     this.#context = context;
@@ -55,9 +56,9 @@ export class SharedDigests {
   }
 
   /**
-   * A digest of the next keys of a range, for each of several sets of tokens.
+   * Digests the leading keys of a range, with one sum per token set.
    *
-   * @param firstNumber the number of the first digest that is new enough; see {@link madeNow}.
+   * @param firstNumber the lowest acceptable digest number; see {@link madeNow}.
    */
   make(
     range: KeyRange,
@@ -68,23 +69,23 @@ export class SharedDigests {
     const ring = this.#context.ring.current;
     if (ring !== this.#groups.ring) {
       this.#groups = groupsOf(ring);
-      this.#kept.clear();
+      this.#cache.clear();
     }
     const groups = sets.map((set) => this.#groupsIn(set));
     if (!groups.every((some) => some !== undefined)) {
-      return { ...this.#digests.makeShared(range, sets, round), number: ++this.#made };
+      return { ...this.#digests.makeShared(range, sets, round), number: ++this.#lastNumber };
     }
-    const kept = this.#kept.get(bytesToMapKey(range.start));
+    const cached = this.#cache.get(bytesToMapKey(range.start));
     const isUsable =
-      kept?.round === round &&
-      kept.number >= firstNumber &&
-      (range.end === undefined || isSameEnd(kept.end, range.end));
-    const { end, sums, number } = isUsable ? kept : this.#keep(range, round);
+      cached?.round === round &&
+      cached.number >= firstNumber &&
+      (range.end === undefined || isSameEnd(cached.end, range.end));
+    const { end, sums, number } = isUsable ? cached : this.#computeAndCache(range, round);
     const sumOf = (group: number) => sums[group];
     return { end, number, sums: groups.map((some) => some.map(sumOf).reduce(add, 0n)) };
   }
 
-  /** Answers another replica, which takes only one digest if others may have had it made. */
+  /** Serves a peer's request. One with a `firstNumber` gets a single, possibly cached, digest. */
   answer(request: DigestRequest): DigestReply {
     const { key: start, end, round, firstNumber } = request;
     if (firstNumber === undefined) {
@@ -92,24 +93,24 @@ export class SharedDigests {
     }
     const tokens = TokenSet.fromBytes(request.tokens);
     const digest = this.make({ start, end }, [tokens], round, firstNumber);
-    const { end: behind, sums, number } = digest;
-    return { outcome: 'digested', digests: [{ end: behind, sum: sums[0], number }] };
+    const { end: digestEnd, sums, number } = digest;
+    return { outcome: 'digested', digests: [{ end: digestEnd, sum: sums[0], number }] };
   }
 
-  #keep(range: KeyRange, round: bigint): KeptDigest {
+  #computeAndCache(range: KeyRange, round: bigint): CachedDigest {
     const digest = this.#digests.makeShared(range, this.#groups.sets, round);
-    // A small buffer of Node's can hold on to a larger one.
+    // Copy the key, because a small Buffer can pin a much larger pool.
     const end = digest.end && Uint8Array.from(digest.end);
-    const kept = { end, sums: digest.sums, round, number: ++this.#made };
+    const cached = { end, sums: digest.sums, round, number: ++this.#lastNumber };
     const key = bytesToMapKey(range.start);
-    this.#kept.delete(key);
-    this.#kept.set(key, kept);
-    const [oldest] = this.#kept.keys();
-    if (this.#kept.size > keptMax && oldest !== undefined) this.#kept.delete(oldest);
-    return kept;
+    this.#cache.delete(key);
+    this.#cache.set(key, cached);
+    const [oldest] = this.#cache.keys();
+    if (this.#cache.size > cachedMax && oldest !== undefined) this.#cache.delete(oldest);
+    return cached;
   }
 
-  /** The groups that make up a set of tokens; `undefined` if it has a part of one. */
+  /** The groups that make up a token set; `undefined` if the set splits a group. */
   #groupsIn(set: TokenSet): readonly number[] | undefined {
     const { numbers, sets } = this.#groups;
     const tokens = set.tokens();

@@ -1,13 +1,12 @@
 import { clockOffset, nameOffset, numberOffsetOf, sumBytes } from '../../../model/record-layout.ts';
 
 /**
- * Adds up hashes of keys and their versions, as they are on the disk: 64 bits that are equal for two
- * replicas if they hold the same, in whatever order they come. There is a sum for each set of keys that is
- * to be compared. It is made for walks through millions of records, so it creates nothing and leaves their
- * values alone.
+ * Order-independent 64-bit sums of the hashes of keys and versions, one sum per compared key set.
+ * Replicas with the same records get the same sum. Built for scans of millions of records: `add`
+ * works on the encoded bytes, allocates nothing and does not read values.
  *
- * The hashes depend on a number that all sides of a comparison use, and later ones do not. Should a difference
- * cancel itself out, as one in 2^64 does, a later comparison finds it.
+ * All participants in an anti-entropy round share a seed, and later rounds use another, so a
+ * difference hidden by a hash collision is found later.
  */
 export class VersionSums {
   readonly #highSeed: number;
@@ -29,8 +28,8 @@ export class VersionSums {
   }
 
   /**
-   * @param record its bytes, as `record-layout.ts` has them.
-   * @param to the numbers of the sums that it belongs to.
+   * @param record the encoded record; see `record-layout.ts`.
+   * @param to indexes of the sums to add it to.
    */
   add(key: Uint8Array, record: Uint8Array, to: readonly number[]): void {
     this.#highHash = this.#highSeed;
@@ -59,7 +58,7 @@ export class VersionSums {
     this.#lowHash = low;
   }
 
-  /** The sums so far; the next ones begin at zero. */
+  /** Returns the sums and resets them. */
   take(): readonly bigint[] {
     const sums = Array.from(this.#highs, (high, sum) => {
       return (BigInt(high >>> 0) << 32n) | BigInt((this.#lows[sum] ?? 0) >>> 0);
@@ -70,18 +69,18 @@ export class VersionSums {
   }
 }
 
-/** The sum of what two sums stand for. */
+/** Combines the sums of two disjoint key sets. */
 export function addSums(left: bigint, right: bigint): bigint {
   const high = BigInt.asUintN(32, (left >> 32n) + (right >> 32n));
   return (high << 32n) | BigInt.asUintN(32, left + right);
 }
 
-/** The last bytes would otherwise change the low bits alone. */
+/** Finalizes a hash so that the last input bytes affect all of its bits. */
 function mix(hash: number): number {
   const mixed = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
   return mixed ^ (mixed >>> 13);
 }
 
-/** Those of FNV-1a and MurmurHash2: odd, so that no step loses anything. */
+/** The multipliers of FNV-1a and MurmurHash2. Both are odd, so every step is invertible. */
 const highFactor = 0x01000193;
 const lowFactor = 0x5bd1e995;

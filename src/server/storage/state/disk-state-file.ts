@@ -1,10 +1,9 @@
 /**
- * A state in a small file that has its full size from the start, so that it can be changed
- * even when the disk is full. Two slots are written in turn, each with a number, the id of the data
- * it belongs to, and a checksum: a write torn by a power cut leaves the other slot, with the state
- * before it. Each slot starts on a page of its own, so that a torn write cannot reach the other.
+ * A preallocated state file, which stays writable when the disk is full. Writes alternate between
+ * two page-aligned slots, each with a sequence number, the data id and a checksum. A torn write
+ * therefore leaves the previous state intact in the other slot.
  *
- * On a file system that never writes in place (btrfs, ZFS) a full disk may still refuse.
+ * Copy-on-write file systems (btrfs, ZFS) may still reject the write when full.
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
@@ -14,15 +13,15 @@ import { checksum } from '../tables/checksum.ts';
 import type { StateFile } from './state-file.ts';
 
 const magic = 0x31_54_53_51;
-/** magic u32, crc32c of all after it u32, sequence u64, data id 16 bytes, payload length u32. */
+/** Magic u32, CRC-32C of the remainder u32, sequence u64, 16-byte data id, payload length u32. */
 const headerBytes = 4 + 4 + 8 + 16 + 4;
 
-/** What is in a file. */
+/** The encoding of a state file's payload. */
 export interface StateFormat<State> {
-  /** The room for one state: whole pages, with a header of some bytes. */
+  /** Slot size including the header; a multiple of the page size. */
   readonly slotBytes: number;
   encode(state: State): Uint8Array;
-  /** `undefined` for anything that {@link encode} did not make. */
+  /** Returns `undefined` for malformed bytes. */
   decode(bytes: Uint8Array): { readonly state: State } | undefined;
 }
 
@@ -54,7 +53,7 @@ export class DiskStateFile<State> implements StateFile<State> {
     this.#state = state;
   }
 
-  /** Creates the file. It is durable when this returns, its name once the folder is flushed. */
+  /** Creates the file durably. The caller must fsync the directory. */
   static create<State>(
     format: StateFormat<State>,
     path: string,
@@ -66,7 +65,7 @@ export class DiskStateFile<State> implements StateFile<State> {
     writeFileSync(path, bytes, { flag: 'wx', flush: true });
   }
 
-  /** Opens the state file of some data, or says what is wrong with it. */
+  /** Opens a state file that belongs to `dataId`, or returns why it is unusable. */
   static async open<State>(
     format: StateFormat<State>,
     path: string,
@@ -78,7 +77,7 @@ export class DiskStateFile<State> implements StateFile<State> {
     return new DiskStateFile(format, await open(path, 'r+'), newest);
   }
 
-  /** The state in a file, whatever data it belongs to, if it can be read. */
+  /** Reads a state regardless of its data id; `undefined` if the file is missing or corrupt. */
   static salvage<State>(
     format: StateFormat<State>,
     path: string,

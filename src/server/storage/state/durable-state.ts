@@ -1,24 +1,24 @@
 import { QuorateError } from '../../../base/quorate-error.ts';
 import type { StateFile } from './state-file.ts';
 
-interface Waiting {
+interface Waiter {
   readonly resolve: () => void;
   readonly reject: (error: QuorateError) => void;
 }
 
 /**
- * A state in a file, with changes that settle when they are durable. One write runs at a time; the
- * next carries everything that has changed since, so no change waits for more than two flushes.
+ * Serializes and batches updates to a state file. Each write includes all changes made since the
+ * previous one, so no update waits for more than two flushes.
  *
- * A failed write is final, whatever the reason: nobody knows what the file holds, so that change
- * and all later ones reject, and the listener ends the process.
+ * Any write failure is permanent, because the file's contents are then unknown. That update and all
+ * later ones reject, and `onFailure` is expected to exit the process.
  */
 export class DurableState<State> {
   readonly #file: StateFile<State>;
   readonly #onFailure: (error: QuorateError) => void;
   #latest: State;
   #durable: State;
-  #waiting: Waiting[] = [];
+  #waiting: Waiter[] = [];
   #writer: Promise<void> | undefined;
   #failure: QuorateError | undefined;
 
@@ -41,11 +41,11 @@ export class DurableState<State> {
   }
 
   /**
-   * Changes the state; settles when the change is durable.
+   * Applies a change immediately and resolves when it is durable.
    *
-   * @param change returns the new state, or the same one if nothing changes: then this settles when
-   * that is durable, without another write.
-   * @throws QuorateError INTERNAL when the file could not be written, now or before.
+   * @param change returns the new state. Returning the same object causes no additional write, but
+   * still waits until that state is durable.
+   * @throws QuorateError INTERNAL if this or an earlier write failed.
    */
   update(change: (state: State) => State): Promise<void> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
@@ -57,7 +57,7 @@ export class DurableState<State> {
     });
   }
 
-  /** Settles when nothing is under way; the file is its owner's to close. */
+  /** Waits for pending writes. Does not close the file. */
   async stop(): Promise<void> {
     while (this.#writer !== undefined) await this.#writer;
   }
@@ -81,7 +81,7 @@ export class DurableState<State> {
     this.#writer = undefined;
   }
 
-  #fail(error: unknown, waiting: readonly Waiting[]): void {
+  #fail(error: unknown, waiting: readonly Waiter[]): void {
     const reason = error instanceof Error ? error.message : String(error);
     const message = `The state file of this node could not be written: ${reason}`;
     const failure = new QuorateError('INTERNAL', { reason }, message, { cause: error });

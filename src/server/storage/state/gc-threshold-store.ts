@@ -6,62 +6,62 @@ import { checksum } from '../tables/checksum.ts';
 import type { Tables } from '../tables/tables.ts';
 
 /**
- * Two clocks for each token of one node, durable in the table `meta`.
+ * Persists the two per-token clocks of tombstone GC.
  *
- * Below the **seal** nothing changes any more: older versions that are not held yet are refused.
- * Below the **floor** tombstones may be gone: a key that is absent is answered with the floor as
- * its version. A floor is never above the seal of any replica of its token, and never goes down;
- * TombstoneGc guarantees that.
+ * - The closed timestamp ("seal"): the replica rejects older versions that it does not already
+ *   have.
+ * - The GC threshold ("floor"): older tombstones may have been purged, so an absent key reports the
+ *   threshold as its version. TombstoneGc ensures that it never decreases and never exceeds the
+ *   closed timestamp of any replica of the token.
  *
- * Changes are written in the order of the calls, and after all stores begun before them. A seal
- * applies from the call on, since refusing too much does no harm; a floor once it is durable.
+ * Changes are written in call order, after all earlier record writes. A closed timestamp applies
+ * immediately, since rejecting too much is safe. A threshold applies only once it is durable.
  */
 export class GcThresholdStore {
   readonly #tables: Tables;
-  #floors: GcThresholds = noThresholds;
-  #seals: GcThresholds = noThresholds;
-  /** The floors, with those on their way to the disk. */
+  #thresholds: GcThresholds = noThresholds;
+  #closedTimestamps: GcThresholds = noThresholds;
   #newest: GcThresholds = noThresholds;
 
-  /** Damaged bytes count as none: the peers know that there were floors. */
+  /** A corrupt row is treated as absent, because the peers also know the thresholds. */
   constructor(tables: Tables) {
     this.#tables = tables;
     const bytes = tables.get('meta', thresholdsKey);
     const clocks = bytes?.subarray(checksumBytes);
     if (bytes === undefined || clocks?.length !== 2 * thresholdsBytes) return;
     if (asBuffer(bytes).readUInt32BE(0) !== checksum(clocks)) return;
-    this.#floors = GcThresholds.fromBytes(clocks.subarray(0, thresholdsBytes));
-    this.#seals = GcThresholds.fromBytes(clocks.subarray(thresholdsBytes));
-    this.#newest = this.#floors;
+    this.#thresholds = GcThresholds.fromBytes(clocks.subarray(0, thresholdsBytes));
+    this.#closedTimestamps = GcThresholds.fromBytes(clocks.subarray(thresholdsBytes));
+    this.#newest = this.#thresholds;
   }
 
   /**
-   * The floors of all tokens, with those on their way to the disk, even if it was full: the next
-   * write takes them along.
+   * The GC thresholds, including those not yet durable. If a write failed on a full disk, the next
+   * write persists them.
    */
   get newest(): GcThresholds {
     return this.#newest;
   }
 
   get seals(): GcThresholds {
-    return this.#seals;
+    return this.#closedTimestamps;
   }
 
   gcThresholdOf(token: Token): bigint {
-    return this.#floors.of(token);
+    return this.#thresholds.of(token);
   }
 
   closedTimestampOf(token: Token): bigint {
-    return this.#seals.of(token);
+    return this.#closedTimestamps.of(token);
   }
 
   /**
-   * Sets the seals of some tokens. Settles when they are durable.
+   * Durably sets the closed timestamps of the given tokens.
    *
    * @throws StorageError.
    */
   seal(tokens: Iterable<Token>, clockOf: (token: Token) => bigint): Promise<void> {
-    this.#seals = this.#seals.with(tokens, clockOf);
+    this.#closedTimestamps = this.#closedTimestamps.with(tokens, clockOf);
     return this.#write();
   }
 
@@ -75,18 +75,19 @@ export class GcThresholdStore {
   }
 
   /**
-   * Begins with tokens that this node has just got: they have no floor yet, and the seals of the others.
+   * Initializes newly acquired tokens with no GC threshold and the other replicas' closed
+   * timestamps.
    *
    * @throws StorageError.
    */
   begin(tokens: readonly Token[], closedTimestampOf: (token: Token) => bigint): Promise<void> {
     this.#newest = this.#newest.with(tokens, () => 0n);
-    this.#floors = this.#floors.with(tokens, () => 0n);
+    this.#thresholds = this.#thresholds.with(tokens, () => 0n);
     return this.seal(tokens, closedTimestampOf);
   }
 
   /**
-   * Raises the floors of some tokens that are lower. Settles when they are durable.
+   * Durably raises the GC thresholds of the given tokens, never lowering one.
    *
    * @throws StorageError.
    */
@@ -95,12 +96,12 @@ export class GcThresholdStore {
     const raised = newest.with(tokens, (token) => laterClock(newest.of(token), clockOf(token)));
     this.#newest = raised;
     return this.#write().then(() => {
-      this.#floors = this.#floors.latest(raised);
+      this.#thresholds = this.#thresholds.latest(raised);
     });
   }
 
   #write(): Promise<void> {
-    const clocks = Buffer.concat([this.#newest.toBytes(), this.#seals.toBytes()]);
+    const clocks = Buffer.concat([this.#newest.toBytes(), this.#closedTimestamps.toBytes()]);
     const value = Buffer.concat([Buffer.alloc(checksumBytes), clocks]);
     value.writeUInt32BE(checksum(clocks));
     return this.#tables.write([{ table: 'meta', key: thresholdsKey, value }]);
@@ -108,5 +109,5 @@ export class GcThresholdStore {
 }
 
 const checksumBytes = 4;
-/** Their key in the table `meta`. */
+/** Key of the `meta` row that holds both clocks. */
 export const thresholdsKey: Uint8Array = encodeText('floors');

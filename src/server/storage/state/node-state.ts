@@ -4,42 +4,39 @@ import { noTokens, TokenSet, tokenSetBytes } from '../../../model/token-set.ts';
 import type { StateFormat } from './disk-state-file.ts';
 
 /**
- * The few facts that must survive any end of the process, and their encoding. They are small,
- * change often, and must be writable while the disk is full, so they live in a file of their own
- * ({@link StateFile}) and not with the data.
+ * Node state that must survive a crash. It is small, changes often and must stay writable on a full
+ * disk, so it lives in its own {@link StateFile} instead of the database.
  */
 export interface NodeState {
-  /** No version was made above this hybrid clock value. */
+  /** Upper bound on the hybrid clocks of all versions that this node has issued. */
   readonly ceiling: bigint;
   /** Tokens whose writes this node may be coordinating. */
   readonly writing: TokenSet;
-  /** By node: the tokens of which it may lack a write for which nobody keeps a hint. */
+  /** By node, the tokens in which it may have missed a write that has no hint. */
   readonly dirty: ReadonlyMap<string, TokenSet>;
-  /** Whether the process ended after all its writes. */
+  /** Whether the process finished all its writes before it exited. */
   readonly isClean: boolean;
   readonly provenance: Provenance;
 }
 
-/**
- * Where the data comes from, as its node tells its peers. It belongs to the data, not to the node.
- */
+/** The history of a data directory, which peers use to detect foreign, replaced or stale data. */
 export interface Provenance {
-  /** The random identity of the cluster, 32 hexadecimal digits; empty until it has joined one. */
+  /** Random cluster id, 32 hexadecimal digits; empty until the node has joined a cluster. */
   readonly clusterId: string;
-  /** The ids of the data that this one replaced, the latest last. */
+  /** The data ids that this data replaced through rebuilds, oldest first. */
   readonly replaced: readonly string[];
-  /** The last marks given to this data, the latest last: 64 bits each. */
+  /** Recent 64-bit history markers, oldest first. A stale copy is missing the latest ones. */
   readonly marks: readonly bigint[];
 }
 
 /** The provenance of new data. */
 export const noProvenance: Provenance = { clusterId: '', replaced: [], marks: [] };
 
-/** How many ids and marks are kept. */
+/** Limits on the lists in {@link Provenance}. */
 export const replacedMax = 64;
 export const marksMax = 64;
 
-/** The state of a node that has never done anything. */
+/** The state of a new node. */
 export const initialNodeState: NodeState = {
   ceiling: 0n,
   writing: noTokens,
@@ -48,12 +45,12 @@ export const initialNodeState: NodeState = {
   provenance: noProvenance,
 };
 
-/** Before the targets: ceiling, whether it is clean, the tokens, the number of targets. */
+/** Ceiling, clean flag, `writing` tokens, number of dirty targets. */
 const fixedBytes = 8 + 1 + tokenSetBytes + 2;
 const idBytes = 16;
 const markBytes = 8;
 
-/** The bytes of a state, at most 27 KiB with 256 nodes. */
+/** Encodes a state. With 256 nodes it takes at most 27 KiB. */
 export function encodeNodeState(state: NodeState): Uint8Array {
   const fixed = Buffer.alloc(fixedBytes);
   fixed.writeBigUInt64LE(state.ceiling, 0);
@@ -68,7 +65,7 @@ export function encodeNodeState(state: NodeState): Uint8Array {
   return Buffer.concat([fixed, ...parts, encodeProvenance(state.provenance)]);
 }
 
-/** The cluster's id, the replaced ids after their number, and the marks after theirs. */
+/** Cluster id, then the replaced ids and the marks, each list prefixed with its length. */
 function encodeProvenance({ clusterId, replaced, marks }: Provenance): Uint8Array {
   const ids = [clusterId.padStart(2 * idBytes, '0'), ...replaced].map((id) => {
     const bytes = Buffer.from(id, 'hex');
@@ -97,7 +94,7 @@ function decodeProvenance(buffer: Buffer): Provenance | undefined {
   return { clusterId: /^0+$/.test(clusterId) ? '' : clusterId, replaced, marks };
 }
 
-/** The state from {@link encodeNodeState}, or `undefined` if the bytes are anything else. */
+/** Reverses {@link encodeNodeState}; `undefined` if the bytes are malformed. */
 export function decodeNodeState(bytes: Uint8Array): NodeState | undefined {
   const buffer = asBuffer(bytes);
   if (buffer.length < fixedBytes) return undefined;
@@ -122,7 +119,7 @@ export function decodeNodeState(bytes: Uint8Array): NodeState | undefined {
   };
 }
 
-/** How a node's state is kept on disk. */
+/** The format of the `state` file. */
 export const nodeStateFormat: StateFormat<NodeState> = {
   slotBytes: 32 * 1024,
   encode: encodeNodeState,

@@ -1,10 +1,8 @@
-/**
- * Where something small outlives the process. One write at a time: {@link DurableState} makes sure.
- */
+/** Persists one small value. Writes must not overlap; {@link DurableState} serializes them. */
 export interface StateFile<State> {
   /** The newest state that was completely written. */
   read(): State;
-  /** Replaces the state; settles when it is durable. After a rejection the state is unknown. */
+  /** Durably replaces the state. After a rejection, the stored state is unknown. */
   write(state: State): Promise<void>;
   close(): Promise<void>;
 }

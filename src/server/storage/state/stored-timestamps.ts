@@ -2,13 +2,16 @@ import { decodeText, encodeText } from '../../../base/bytes.ts';
 import { metaChanges, readMeta } from '../tables/meta-rows.ts';
 import type { Tables } from '../tables/tables.ts';
 
-/** Moments that outlive the process, by node: in milliseconds since 1970. People look at them, and little else. */
+/**
+ * Per-node timestamps in Unix milliseconds, persisted best-effort and mainly used in status
+ * reports.
+ */
 export class StoredTimestamps {
   readonly #tables: Pick<Tables, 'write'>;
   readonly #rowKey: Uint8Array;
   readonly #times: Map<string, number>;
 
-  /** @param name of the row in the table `meta` that holds them. */
+  /** @param name key of the `meta` row. */
   constructor(tables: Pick<Tables, 'get' | 'write'>, name: string) {
     this.#tables = tables;
     this.#rowKey = encodeText(name);
@@ -19,7 +22,7 @@ export class StoredTimestamps {
     return this.#times.get(node);
   }
 
-  /** Notes a moment, or forgets it. A restart may forget what a full disk did not take. */
+  /** Sets or clears a timestamp. On a full disk the change may not survive a restart. */
   set(node: string, ms: number | undefined): void {
     if (this.#times.get(node) === ms) return;
     if (ms === undefined) this.#times.delete(node);
@@ -29,7 +32,7 @@ export class StoredTimestamps {
   }
 }
 
-/** Damaged times are forgotten: they are no reason for a node not to start. */
+/** Ignores a corrupt row: losing these timestamps must not prevent startup. */
 function read(tables: Pick<Tables, 'get'>, rowKey: Uint8Array): Map<string, number> {
   try {
     const bytes = readMeta(tables, rowKey);

@@ -1,21 +1,21 @@
 import { crc32c } from '@node-rs/crc32';
 
 /**
- * CRC-32C (Castagnoli). It finds every change within 32 consecutive bits, and all but one in 4
- * billion of any others; it does not protect against an attacker.
+ * CRC-32C (Castagnoli). Detects every error burst of up to 32 bits and misses one in 2^32 other
+ * errors. It is not cryptographic.
  */
 export function checksum(bytes: Uint8Array): number {
   return crc32c(bytes);
 }
 
 /**
- * The checksum of a key and its record, as if they were one array.
+ * The checksum of a key concatenated with its record.
  *
- * A call into the native code costs as much as 300 bytes do here, since V8 has to hand over each array. So
- * short ones are summed here, eight bytes at a time (Kounavis and Berry, "Novel Table Lookup-Based
- * Algorithms for High-Performance CRC Generation", 2008).
+ * A native call costs as much as checksumming 300 bytes in JavaScript, so short inputs use
+ * slicing-by-8 instead (Kounavis and Berry, "Novel Table Lookup-Based Algorithms for
+ * High-Performance CRC Generation", 2008).
  *
- * @param from where the counted part of the record begins.
+ * @param from offset of the first record byte to include.
  */
 export function recordChecksum(key: Uint8Array, record: Uint8Array, from = 0): number {
   if (key.length + record.length > shortBytesMax) {
@@ -45,15 +45,15 @@ function update(before: number, bytes: Uint8Array, from: number): number {
   return sum;
 }
 
-/** Four bytes as a number, the first one lowest. */
+/** Reads a little-endian 32-bit word. */
 function wordAt(bytes: Uint8Array, at: number): number {
   const [first = 0, second = 0] = [bytes[at], bytes[at + 1]];
   return first | (second << 8) | ((bytes[at + 2] ?? 0) << 16) | ((bytes[at + 3] ?? 0) << 24);
 }
 
-/** What a byte adds to the sum that has this many bytes behind it. */
-function entryOf(behind: number, byte = 0): number {
-  return table[(behind << 8) | (byte & 0xff)] ?? 0;
+/** The CRC contribution of a byte that is followed by `bytesAfter` more bytes. */
+function entryOf(bytesAfter: number, byte = 0): number {
+  return table[(bytesAfter << 8) | (byte & 0xff)] ?? 0;
 }
 
 const polynomial = 0x82f6_3b78;

@@ -10,9 +10,9 @@ import {
 import type { JournalFile } from './journal.ts';
 
 /**
- * The file of a journal. All of it is written when it is made, so it needs no room later, and a flush has
- * nothing but data to write. On Linux it is opened with O_DSYNC, so each write is its own flush. On macOS
- * O_DSYNC does not flush the drive's cache, so other platforms call `fdatasync`, which libuv maps to F_FULLFSYNC.
+ * The journal's file. It is fully preallocated, so appends need no disk space and no metadata
+ * flush. On Linux, O_DSYNC makes each write durable. On macOS O_DSYNC does not flush the drive's
+ * cache, so other platforms call `fdatasync`, which libuv maps to F_FULLFSYNC.
  */
 export class DiskJournalFile implements JournalFile {
   readonly #path: string;
@@ -28,7 +28,7 @@ export class DiskJournalFile implements JournalFile {
     );
   }
 
-  /** Makes the file, or makes it anew. It is durable when this returns, its name once the folder is flushed. */
+  /** Creates or overwrites the file durably. The caller must fsync the directory. */
   static create(path: string, contents: Uint8Array): void {
     writeFileSync(path, contents, { flush: true });
   }

@@ -3,18 +3,11 @@ import { type Clock, sleep, type Timer } from '../../../runtime/clock.ts';
 import { StorageError } from './storage-error.ts';
 import type { StateListener, TableChange, TablesState } from './tables.ts';
 
-/**
- * Turns many writes into few transactions, one at a time: while one is flushed the next gathers. It
- * also decides what a failure means: a full disk is a state that ends when a probe succeeds,
- * anything else is final, since a failed flush that seems to succeed on the next try may have lost
- * the pages (Rebello et al., "Can Applications Recover from fsync Failures?", 2020).
- *
- * It knows nothing of tables; the transaction itself is handed in.
- */
+/** The database operations that {@link GroupCommit} drives. */
 export interface GroupCommitOptions {
-  /** Makes changes durable, all or none; rejects with NO_SPACE only if none of it is there. */
+  /** Commits atomically and durably. Rejects with NO_SPACE only if nothing was written. */
   readonly commit: (changes: readonly TableChange[]) => Promise<void>;
-  /** Checks whether there is space again; a rejection counts like a commit's. */
+  /** Tests whether a full disk has space again. Rejects like `commit`. */
   readonly probe: () => Promise<void>;
 }
 
@@ -25,6 +18,13 @@ interface PendingWrite {
   readonly reject: (error: StorageError) => void;
 }
 
+/**
+ * Batches writes into transactions. One transaction runs at a time while the next accumulates.
+ *
+ * A full disk makes the tables read-only until a probe succeeds. Any other failure is permanent,
+ * because a retried fsync can report success after the kernel has dropped the dirty pages (Rebello
+ * et al., "Can Applications Recover from fsync Failures?", 2020).
+ */
 export class GroupCommit {
   readonly #clock: Clock;
   readonly #options: GroupCommitOptions;
@@ -32,10 +32,10 @@ export class GroupCommit {
   #pending: PendingWrite[] = [];
   #working: Promise<void> | undefined;
   #probeTimer: Timer | undefined;
-  #patienceTimer: Timer | undefined;
-  /** Whether somebody waits for what is pending, or it has waited long enough. */
+  #lingerTimer: Timer | undefined;
+  /** Whether a caller is waiting for the pending writes, or their linger time has elapsed. */
   #isDue = false;
-  /** How long each transaction took that became durable. */
+  /** Latencies of successful transactions. */
   readonly commits = new Latencies();
   #state: TablesState = 'open';
   #error: StorageError | undefined;
@@ -54,31 +54,31 @@ export class GroupCommit {
     if (this.#state !== 'open') listener(this.#state, this.#error);
   }
 
-  /** @param isPatient whether it may wait for the next transaction that somebody needs. */
-  write(changes: readonly TableChange[], onBegin?: () => void, isPatient = false): Promise<void> {
+  /** See `Tables.write`. */
+  write(changes: readonly TableChange[], onBegin?: () => void, mayLinger = false): Promise<void> {
     if (this.#error !== undefined) return Promise.reject(this.#error);
     return new Promise((resolve, reject) => {
       this.#pending.push({ changes, onBegin, resolve, reject });
-      if (!isPatient) this.#startWork();
-      else this.#patienceTimer ??= this.#clock.schedule(patienceMs, () => this.#startWork());
+      if (!mayLinger) this.#startWork();
+      else this.#lingerTimer ??= this.#clock.schedule(lingerMs, () => this.#startWork());
     });
   }
 
-  /** Throws the error that a write would be rejected with now. */
+  /** Throws if writes are currently rejected. */
   check(): void {
     if (this.#error !== undefined) throw this.#error;
   }
 
-  /** Enters the state that an error leads to. @returns the error that writes are rejected with. */
+  /** Becomes read-only or failed, depending on the error. @returns the error for later writes. */
   fail(thrown: unknown): StorageError {
     if (this.#state === 'failed' && this.#error !== undefined) return this.#error;
     const isFull = thrown instanceof StorageError && thrown.code === 'NO_SPACE';
     const error = isFull ? thrown : new StorageError('FAILED', { cause: thrown });
-    this.#enter(isFull ? 'read-only' : 'failed', error);
+    this.#setState(isFull ? 'read-only' : 'failed', error);
     return error;
   }
 
-  /** Settles when nothing is under way; no probe follows. */
+  /** Flushes pending writes and stops probing. */
   async close(): Promise<void> {
     this.#startWork();
     while (this.#working !== undefined) await this.#working;
@@ -87,15 +87,15 @@ export class GroupCommit {
   }
 
   #startWork(): void {
-    this.#patienceTimer?.cancel();
-    this.#patienceTimer = undefined;
+    this.#lingerTimer?.cancel();
+    this.#lingerTimer = undefined;
     if (this.#pending.length === 0) return;
     this.#isDue = true;
     this.#working ??= this.#work();
   }
 
   async #work(): Promise<void> {
-    // The other writes of this turn join the first.
+    // Let the other writes of this event loop turn join the batch.
     await sleep(this.#clock, 0);
     while (this.#isDue) {
       const group = this.#pending;
@@ -116,7 +116,7 @@ export class GroupCommit {
     this.#working = undefined;
   }
 
-  #enter(state: TablesState, error: StorageError | undefined): void {
+  #setState(state: TablesState, error: StorageError | undefined): void {
     const isNew = state !== this.#state;
     this.#state = state;
     this.#error = error;
@@ -135,12 +135,12 @@ export class GroupCommit {
   async #probe(): Promise<void> {
     try {
       await this.#options.probe();
-      if (this.#state === 'read-only') this.#enter('open', undefined);
+      if (this.#state === 'read-only') this.#setState('open', undefined);
     } catch (thrown: unknown) {
       this.fail(thrown);
     }
     this.#working = undefined;
-    // A listener may have written as soon as there was space.
+    // A state listener may have queued writes while the probe was still running.
     this.#startWork();
   }
 }
@@ -152,4 +152,4 @@ function changesOf(group: readonly PendingWrite[]): readonly TableChange[] {
 }
 
 const probeIntervalMs = 1_000;
-const patienceMs = 100;
+const lingerMs = 100;

@@ -3,30 +3,31 @@ import { asBuffer } from '../../../base/bytes.ts';
 import { recordChecksum } from './checksum.ts';
 import { type TableChange, tableNames } from './tables.ts';
 
-/** Where a journal is kept: a file that has its full size from the start. */
+/** The preallocated, fixed-size file behind a journal. */
 export interface JournalFile {
-  /** All of it. */
+  /** Reads the whole file. */
   read(): Uint8Array;
-  /** Replaces whole pages. Settles when they are durable. */
+  /** Overwrites whole pages and resolves when they are durable. */
   write(bytes: Uint8Array, position: number): Promise<void>;
   close(): Promise<void>;
 }
 
 /**
- * Changes in the order in which they became durable, each group in a frame, with one flush each. The
- * file is a ring: new frames take the place of old ones that are no longer needed.
+ * A circular write-ahead log. Each commit is one frame and takes one flush. New frames overwrite
+ * those that have been checkpointed.
  *
- * Frames begin on pages of their own, so a write that a power cut tears never touches another frame. The
- * pages are numbered on through all rounds, and a frame carries the number of its first one, so what is left
- * of an earlier round is not taken for new. Its checksum covers the id of the data too.
+ * Frames are page-aligned, so a torn write cannot corrupt another frame. Page numbers keep
+ * increasing from one lap of the file to the next, and a frame stores the number of its first page,
+ * so recovery cannot mistake a frame from an earlier lap for a new one. The checksum also covers
+ * the data id.
  *
- * The oldest frame is always kept, though its changes are no longer needed: if it cannot be read, the file
- * is not the one that was written.
+ * The last checkpointed frame is always retained. If recovery cannot read it, the journal is
+ * corrupt or does not match the database.
  */
 export class Journal {
   readonly #file: JournalFile;
   readonly #owner: Uint8Array;
-  /** How many pages the file has. */
+  /** File size in pages. */
   readonly #pages: number;
   #oldest: number;
   #newest: number;
@@ -36,7 +37,7 @@ export class Journal {
   private constructor(
     file: JournalFile,
     owner: Uint8Array,
-    { pages, oldest, newest, next }: Found,
+    { pages, oldest, newest, next }: JournalExtent,
   ) {
     this.#file = file;
     this.#owner = owner;
@@ -46,7 +47,7 @@ export class Journal {
     this.#next = next;
   }
 
-  /** The contents of a new file, whose size stays: several times that of the largest group of changes. */
+  /** The contents of an empty journal. `size` must be several times the largest frame. */
   static blank(owner: Uint8Array, size = 4 * 1024 * 1024): Uint8Array {
     const bytes = Buffer.alloc(size);
     bytes.set(encodeFrame({ page: 0, pages: size / pageBytes, owner }, []));
@@ -54,11 +55,11 @@ export class Journal {
   }
 
   /**
-   * Reads what a file holds.
+   * Recovers a journal from its file.
    *
-   * @param owner the id of the data that it belongs to.
-   * @param oldest the frame that {@link release} was last told, or 0.
-   * @returns the journal and all changes after that frame; `undefined` if any may be lost.
+   * @param owner the data id.
+   * @param oldest the last checkpointed frame (see {@link release}), or 0.
+   * @returns the journal and the changes after that frame; `undefined` if any may have been lost.
    */
   static open(
     file: JournalFile,
@@ -74,36 +75,36 @@ export class Journal {
     const changes: TableChange[] = [];
     let [newest, next] = [oldest, oldest + first.pages];
     for (;;) {
-      const frame = frameAt(next) ?? frameAt(roundAfter(next, pages));
+      const frame = frameAt(next) ?? frameAt(lapStart(next, pages));
       if (frame === undefined) break;
-      // It says how many pages it left unused: if there are more, what was there is damaged.
+      // A gap larger than the frame declares means that a frame in the gap is corrupt.
       if (frame.page - frame.skipped !== next) return undefined;
       changes.push(...frame.changes);
       newest = frame.page;
       next = frame.page + frame.pages;
     }
-    // Frames are written one after the other, so there is none behind a torn one.
+    // A torn write is always the last one, so a valid frame after this point proves corruption.
     for (let page = next; page < oldest + pages; page++) {
       if (frameAt(page) !== undefined) return undefined;
     }
     return { journal: new Journal(file, owner, { pages, oldest, newest, next }), changes };
   }
 
-  /** The newest frame that is durable. */
+  /** Page number of the newest durable frame. */
   get newest(): number {
     return this.#newest;
   }
 
-  /** Whether there is room for changes. */
+  /** Whether the changes can be appended without a checkpoint. */
   fits(changes: readonly TableChange[]): boolean {
     return this.#placeOf(pagesOf(changes)) !== undefined;
   }
 
-  /** Adds changes that fit; one call at a time. */
+  /** Appends a frame, which must fit. Calls must not overlap. */
   async append(changes: readonly TableChange[]): Promise<void> {
     const pages = pagesOf(changes);
     const place = this.#placeOf(pages);
-    assert(place !== undefined, 'what is added to a journal fits');
+    assert(place !== undefined, 'the frame fits in the journal');
     const where = { page: place, pages: this.#pages, owner: this.#owner };
     const frame = encodeFrame(where, changes, place - this.#next);
     await this.#file.write(frame, (place % this.#pages) * pageBytes);
@@ -111,7 +112,7 @@ export class Journal {
     this.#next = place + pages;
   }
 
-  /** Up to this frame all changes are durable elsewhere. */
+  /** Frees the space before a frame that has been checkpointed. */
   release(frame: number): void {
     this.#oldest = frame;
   }
@@ -120,23 +121,23 @@ export class Journal {
     return this.#file.close();
   }
 
-  /** Frames are whole: one that does not fit before the end of the file begins the next round. */
+  /** Returns the first page for a frame, if it fits. Frames never wrap around the file's end. */
   #placeOf(pages: number): number | undefined {
-    const round = roundAfter(this.#next, this.#pages);
-    const place = this.#next + pages <= round ? this.#next : round;
+    const nextLap = lapStart(this.#next, this.#pages);
+    const place = this.#next + pages <= nextLap ? this.#next : nextLap;
     return place + pages <= this.#oldest + this.#pages ? place : undefined;
   }
 }
 
-interface Found {
+interface JournalExtent {
   readonly pages: number;
   readonly oldest: number;
   readonly newest: number;
   readonly next: number;
 }
 
-/** The first page of the round that begins at a page or after it. */
-function roundAfter(page: number, pages: number): number {
+/** Rounds a page number up to the start of a lap. */
+function lapStart(page: number, pages: number): number {
   return Math.ceil(page / pages) * pages;
 }
 
@@ -145,26 +146,23 @@ const pageBytes = 4_096;
 interface Frame {
   readonly page: number;
   readonly pages: number;
-  /** How many pages are unused between it and the frame before. */
+  /** Unused pages between the previous frame and this one. */
   readonly skipped: number;
   readonly changes: readonly TableChange[];
 }
 
-/** What a frame must say, beside its changes. */
-interface Place {
-  /** The number of its first page. */
+/** The position and owner that a frame must match to be valid. */
+interface FrameAddress {
+  /** The frame's first page. */
   readonly page: number;
-  /** How many the file has: one that was cut short is another file. */
+  /** File size in pages, which detects truncation. */
   readonly pages: number;
   readonly owner: Uint8Array;
 }
 
-/**
- * The checksum of all after it, where the changes end, the pages of the file, those skipped before the frame,
- * and its first page in 6 bytes.
- */
+/** Checksum of the remainder, frame length, file pages, skipped pages, first page number. */
 const headerBytes = 4 + 4 + 2 + 2 + 6;
-/** The table and whether it is a removal, the length of the key and that of the value. */
+/** Table index with the removal bit, key length, value length. */
 const changeHeaderBytes = 1 + 2 + 4;
 const removal = 0x80;
 
@@ -172,7 +170,7 @@ function pagesOf(changes: readonly TableChange[]): number {
   return Math.ceil((headerBytes + changesBytes(changes)) / pageBytes);
 }
 
-/** How many bytes changes take in a frame. */
+/** The encoded size of changes, excluding the frame header. */
 export function changesBytes(changes: readonly TableChange[]): number {
   let bytes = 0;
   for (const { key, value } of changes) {
@@ -182,7 +180,7 @@ export function changesBytes(changes: readonly TableChange[]): number {
 }
 
 function encodeFrame(
-  { page, pages, owner }: Place,
+  { page, pages, owner }: FrameAddress,
   changes: readonly TableChange[],
   skipped = 0,
 ): Buffer {
@@ -207,8 +205,8 @@ function encodeFrame(
   return frame;
 }
 
-/** The frame that begins with some bytes, if it belongs to a place and is whole. */
-function decodeFrame({ page, pages, owner }: Place, bytes: Buffer): Frame | undefined {
+/** Decodes the frame at the start of `bytes`; `undefined` if it is stale, torn or corrupt. */
+function decodeFrame({ page, pages, owner }: FrameAddress, bytes: Buffer): Frame | undefined {
   if (bytes.length < headerBytes) return undefined;
   const end = bytes.readUInt32LE(4);
   const isHere = bytes.readUInt16LE(8) === pages && bytes.readUIntLE(12, 6) === page;

@@ -26,11 +26,13 @@ import {
 } from './tables.ts';
 
 /**
- * Tables with a journal in front: a write is durable after one flush of the journal, while a transaction of
- * the tables beneath takes two and writes whole pages for each key. Recent changes are kept in memory too,
- * in front of the tables for every read, and move there together, many at a time.
+ * Puts a write-ahead log and a memtable in front of base tables. A journaled write needs one flush,
+ * whereas an LMDB transaction needs two and rewrites whole pages for each key.
  *
- * What is too large for that goes to the tables at once, behind all that is recent.
+ * A commit appends to the journal and then updates the memtable, which reads consult first. A
+ * periodic checkpoint writes the memtable and the number of its last frame to the base tables in
+ * one transaction, and only then releases the frames. Large commits bypass the journal and join a
+ * checkpoint instead, ordered after the memtable's contents.
  */
 export class JournaledTables implements Tables {
   /** The space kept for deletes, if the underlying tables are on a disk. */
@@ -39,20 +41,20 @@ export class JournaledTables implements Tables {
   readonly #base: Tables;
   readonly #journal: Journal;
   readonly #commits: GroupCommit;
-  /** What is in the journal and not known to be in the tables beneath; `undefined` for removals. */
-  readonly #recent: ReadonlyMap<TableName, SortedMap<Uint8Array | undefined>> = new Map(
+  /** Journaled changes that are not yet checkpointed. An `undefined` value is a deletion. */
+  readonly #memtables: ReadonlyMap<TableName, SortedMap<Uint8Array | undefined>> = new Map(
     tableNames.map((name) => [name, emptySortedMap()]),
   );
   /** The newest frame whose changes are in memory. The journal's own counter advances earlier. */
   #appliedFrame = 0;
-  #moveTimer: Timer | undefined;
-  #lastMove = Promise.resolve();
-  /** Why the tables beneath take no writes, if they do not. */
+  #checkpointTimer: Timer | undefined;
+  #lastCheckpoint = Promise.resolve();
+  /** Set while the base tables reject writes. */
   #baseError: StorageError | undefined;
 
   /**
-   * @param base are closed with these.
-   * @param changes are those that the journal had when it was opened.
+   * @param base is closed by {@link close}.
+   * @param changes recovered from the journal.
    */
   constructor(
     components: { readonly clock: Clock; readonly reserve?: DiskReserve },
@@ -67,10 +69,10 @@ export class JournaledTables implements Tables {
       commit: (group) => this.#commit(group),
       probe: async () => this.#checkBase(),
     });
-    this.#show(changes);
+    this.#applyToMemtable(changes);
     base.onState((state, error) => {
       this.#baseError = error;
-      if (state === 'open') this.#moveSoon();
+      if (state === 'open') this.#scheduleCheckpoint();
       else this.#commits.fail(state === 'failed' ? error?.cause : error);
     });
   }
@@ -79,7 +81,7 @@ export class JournaledTables implements Tables {
     return this.#commits.state;
   }
 
-  /** How long each group of writes took to become durable. */
+  /** Latencies of group commits. */
   get commits(): Latencies {
     return this.#commits.commits;
   }
@@ -89,18 +91,18 @@ export class JournaledTables implements Tables {
   }
 
   get(table: TableName, key: Uint8Array): Uint8Array | undefined {
-    const recent = this.#recentOf(table);
-    const mapKey = recent.size === 0 ? undefined : bytesToMapKey(key);
-    if (mapKey === undefined || !recent.has(mapKey)) return this.#base.get(table, key);
-    const value = recent.get(mapKey);
+    const memtable = this.#memtableOf(table);
+    const mapKey = memtable.size === 0 ? undefined : bytesToMapKey(key);
+    if (mapKey === undefined || !memtable.has(mapKey)) return this.#base.get(table, key);
+    const value = memtable.get(mapKey);
     return value && new Uint8Array(value);
   }
 
   view(table: TableName, key: Uint8Array): Uint8Array | undefined {
-    const recent = this.#recentOf(table);
-    if (recent.size === 0) return this.#base.view(table, key);
+    const memtable = this.#memtableOf(table);
+    if (memtable.size === 0) return this.#base.view(table, key);
     const mapKey = bytesToMapKey(key);
-    return recent.get(mapKey) ?? (recent.has(mapKey) ? undefined : this.#base.view(table, key));
+    return memtable.get(mapKey) ?? (memtable.has(mapKey) ? undefined : this.#base.view(table, key));
   }
 
   range(table: TableName, slice: RangeSlice): readonly Entry[] {
@@ -117,55 +119,55 @@ export class JournaledTables implements Tables {
     isReverse: boolean,
     visit: (key: Uint8Array, value: Uint8Array) => boolean,
   ): void {
-    const recent = this.#recentOf(table);
-    const visitBase = (look: typeof visit) => this.#base.visit(table, range, isReverse, look);
-    if (recent.size === 0) return visitBase(visit);
-    visitMerged(entriesWithin(recent, range, isReverse), visitBase, isReverse, visit);
+    const memtable = this.#memtableOf(table);
+    const visitBase = (visitRow: typeof visit) => this.#base.visit(table, range, isReverse, visitRow);
+    if (memtable.size === 0) return visitBase(visit);
+    visitMerged(entriesWithin(memtable, range, isReverse), visitBase, isReverse, visit);
   }
 
   keys(table: TableName, range: KeyRange, limit: number, isReverse = false): readonly Uint8Array[] {
-    if (this.#recentOf(table).size === 0) return this.#base.keys(table, range, limit, isReverse);
+    if (this.#memtableOf(table).size === 0) return this.#base.keys(table, range, limit, isReverse);
     return collectKeys(this, table, { range, limit, isReverse });
   }
 
   count(table: TableName): number {
-    const recent = this.#recentOf(table);
-    let looked = 0;
+    const memtable = this.#memtableOf(table);
+    let sampled = 0;
     let added = 0;
-    for (const [mapKey, value] of recent.entries()) {
+    for (const [mapKey, value] of memtable.entries()) {
       const isInBase = this.#base.view(table, mapKeyToBytes(mapKey)) !== undefined;
       added += Number(value !== undefined) - Number(isInBase);
-      if (++looked === countedMax) break;
+      if (++sampled === sampleSizeMax) break;
     }
     const count = this.#base.count(table);
-    if (looked === recent.size) return count + added;
-    // The others are taken to be like these. None at all would be a claim, and this is a guess.
-    return Math.max(1, count + Math.round((added * recent.size) / looked));
+    if (sampled === memtable.size) return count + added;
+    // Extrapolate from the sample. Never estimate 0, which callers take as proof of emptiness.
+    return Math.max(1, count + Math.round((added * memtable.size) / sampled));
   }
 
-  write(changes: readonly TableChange[], onBegin?: () => void, isPatient?: boolean): Promise<void> {
+  write(changes: readonly TableChange[], onBegin?: () => void, mayLinger?: boolean): Promise<void> {
     checkChanges(changes);
-    return this.#commits.write(changes, onBegin, isPatient);
+    return this.#commits.write(changes, onBegin, mayLinger);
   }
 
   writeNow(changes: readonly TableChange[]): void {
     for (const { table, key } of changes) {
-      const isOther = !this.#recentOf(table).has(bytesToMapKey(key));
-      assert(isOther, 'what is written at once is never written otherwise');
+      const isAbsent = !this.#memtableOf(table).has(bytesToMapKey(key));
+      assert(isAbsent, 'writeNow never targets a key in the memtable');
     }
     this.#base.writeNow(changes);
   }
 
-  /** Settles when all that is durable now is in the tables beneath. */
+  /** Checkpoints everything that is durable now. */
   async moveAll(): Promise<void> {
-    await this.#move([]);
+    await this.#checkpoint([]);
   }
 
   async close(): Promise<void> {
     await this.#commits.close();
-    // What does not move stays in the journal.
-    await this.#move([]).catch(() => undefined);
-    this.#moveTimer?.cancel();
+    // If the checkpoint fails, the next start recovers the changes from the journal.
+    await this.#checkpoint([]).catch(() => undefined);
+    this.#checkpointTimer?.cancel();
     await this.#base.close();
     await this.#journal.close();
   }
@@ -173,80 +175,80 @@ export class JournaledTables implements Tables {
   async #commit(changes: readonly TableChange[]): Promise<void> {
     this.#checkBase();
     // A journaled write that does not fit in the tables would block every later checkpoint, deletes included.
-    if (changesBytes(changes) > largeBytes || this.reserve?.isNearlyFull)
-      return this.#move(changes);
-    if (!this.#journal.fits(changes)) await this.#move([]);
+    if (changesBytes(changes) > journaledBytesMax || this.reserve?.isNearlyFull)
+      return this.#checkpoint(changes);
+    if (!this.#journal.fits(changes)) await this.#checkpoint([]);
     await this.#journal.append(changes);
-    this.#show(changes);
+    this.#applyToMemtable(changes);
   }
 
   #checkBase(): void {
     if (this.#baseError !== undefined) throw this.#baseError;
   }
 
-  #show(changes: readonly TableChange[]): void {
+  #applyToMemtable(changes: readonly TableChange[]): void {
     this.#appliedFrame = this.#journal.newest;
     for (const { table, key, value } of changes) {
-      this.#recentOf(table).set(bytesToMapKey(key), value);
+      this.#memtableOf(table).set(bytesToMapKey(key), value);
     }
-    this.#moveSoon();
+    this.#scheduleCheckpoint();
   }
 
-  #moveSoon(): void {
-    this.#moveTimer ??= this.#clock.schedule(moveEveryMs, () => {
-      // If the tables take no more, their state says so, and the journal keeps it.
-      this.#move([])
+  #scheduleCheckpoint(): void {
+    this.#checkpointTimer ??= this.#clock.schedule(checkpointIntervalMs, () => {
+      // The base tables report a failure through their state, and the journal retains the changes.
+      this.#checkpoint([])
         .catch(() => undefined)
         .finally(() => {
-          this.#moveTimer = undefined;
-          const isAnyLeft = [...this.#recent.values()].some((map) => map.size > 0);
-          if (isAnyLeft && this.#baseError === undefined) this.#moveSoon();
+          this.#checkpointTimer = undefined;
+          const isAnyLeft = [...this.#memtables.values()].some((map) => map.size > 0);
+          if (isAnyLeft && this.#baseError === undefined) this.#scheduleCheckpoint();
         });
     });
   }
 
   /**
-   * Writes all that is recent to the tables beneath, and other changes behind it. One move at a time: a second
-   * one would write what was recent before the first over what the first has brought.
+   * Writes the memtable, followed by `others`, to the base tables. Checkpoints are serialized,
+   * because a concurrent one could overwrite `others` with older memtable entries.
    */
-  #move(others: readonly TableChange[]): Promise<void> {
-    const moved = this.#lastMove.then(() => this.#moveNow(others));
-    this.#lastMove = moved.catch(() => undefined);
-    return moved;
+  #checkpoint(others: readonly TableChange[]): Promise<void> {
+    const checkpoint = this.#lastCheckpoint.then(() => this.#writeCheckpoint(others));
+    this.#lastCheckpoint = checkpoint.catch(() => undefined);
+    return checkpoint;
   }
 
-  async #moveNow(others: readonly TableChange[]): Promise<void> {
+  async #writeCheckpoint(others: readonly TableChange[]): Promise<void> {
     const newest = this.#appliedFrame;
-    const recent: TableChange[] = [];
-    for (const [table, map] of this.#recent) {
+    const memtable: TableChange[] = [];
+    for (const [table, map] of this.#memtables) {
       map.forEachPair((mapKey, value) => {
-        recent.push({ table, key: mapKeyToBytes(mapKey), value });
+        memtable.push({ table, key: mapKeyToBytes(mapKey), value });
       });
     }
-    if (recent.length + others.length === 0) return;
-    await this.#base.write([...recent, ...others, ...checkpointChanges(newest)]);
+    if (memtable.length + others.length === 0) return;
+    await this.#base.write([...memtable, ...others, ...checkpointChanges(newest)]);
     this.#journal.release(newest);
-    for (const { table, key, value } of recent) {
-      const map = this.#recentOf(table);
+    for (const { table, key, value } of memtable) {
+      const map = this.#memtableOf(table);
       const mapKey = bytesToMapKey(key);
       if (map.get(mapKey) === value) map.delete(mapKey);
     }
   }
 
-  #recentOf(table: TableName): SortedMap<Uint8Array | undefined> {
-    const recent = this.#recent.get(table);
-    assert(recent !== undefined, 'every table has its map');
-    return recent;
+  #memtableOf(table: TableName): SortedMap<Uint8Array | undefined> {
+    const memtable = this.#memtables.get(table);
+    assert(memtable !== undefined, 'every table has its map');
+    return memtable;
   }
 }
 
-/** The newest frame of a journal whose changes, and those of all before it, are in some tables. */
+/** The last journal frame whose changes are included in the base tables. */
 export function checkpointedFrame(base: Pick<Tables, 'get'>): number {
   const bytes = readMeta(base, checkpointKey);
   return bytes === undefined ? 0 : asBuffer(bytes).readUIntLE(0, frameNumberBytes);
 }
 
-/** @param frame `undefined` for tables that begin with a new journal. */
+/** The changes that record a checkpoint. Pass `undefined` to reset it for a new journal. */
 export function checkpointChanges(frame: number | undefined): readonly TableChange[] {
   const value = frame === undefined ? undefined : Buffer.alloc(frameNumberBytes);
   value?.writeUIntLE(frame ?? 0, 0, frameNumberBytes);
@@ -254,8 +256,10 @@ export function checkpointChanges(frame: number | undefined): readonly TableChan
 }
 
 const frameNumberBytes = 6;
-const moveEveryMs = 200;
-/** Each takes some microseconds, and nodes tell each other several times a second how much they have. */
-const countedMax = 64;
-/** Larger groups would be written twice for nothing: their flush takes longer than the journal saves. */
-const largeBytes = 128 * 1024;
+const checkpointIntervalMs = 200;
+/**
+ * Memtable entries that `count` samples. Each costs a lookup, and every heartbeat needs a count.
+ */
+const sampleSizeMax = 64;
+/** Above this size, writing a commit twice costs more than the journal saves. */
+const journaledBytesMax = 128 * 1024;

@@ -25,18 +25,17 @@ import {
 } from './tables.ts';
 
 /**
- * Tables in one LMDB database, a copy-on-write B+tree in a memory map: a commit writes new pages,
- * flushes, and only then lets readers see them. This is the only place that knows lmdb.
+ * {@link Tables} in LMDB, a memory-mapped copy-on-write B+tree. A commit writes new pages and
+ * flushes them before readers can see them. {@link GroupCommit} batches the writes.
  *
- * Every write is one transaction of {@link GroupCommit}. `overlappingSync` is off, since with it
- * readers see what is not flushed; `noSync`, `mapAsync` and `useWritemap` would lose what was
- * acknowledged. LMDB has no checksums: what is stored here carries its own.
+ * `noSync`, `mapAsync` and `useWritemap` stay off, because they could lose acknowledged writes.
+ * LMDB has no checksums, so stored values carry their own.
  */
 export class LmdbTables implements Tables {
   readonly #root: RootDatabase<Uint8Array, Buffer>;
   readonly #tables: ReadonlyMap<TableName, Database<Uint8Array, Buffer>>;
-  /** The same tables, for ranges: without these a copy of each value would take most of the time. */
-  readonly #lending: ReadonlyMap<TableName, Database<Uint8Array, Buffer>>;
+  /** The same tables with zero-copy decoders. Copying values would dominate a range scan. */
+  readonly #zeroCopyTables: ReadonlyMap<TableName, Database<Uint8Array, Buffer>>;
   readonly #commits: GroupCommit;
   readonly #directory: string;
   readonly #newReserve: () => DiskReserve;
@@ -44,24 +43,24 @@ export class LmdbTables implements Tables {
   readonly #copies = new Set<Promise<void>>();
 
   /**
-   * Opens the database in a file, or creates it. A damaged file may crash the process here or in a
-   * later read: probe it first.
+   * Opens or creates a database. A corrupt file can crash the process here or in a later read, so
+   * probe it first.
    *
-   * @param path of the file; lmdb adds another that ends in `-lock`.
+   * @param path the data file. LMDB also creates `<path>-lock`.
    */
   constructor(components: { readonly clock: Clock }, path: string) {
     this.#directory = dirname(path);
     this.#newReserve = () => new DiskReserve(components.clock, path, () => this.#usage());
     this.#root = open({ path, ...options, maxDbs: tableNames.length });
-    const opened = (how: object) =>
-      new Map(tableNames.map((name) => [name, this.#root.openDB({ name, ...how })] as const));
+    const opened = (encoders: object) =>
+      new Map(tableNames.map((name) => [name, this.#root.openDB({ name, ...encoders })] as const));
     this.#tables = opened(encodings);
-    this.#lending = opened(lending);
+    this.#zeroCopyTables = opened(zeroCopyEncodings);
     this.#commits = new GroupCommit(components, {
       commit: (changes) => this.#commit(changes),
       probe: async () => this.#probe(),
     });
-    if (this.#spaceBytes() < spaceBytesMin) this.#beginFull();
+    if (this.#spaceBytes() < spaceBytesMin) this.#probeAtStartup();
   }
 
   /** Starts to keep space for deletes, until the tables are closed. */
@@ -75,7 +74,7 @@ export class LmdbTables implements Tables {
     return this.#commits.state;
   }
 
-  /** How long each transaction took that became durable. */
+  /** Latencies of successful transactions. */
   get commits(): Latencies {
     return this.#commits.commits;
   }
@@ -95,7 +94,7 @@ export class LmdbTables implements Tables {
   view(table: TableName, key: Uint8Array): Uint8Array | undefined {
     try {
       const bytes = this.#table(table).getBinaryFast(asBuffer(key));
-      // Its own property `length` holds the size; the buffer behind it is larger.
+      // lmdb returns a larger shared buffer and overrides its `length` property.
       return bytes?.subarray(0, bytes.length);
     } catch (thrown: unknown) {
       throw this.#readFailed(thrown);
@@ -116,12 +115,12 @@ export class LmdbTables implements Tables {
     isReverse: boolean,
     visit: (key: Uint8Array, value: Uint8Array) => boolean,
   ): void {
-    const entries = this.#lending
+    const entries = this.#zeroCopyTables
       .get(table)
       ?.getRange(isReverse ? backwards(range) : forwards(range));
     const start = isReverse ? range.end : range.start;
-    const look = ({ key, value }: Entry) => visit(key, value);
-    this.#walk(entries ?? [], start, ({ key }) => key, look, isReverse);
+    const visitEntry = ({ key, value }: Entry) => visit(key, value);
+    this.#walk(entries ?? [], start, ({ key }) => key, visitEntry, isReverse);
   }
 
   keys(table: TableName, range: KeyRange, limit: number, isReverse = false): readonly Uint8Array[] {
@@ -133,7 +132,7 @@ export class LmdbTables implements Tables {
     return found;
   }
 
-  /** Visits what LMDB returns, and checks that the keys are in order. */
+  /** Iterates over an LMDB cursor, verifying the key order. */
   #walk<Item>(
     items: Iterable<Item>,
     start: Uint8Array | undefined,
@@ -166,9 +165,9 @@ export class LmdbTables implements Tables {
     }
   }
 
-  write(changes: readonly TableChange[], onBegin?: () => void, isPatient?: boolean): Promise<void> {
+  write(changes: readonly TableChange[], onBegin?: () => void, mayLinger?: boolean): Promise<void> {
     checkChanges(changes);
-    return this.#commits.write(changes, onBegin, isPatient);
+    return this.#commits.write(changes, onBegin, mayLinger);
   }
 
   writeNow(changes: readonly TableChange[]): void {
@@ -182,9 +181,8 @@ export class LmdbTables implements Tables {
   }
 
   /**
-   * Copies everything that is durable now to a new file, while reads and writes go on. The copy is
-   * consistent across tables, and as large as this file, since free pages are copied too. Pages
-   * written meanwhile are new ones, so this file may grow.
+   * Writes a consistent copy of all tables to a new file without blocking reads or writes. The copy
+   * includes free pages. The source may grow meanwhile, because it cannot reuse pages.
    *
    * @throws Error if the file exists or cannot be written.
    */
@@ -209,7 +207,7 @@ export class LmdbTables implements Tables {
     try {
       await this.#root.batch(() => this.#apply(changes));
     } catch (thrown: unknown) {
-      throw this.#narrow(await causeOf(thrown));
+      throw this.#classifyError(await causeOf(thrown));
     }
     this.#reserve?.check();
   }
@@ -218,13 +216,13 @@ export class LmdbTables implements Tables {
     try {
       this.#root.transactionSync(() => this.#apply(changes));
     } catch (thrown: unknown) {
-      throw this.#narrow(thrown);
+      throw this.#classifyError(thrown);
     }
   }
 
   /**
-   * Writes much more than LMDB's free pages can hold, since small writes fit there even on a full
-   * disk. Synchronous, because after a failed write of its meta page LMDB's thread never answers.
+   * Tests for space with a large write, since a small one fits in free pages even on a full disk.
+   * It is synchronous because LMDB's writer thread hangs after a failed meta page write.
    */
   #probe(): void {
     // Pages freed by deletes count as space, but need not be contiguous.
@@ -236,8 +234,8 @@ export class LmdbTables implements Tables {
     this.#commitNow([{ table: 'meta', key: probeKey, value: undefined }]);
   }
 
-  /** A node that was killed on a full disk must know that it is full before it gets any write. */
-  #beginFull(): void {
+  /** Detects a full disk at startup, before the node accepts a write. */
+  #probeAtStartup(): void {
     try {
       this.#probe();
     } catch (thrown: unknown) {
@@ -246,7 +244,7 @@ export class LmdbTables implements Tables {
   }
 
   #apply(changes: readonly TableChange[]): void {
-    // Inside a transaction these are steps of it; its own promise or error stands for them all.
+    // The enclosing transaction reports the outcome, so the individual promises are ignored.
     for (const { table, key, value } of changes) {
       // LMDB merges sparse pages after a removal, but not after a tombstone has overwritten a larger value.
       if (value === undefined || this.#reserve?.isNearlyFull)
@@ -255,10 +253,7 @@ export class LmdbTables implements Tables {
     }
   }
 
-  /**
-   * An error from LMDB is final, as after a failed write of its meta page; one from a visitor is
-   * not.
-   */
+  /** An LMDB error fails the tables permanently. An error thrown by a visitor passes through. */
   #readFailed(thrown: unknown): unknown {
     return typeof codeOf(thrown) === 'number' ? this.#commits.fail(thrown) : thrown;
   }
@@ -270,10 +265,10 @@ export class LmdbTables implements Tables {
   }
 
   /**
-   * LMDB also reports EIO when a write was cut short, which is how a full disk shows first; nothing
-   * is flushed then. So EIO with no space left means a full disk, any other EIO a failed one.
+   * Recognizes a full disk. Its first symptom is often a short write, which LMDB reports as EIO
+   * without having flushed anything. EIO therefore means NO_SPACE if the disk has no space left.
    */
-  #narrow(cause: unknown): unknown {
+  #classifyError(cause: unknown): unknown {
     const code = codeOf(cause);
     const isFull =
       code === constants.errno.ENOSPC ||
@@ -315,12 +310,12 @@ interface FileStats {
   readonly lastPageNumber: number;
 }
 
-/** LMDB's own codes are negative numbers, those of the system positive. */
+/** LMDB's error codes are negative; errno values are positive. */
 function codeOf(thrown: unknown): unknown {
   return thrown instanceof Error && 'code' in thrown ? thrown.code : undefined;
 }
 
-/** The cause that lmdb hides behind a rejected transaction, in a promise that rejects with it. */
+/** Extracts the cause of a failed transaction, which lmdb wraps in a rejected promise. */
 async function causeOf(thrown: unknown): Promise<unknown> {
   if (!(thrown instanceof Error) || !('commitError' in thrown)) return thrown;
   try {
@@ -332,7 +327,7 @@ async function causeOf(thrown: unknown): Promise<unknown> {
 }
 
 const encodings = { encoding: 'binary', keyEncoding: 'binary' } as const;
-const lending = {
+const zeroCopyEncodings = {
   keyEncoder: {
     writeKey: (key: Uint8Array, target: Uint8Array, start: number) => {
       target.set(key, start);
@@ -350,8 +345,8 @@ const lending = {
   },
 };
 /**
- * `eventTurnBatching` creates a promise that nobody handles, which ends the process when a commit
- * fails; `overlappingSync` shows readers what is not flushed.
+ * `eventTurnBatching` causes an unhandled rejection when a commit fails. `overlappingSync` lets
+ * readers see unflushed data.
  */
 const options = { ...encodings, noSubdir: true, overlappingSync: false, eventTurnBatching: false };
 
@@ -359,14 +354,14 @@ const probeKey = encodeText('probe');
 const probeBytes = 256 * 1024;
 const spaceBytesMin = 1024 * 1024;
 
-/** A search among such keys misses good ones, so nothing in the file can be trusted. */
+/** Lookups in a misordered tree miss intact keys, so the whole file is unreliable. */
 function keysOutOfOrder(): Error {
   return new Error(
     'the keys of the data file are out of order, so it is damaged: start this node with --rebuild',
   );
 }
 
-/** The first key that there can be. Left to itself, LMDB's wrapper begins later with keys of our encoding. */
+/** Always passes an explicit start key, because lmdb's default skips keys with low first bytes. */
 function from(start: Uint8Array): Buffer {
   return start.length === 0 ? Buffer.alloc(1) : asBuffer(start);
 }
@@ -375,7 +370,7 @@ function forwards({ start, end }: KeyRange) {
   return { start: from(start), ...(end !== undefined && { end: asBuffer(end) }) };
 }
 
-/** The end of a range is not in it, its start is. */
+/** Cursor bounds for a reverse scan of [start, end). */
 function backwards({ start, end }: KeyRange) {
   return {
     ...{ reverse: true, inclusiveEnd: true, exclusiveStart: end !== undefined },

@@ -19,19 +19,17 @@ import {
   tableNames,
 } from './tables.ts';
 
-/**
- * Tables in memory, for nodes without a disk, tests and the simulator: durable here means settled.
- * The flush is passed in, so that a test decides how long it takes and how it fails.
- */
+/** Lets tests and the simulator control flush latency, failures and restarts. */
 export interface MemoryTablesOptions {
-  /** Waits as long as a disk would, and rejects as it would; without it a flush takes no time. */
+  /** Simulates a disk flush. By default a flush succeeds immediately. */
   readonly flush?: (changes: readonly TableChange[]) => Promise<void>;
-  /** Closed tables whose contents these take over, like a disk that is opened again. */
+  /** Closed tables whose contents to take over, which simulates reopening a disk. */
   readonly from?: MemoryTables;
 }
 
 type Maps = ReadonlyMap<TableName, SortedMap<Uint8Array>>;
 
+/** In-memory {@link Tables} for diskless nodes, tests and the simulator. */
 export class MemoryTables implements Tables {
   readonly #maps: Maps;
   readonly #commits: GroupCommit;
@@ -41,10 +39,10 @@ export class MemoryTables implements Tables {
     const flush = options.flush ?? (() => Promise.resolve());
     this.#commits = new GroupCommit(components, {
       commit: async (changes) => {
-        // Changes made to them during the flush must not reach the disk.
-        const begun = changes.map((change) => ({ ...change }));
-        await flush(begun);
-        this.#apply(begun);
+        // Copy the changes: as on a real disk, mutating them during the flush has no effect.
+        const copies = changes.map((change) => ({ ...change }));
+        await flush(copies);
+        this.#apply(copies);
       },
       probe: () => flush([]),
     });
@@ -94,9 +92,9 @@ export class MemoryTables implements Tables {
     return this.#map(table).size;
   }
 
-  write(changes: readonly TableChange[], onBegin?: () => void, isPatient?: boolean): Promise<void> {
+  write(changes: readonly TableChange[], onBegin?: () => void, mayLinger?: boolean): Promise<void> {
     checkChanges(changes);
-    return this.#commits.write(changes, onBegin, isPatient);
+    return this.#commits.write(changes, onBegin, mayLinger);
   }
 
   writeNow(changes: readonly TableChange[]): void {

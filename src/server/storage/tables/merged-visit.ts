@@ -1,15 +1,14 @@
 import { compareBytes } from '../../../base/bytes.ts';
 
-/** An entry that takes the place of what a table has, or of nothing; `undefined` for a removal. */
+/** An overlay entry that shadows a table row. An `undefined` value is a deletion. */
 export type NewerEntry = readonly [key: Uint8Array, value: Uint8Array | undefined];
 
 type Visit = (key: Uint8Array, value: Uint8Array) => boolean;
 
 /**
- * Visits what a table has together with newer entries, both in the order of their keys, until the visitor
- * says false.
+ * Merges a sorted overlay into a table scan, until `visit` returns false.
  *
- * @param visitOlder visits what the table has.
+ * @param visitOlder scans the underlying table in the same order as `newer`.
  */
 export function visitMerged(
   newer: Iterator<NewerEntry>,
@@ -19,22 +18,22 @@ export function visitMerged(
 ): void {
   const sign = isReverse ? -1 : 1;
   let next = newer.next();
-  let goesOn = true;
-  /** Visits those before a key, or all. @returns whether the key itself was among them. */
+  let wantsMore = true;
+  /** Visits overlay entries up to `key`, or all of them. @returns whether one shadows `key`. */
   const visitNewer = (key?: Uint8Array): boolean => {
-    while (goesOn && next.done !== true) {
+    while (wantsMore && next.done !== true) {
       const [newerKey, value] = next.value;
       const order = key === undefined ? -1 : compareBytes(newerKey, key) * sign;
       if (order > 0) return false;
       next = newer.next();
-      if (value !== undefined) goesOn = visit(newerKey, value);
+      if (value !== undefined) wantsMore = visit(newerKey, value);
       if (order === 0) return true;
     }
     return false;
   };
   visitOlder((key, value) => {
-    if (!visitNewer(key) && goesOn) goesOn = visit(key, value);
-    return goesOn;
+    if (!visitNewer(key) && wantsMore) wantsMore = visit(key, value);
+    return wantsMore;
   });
   visitNewer();
 }

@@ -3,22 +3,21 @@ import { EmptyBTree, simpleComparator } from 'sorted-btree';
 import { bytesToMapKey, mapKeyToBytes } from '../../../base/bytes.ts';
 import type { KeyRange } from '../../../model/key-range.ts';
 
-/** By keys as texts of one character per byte, whose order is the order of the bytes. */
+/** A map keyed by Latin-1 strings, which sort in the same order as the bytes they encode. */
 export type SortedMap<Value> = btree.default<string, Value>;
 
 /**
- * The class of sorted-btree is the default export of a CommonJS module, which Node wraps once more,
- * while vitest and bundlers unwrap it for whoever links this package into a workspace. A named export
- * is the same everywhere, so the class is taken from the empty map.
+ * sorted-btree's class is a CommonJS default export, which Node wraps but vitest and bundlers
+ * unwrap. Named exports behave the same everywhere, so the class is taken from one of those.
  */
 const SortedMapClass = EmptyBTree.constructor as typeof btree.default;
 
-/** With the library's own comparison, which takes keys of all kinds, each change takes twice as long. */
+/** Creates a map with the simple comparator, which is twice as fast as the library's default. */
 export function emptySortedMap<Value>(): SortedMap<Value> {
   return new SortedMapClass<string, Value>(undefined, simpleComparator);
 }
 
-/** The entries of a range in the order of their keys, or backwards. */
+/** Iterates over a key range in ascending or descending order. */
 export function* entriesWithin<Value>(
   map: SortedMap<Value>,
   { start, end }: KeyRange,

@@ -1,22 +1,23 @@
 /**
- * Why a write failed. `NO_SPACE`: nothing of it is stored, and writes are refused until there is
- * space. `FAILED`: what is stored of it is unknown, and no write is accepted until the process has
- * restarted.
+ * Why a write failed.
+ *
+ * - `NO_SPACE`: nothing was stored, and writes are rejected until space is available.
+ * - `FAILED`: the outcome is unknown, and writes are rejected until the process restarts.
  */
 export type StorageErrorCode = 'NO_SPACE' | 'FAILED';
 
-/** A write that is not durable; `cause` is what the disk or the library said. */
+/** A failed write. `cause` is the underlying system or LMDB error. */
 export class StorageError extends Error {
   override readonly name = 'StorageError';
   readonly code: StorageErrorCode;
 
   constructor(code: StorageErrorCode, options?: ErrorOptions) {
-    super(sentences[code], options);
+    super(messages[code], options);
     this.code = code;
   }
 }
 
-const sentences: Readonly<Record<StorageErrorCode, string>> = {
+const messages: Readonly<Record<StorageErrorCode, string>> = {
   NO_SPACE: 'No space is left on the disk',
   FAILED: 'The disk failed',
 };

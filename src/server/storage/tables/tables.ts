@@ -4,32 +4,30 @@ import type { SpaceAlarm } from './disk-reserve.ts';
 import type { StorageError } from './storage-error.ts';
 
 /**
- * What is durable on one node: named tables, each an ordered map of bytes to bytes, that share one
- * log of transactions. It is all we need from an embedded database and no more, so that a simulator
- * can stand in for the disk.
+ * A node's embedded database: named, ordered maps of bytes with transactions across them. The
+ * interface is minimal so that the simulator can replace the disk.
  *
- * Reads are synchronous and see only what is durable: a write becomes visible when its promise
- * settles, never before its flush. Keys have 1 to 1,978 bytes.
+ * Reads are synchronous and see only durable data. Keys are 1 to 1,978 bytes long.
  *
- * When the disk is full the state is `read-only`: writes are refused at once, a probe looks for
- * space every second. After any other failed write it is `failed` for good, and the process should
- * end: what the disk holds is unknown until it is opened again.
+ * When the disk is full the state is `read-only`: writes fail immediately, and a probe checks for
+ * space every second. After any other write failure the state is permanently `failed`. The process
+ * must then exit, because the disk's contents are unknown until it is reopened.
  */
 export interface Tables {
-  /** The value of a key, which the caller owns. */
+  /** Returns a copy of a key's value. */
   get(table: TableName, key: Uint8Array): Uint8Array | undefined;
-  /** Like {@link get} without a copy: valid until the next call of any method, and read-only. */
+  /** Like {@link get}, but zero-copy: read-only and valid until the next call of any method. */
   view(table: TableName, key: Uint8Array): Uint8Array | undefined;
-  /** A slice in key order, which the caller owns. Long scans are made of many slices. */
+  /** Returns a copy of one slice of a scan, in key order. */
   range(table: TableName, slice: RangeSlice): readonly Entry[];
   /**
-   * Visits entries in key order from `start` on, itself included, until the visitor says false. The
-   * visitor owns what it is given. It must not write or take long, since old pages are kept for it.
+   * Visits copies of the entries from `start`, inclusive, until `visit` returns false. The visitor
+   * must not write or run long, because its read transaction pins old pages.
    */
   scan(table: TableName, start: Uint8Array, visit: (entry: Entry) => boolean): void;
   /**
-   * Visits the entries of a range, forwards or backwards, until the visitor says false. The values are
-   * valid only during the visit, in which no other method may be called.
+   * Visits a range without copying values, until `visit` returns false. The visitor must not retain
+   * the values or call other methods.
    */
   visit(
     table: TableName,
@@ -37,87 +35,80 @@ export interface Tables {
     isReverse: boolean,
     visit: (key: Uint8Array, value: Uint8Array) => boolean,
   ): void;
-  /** The first keys of a range, or its last in descending order, without reading their values. */
+  /** Lists the first (or last) keys of a range without reading their values. */
   keys(
     table: TableName,
     range: KeyRange,
     limit: number,
     isReverse?: boolean,
   ): readonly Uint8Array[];
-  /** How many entries a table has, in constant time: roughly, while many changes are on their way. */
+  /** Counts entries in constant time. An estimate while many changes await a checkpoint. */
   count(table: TableName): number;
   /**
-   * Makes changes durable, all or none. Changes of one turn of the event loop, and those that come
-   * while a flush is going on, share one transaction and one flush, in the order of their calls.
-   * The bytes must never change again: they may be kept.
+   * Commits changes atomically and durably. Writes made in one event loop turn, or during a flush,
+   * share a transaction in call order. The buffers may be retained and must never be modified.
    *
-   * @param onBegin called when that transaction begins: until then a change may still be given
-   * another value.
-   * @param isPatient whether nobody waits: it goes with the next transaction, or on its own after 100 ms.
-   * @throws StorageError when they are not durable.
+   * @param onBegin called when the transaction begins. Until then the caller may replace a change's
+   * value.
+   * @param mayLinger lets the write wait up to 100 ms to share another write's transaction.
+   * @throws StorageError if the changes are not durable.
    */
-  write(changes: readonly TableChange[], onBegin?: () => void, isPatient?: boolean): Promise<void>;
+  write(changes: readonly TableChange[], onBegin?: () => void, mayLinger?: boolean): Promise<void>;
   /**
-   * The same, but durable on return. It blocks the process, so use it rarely, and it overtakes
-   * writes that are still under way.
+   * Like {@link write}, but synchronous. It blocks the event loop and overtakes queued writes.
    *
-   * @throws StorageError when they are not durable.
+   * @throws StorageError if the changes are not durable.
    */
   writeNow(changes: readonly TableChange[]): void;
   readonly state: TablesState;
   /** While this alarm is raised, callers must not store new values: the remaining space is for deletes. */
   readonly reserve?: SpaceAlarm | undefined;
-  /**
-   * Calls back for each new state, and at once if it is not `open`. `failed` is the last one, and
-   * `error.cause` says why.
-   */
+  /** Calls the listener on every state change, and immediately if the state is not `open`. */
   onState(listener: StateListener): void;
-  /** Closes the tables once everything written is durable; nothing may be called after it. */
+  /** Flushes pending writes and closes the tables. No method may be called afterwards. */
   close(): Promise<void>;
 }
 
 /**
- * The tables: records by key, keys found damaged, what was accepted of keys and not stored yet, hints,
- * and what a node knows about itself.
+ * Records, markers of corrupt keys, accepted Paxos proposals, hints and node metadata. The names
+ * and their order are part of the data format.
  */
 export const tableNames = ['data', 'damaged', 'proposals', 'hints', 'meta'] as const;
 
-/** One of the tables. */
 export type TableName = (typeof tableNames)[number];
 
-/** The longest key of a table. */
+/** LMDB's key size limit. */
 const tableKeyBytesMax = 1_978;
 
-/** Whether writes are taken: not while the disk is full, and never again after it failed. */
+/** Writes are accepted only while `open`; see {@link Tables}. */
 export type TablesState = 'open' | 'read-only' | 'failed';
 
-/** Gets a new state, and the error that led to it. */
+/** Receives the new state and the error that caused it. */
 export type StateListener = (state: TablesState, error: StorageError | undefined) => void;
 
-/** A key with its value. */
 export interface Entry {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
 }
 
-/** A value for a key, or its removal where `value` is `undefined`. */
+/** A put, or a deletion if `value` is `undefined`. */
 export interface TableChange {
   readonly table: TableName;
   readonly key: Uint8Array;
   readonly value: Uint8Array | undefined;
 }
 
-/** A range of keys. */
+/** The bounds of one slice of a scan. */
 export interface RangeSlice {
-  /** The first key, itself included; the very first when empty. */
+  /** Inclusive; empty for the start of the table. */
   readonly start: Uint8Array;
-  /** How many entries at most. */
+  /** Maximum number of entries. */
   readonly limit: number;
-  /** The slice ends with the entry that takes its keys and values past this many bytes. */
+  /** Soft limit on key and value bytes: the entry that exceeds it is the last one returned. */
   readonly bytesMax: number;
 }
 
-/** Stops a process that would write a key that no table can hold. */
+/** Asserts that every key has a valid length. */
 export function checkChanges(changes: readonly TableChange[]): void {
   for (const { key } of changes) {
     const isKey = key.length > 0 && key.length <= tableKeyBytesMax;
@@ -125,7 +116,7 @@ export function checkChanges(changes: readonly TableChange[]): void {
   }
 }
 
-/** The `scan` of tables that can `visit`. */
+/** Implements {@link Tables.scan} with `visit`. */
 export function scanByVisits(
   tables: Pick<Tables, 'visit'>,
   table: TableName,
@@ -137,7 +128,7 @@ export function scanByVisits(
   );
 }
 
-/** The `keys` of tables that can `visit`. */
+/** Implements {@link Tables.keys} with `visit`. */
 export function collectKeys(
   tables: Pick<Tables, 'visit'>,
   table: TableName,
@@ -154,7 +145,7 @@ interface KeySlice {
   readonly isReverse: boolean;
 }
 
-/** A slice of a table, collected with its `scan`. */
+/** Implements {@link Tables.range} with `scan`. */
 export function collectRange(
   tables: Pick<Tables, 'scan'>,
   table: TableName,
