@@ -2,13 +2,13 @@ import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, it } from 'node:test';
 import type { Membership } from '../../src/server/membership/membership.ts';
 
-/** A membership under test, and the way to end what it started. */
+/** A membership under test and its teardown. */
 export interface MembershipUnderTest {
   readonly membership: Membership;
   stop?(): Promise<void>;
 }
 
-/** What every Membership promises. `create` makes one for a ring of these nodes. */
+/** The contract of Membership. `create` builds one for a ring of the given nodes. */
 export function membershipConformance(
   name: string,
   create: (nodes: readonly string[]) => Promise<MembershipUnderTest>,
@@ -27,7 +27,7 @@ export function membershipConformance(
 
     afterEach(() => underTest.stop?.());
 
-    it('shows every node of the ring before any was met', () => {
+    it('lists every node of the ring before any has connected', () => {
       const incarnations = [...membership.view().incarnations];
       assert.deepEqual(incarnations, [
         ['replica0', undefined],
@@ -36,7 +36,7 @@ export function membershipConformance(
       ]);
     });
 
-    it('tells of each new incarnation once, however often it is met', () => {
+    it('reports each new incarnation only once', () => {
       membership.reportIncarnation('replica1', 11n);
       membership.reportIncarnation('replica1', 11n);
       assert.deepEqual(recovered, ['replica1']);
@@ -46,7 +46,7 @@ export function membershipConformance(
       assert.equal(membership.view().incarnations.get('replica2'), undefined);
     });
 
-    it('tells all listeners', () => {
+    it('notifies all listeners', () => {
       const also: string[] = [];
       membership.onRecovered((node) => also.push(node));
       membership.reportIncarnation('replica2', 5n);
@@ -54,7 +54,7 @@ export function membershipConformance(
       assert.deepEqual(also, ['replica2']);
     });
 
-    it('shows the new incarnation to a listener that looks', () => {
+    it('updates the view before it calls listeners', () => {
       let seen: bigint | undefined;
       membership.onRecovered((node) => {
         seen = membership.view().incarnations.get(node);
@@ -63,13 +63,13 @@ export function membershipConformance(
       assert.equal(seen, 9n);
     });
 
-    it('takes no node that the ring does not know', () => {
+    it('ignores nodes outside the ring', () => {
       membership.reportIncarnation('stranger', 1n);
       assert.deepEqual(recovered, []);
       assert.equal(membership.view().incarnations.has('stranger'), false);
     });
 
-    it('gives views that do not change later', () => {
+    it('returns immutable views', () => {
       const before = membership.view();
       membership.reportIncarnation('replica1', 11n);
       assert.equal(before.incarnations.get('replica1'), undefined);

@@ -27,7 +27,7 @@ const [v1, v2, v3] = [versionAt(1), versionAt(2), versionAt(3)];
 const textValue = { kind: 'text', bytes: encodeText('old') } as const;
 const all = { start: new Uint8Array(), limit: Number.MAX_SAFE_INTEGER, bytesMax: 2 ** 40 };
 
-/** What every Storage promises. `open` gives an empty one each time; the suite closes it. */
+/** The contract of Storage. `open` returns a new, empty instance, which the suite closes. */
 export function storageConformance(name: string, open: () => Promise<Storage>): void {
   describe(`${name} as a Storage`, () => {
     let storage: Storage;
@@ -40,7 +40,7 @@ export function storageConformance(name: string, open: () => Promise<Storage>): 
 
     const put = (key: Uint8Array, record: VersionedValue) => storage.applyBatch([{ key, record }]);
 
-    it('holds nothing of a key that was never written', () => {
+    it('returns nothing for a key that was never written', () => {
       assert.equal(storage.get(numberKey(7)), undefined);
       assert.equal(storage.versionOf(numberKey(7)), undefined);
       assert.equal(storage.newestVersionOf(numberKey(7)), undefined);
@@ -48,7 +48,7 @@ export function storageConformance(name: string, open: () => Promise<Storage>): 
       assert.equal(storage.entryCount(), 0);
     });
 
-    it('shows a batch in the turn in which it settles', async () => {
+    it('makes a batch visible as soon as it resolves', async () => {
       const seen = storage
         .applyBatch([
           { key: numberKey(1), record: textRecord(v1, 'one') },
@@ -63,7 +63,7 @@ export function storageConformance(name: string, open: () => Promise<Storage>): 
       assert.deepEqual(version, v2);
     });
 
-    it('never lowers a version, and says what each key holds now', async () => {
+    it('never lowers a version, and returns the current version of each key', async () => {
       await put(numberKey(1), textRecord(v2, 'two'));
       const held = await storage.applyBatch([
         { key: numberKey(1), record: textRecord(v1, 'one') },
@@ -74,7 +74,7 @@ export function storageConformance(name: string, open: () => Promise<Storage>): 
       assert.deepEqual(plain(storage.get(numberKey(1))), plain(textRecord(v2, 'two')));
     });
 
-    it('knows a clock that no version of any key is newer than, on its way or gone', async () => {
+    it('bounds the clocks of all versions, including in-flight and removed ones', async () => {
       assert.equal(storage.newestClock(), 0n);
       const stored = put(numberKey(1), textRecord(v3));
       assert.equal(storage.newestClock(), v3.clock);
@@ -84,7 +84,7 @@ export function storageConformance(name: string, open: () => Promise<Storage>): 
       assert.equal(storage.newestClock(), v3.clock);
     });
 
-    describe('what was accepted of a key', () => {
+    describe('a proposal', () => {
       const key = numberKey(1);
       const next = versionAfter(v1);
       const proposalOf = (version: Version, ballotMs: number) => ({
@@ -99,7 +99,7 @@ export function storageConformance(name: string, open: () => Promise<Storage>): 
         return [1, 2, 3, 4, 5].find((ms) => versionAt(ms).clock === clock);
       };
 
-      it('is seen by no read, and by whoever asks from the call on', async () => {
+      it('is visible to the acceptor immediately, but never to reads', async () => {
         await put(key, textRecord(v1));
         const kept = storage.propose(key, proposalOf(next, 4));
         assert.equal(ballotMsOf(), 4);
@@ -111,7 +111,7 @@ export function storageConformance(name: string, open: () => Promise<Storage>): 
         assert.deepEqual([ballotMsOf(), storage.proposalCount()], [5, 1]);
       });
 
-      it('goes with the store of its version or a newer one, and with no older one', async () => {
+      it('is deleted by a write of the same or a newer version only', async () => {
         for (const [stored, isLeft] of [
           [v1, true],
           [next, false],
@@ -124,7 +124,7 @@ export function storageConformance(name: string, open: () => Promise<Storage>): 
         assert.equal(storage.proposalCount(), 0);
       });
 
-      it('stays if it came after what is being stored', async () => {
+      it('survives an older write that is in flight', async () => {
         await storage.propose(key, proposalOf(next, 4));
         const stored = put(key, proposalOf(next, 4).record);
         const later = storage.propose(key, proposalOf(versionAfter(next), 5));
@@ -132,7 +132,7 @@ export function storageConformance(name: string, open: () => Promise<Storage>): 
         assert.equal(ballotMsOf(), 5);
       });
 
-      it('is listed in key order, and dropped unless another took its place', async () => {
+      it('is listed in key order, and dropped unless it was replaced', async () => {
         for (const name of [3, 1, 2])
           await storage.propose(numberKey(name), proposalOf(next, name));
         const first = storage.proposals(new Uint8Array(), 2);
@@ -146,7 +146,7 @@ export function storageConformance(name: string, open: () => Promise<Storage>): 
       });
     });
 
-    it('decides by the node where clocks are equal', async () => {
+    it('breaks clock ties by node name', async () => {
       const [lower, upper] = [versionAt(5, 'a'), versionAt(5, 'b')];
       await put(numberKey(1), textRecord(upper, 'upper'));
       assert.deepEqual(await put(numberKey(1), textRecord(lower, 'lower')), [upper]);
@@ -162,7 +162,7 @@ export function storageConformance(name: string, open: () => Promise<Storage>): 
       assert.equal(storage.entryCount(), 1);
     });
 
-    it('keeps the newest of batches that are under way at once', async () => {
+    it('keeps the newest record among concurrent batches', async () => {
       const key = numberKey(1);
       const batches = [v2, v3, v1].map((version) => put(key, textRecord(version)));
       const held = await Promise.all(batches);
@@ -170,7 +170,7 @@ export function storageConformance(name: string, open: () => Promise<Storage>): 
       assert.deepEqual(storage.versionOf(key), v3);
     });
 
-    it('tells an empty value from a tombstone and both from nothing', async () => {
+    it('distinguishes an empty value, a tombstone and an absent key', async () => {
       const empty = { version: v1, value: { kind: 'text', bytes: new Uint8Array() } } as const;
       await put(numberKey(1), empty);
       await put(numberKey(2), { version: v2, value: undefined });
@@ -191,7 +191,7 @@ export function storageConformance(name: string, open: () => Promise<Storage>): 
       assert.deepEqual(plain(storage.get(key)), plain(textRecord(v3, 'back')));
     });
 
-    it('gives back the kind that was written', async () => {
+    it('preserves the value kind', async () => {
       for (const [index, kind] of (['text', 'bytes', 'json'] as const).entries()) {
         const record = { version: v1, value: { kind, bytes: encodeText('"7"') } };
         await put(numberKey(index), record);
@@ -199,7 +199,7 @@ export function storageConformance(name: string, open: () => Promise<Storage>): 
       }
     });
 
-    it('gives back the time of expiry, and only where there is one', async () => {
+    it('preserves the optional expiry time', async () => {
       const [never, once] = [
         textRecord(v1),
         {
@@ -221,7 +221,7 @@ export function storageConformance(name: string, open: () => Promise<Storage>): 
       assert.deepEqual(plain(storage.get(numberKey(2))), plain(textRecord(v2)));
     });
 
-    it('removes a record that holds exactly the version, and no other', async () => {
+    it('removes a record only if its version matches exactly', async () => {
       const [first, second, none] = [numberKey(1), numberKey(2), numberKey(3)];
       await put(first, { version: v2, value: undefined });
       await put(second, textRecord(v3));
@@ -236,7 +236,7 @@ export function storageConformance(name: string, open: () => Promise<Storage>): 
       assert.deepEqual(await put(first, textRecord(v1)), [v1]);
     });
 
-    it('removes no record that a newer one is replacing', async () => {
+    it('does not remove a record while a newer one is in flight', async () => {
       const key = numberKey(1);
       await put(key, { version: v1, value: undefined });
       const stored = put(key, textRecord(v2));
@@ -254,7 +254,7 @@ export function storageConformance(name: string, open: () => Promise<Storage>): 
       assert.deepEqual(storage.versionOf(key), v2);
     });
 
-    it('drops the bytes of an expired value, and keeps all else of its record', async () => {
+    it('drops an expired value but keeps its metadata', async () => {
       const [first, second, none] = [numberKey(1), numberKey(2), numberKey(3)];
       const value = { kind: 'text', bytes: encodeText('x'.repeat(999)), expireTimeMs: 5 } as const;
       await put(first, { version: v2, value });
@@ -280,7 +280,7 @@ export function storageConformance(name: string, open: () => Promise<Storage>): 
       assert.deepEqual(plain(storage.get(key)), plain(textRecord(v2, 'new')));
     });
 
-    it('takes a healing record as it takes any other', async () => {
+    it('applies a repair like any other write', async () => {
       const key = numberKey(1);
       await storage.heal(key, undefined);
       assert.equal(storage.versionOf(key), undefined);
@@ -304,7 +304,7 @@ export function storageConformance(name: string, open: () => Promise<Storage>): 
       );
     });
 
-    it('takes keys of 1 to 1,024 bytes and a value of 1 MiB', async () => {
+    it('accepts keys of 1 to 1,024 bytes and a value of 1 MiB', async () => {
       const longest = new Uint8Array(1_024).fill(255);
       const large = new Uint8Array(1024 * 1024).fill(7);
       const record = { version: v1, value: { kind: 'bytes', bytes: large } } as const;
@@ -316,7 +316,7 @@ export function storageConformance(name: string, open: () => Promise<Storage>): 
       assert.deepEqual(storage.versionOf(longest.subarray(1)), v2);
     });
 
-    it('ends a slice after the record that passes its bytes, and never before the first', async () => {
+    it('ends a slice with the record that exceeds the byte limit, returning at least one', async () => {
       const record = textRecord(v1, 'x'.repeat(100));
       const keys = [1, 2, 3, 4].map(numberKey);
       await storage.applyBatch(keys.map((key) => ({ key, record })));
@@ -327,7 +327,7 @@ export function storageConformance(name: string, open: () => Promise<Storage>): 
       assert.equal(slice(one * 10), 4);
     });
 
-    it('keeps all records in byte order, each key with its newest, as a sorted array does', async () => {
+    it('matches a sorted-array model in key order and versions', async () => {
       const writes = fc.array(fc.tuple(arbitraryKey, arbitraryRecord), { maxLength: 40 });
       const slices = fc.tuple(fc.option(arbitraryKey), fc.integer({ min: 1, max: 10 }));
       await fc.assert(
@@ -364,7 +364,7 @@ export function storageConformance(name: string, open: () => Promise<Storage>): 
   });
 }
 
-/** A record without the class of its byte array, which is the storage's own affair. */
+/** Normalizes a record, because implementations may return a Buffer or a Uint8Array. */
 function plain(record: VersionedValue | undefined) {
   if (record === undefined) return undefined;
   const { version, value } = record;

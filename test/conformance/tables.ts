@@ -7,7 +7,7 @@ import { arbitraryKey } from '../model/samples.ts';
 
 const all = { start: new Uint8Array(), limit: Number.MAX_SAFE_INTEGER, bytesMax: 2 ** 40 };
 
-/** What all Tables promise. `open` gives empty ones each time; the suite closes them. */
+/** The contract of Tables. `open` returns a new, empty instance, which the suite closes. */
 export function tablesConformance(name: string, open: () => Tables): void {
   describe(`${name} as Tables`, () => {
     let tables: Tables;
@@ -18,7 +18,7 @@ export function tablesConformance(name: string, open: () => Tables): void {
 
     afterEach(() => tables.close());
 
-    it('shows a write in the turn in which it settles, and not before', async () => {
+    it('makes a write visible when it resolves, and not before', async () => {
       const written = tables.write([data('a', 'one'), data('b', '')]);
       assert.equal(tables.get('data', encodeText('a')), undefined);
       assert.equal(tables.count('data'), 0);
@@ -27,7 +27,7 @@ export function tablesConformance(name: string, open: () => Tables): void {
       assert.equal(tables.state, 'open');
     });
 
-    it('keeps the tables apart', async () => {
+    it('isolates tables from each other', async () => {
       await tables.write([data('a', 'one'), { ...data('a', 'two'), table: 'hints' }]);
       assert.equal(read(tables, 'a'), 'one');
       assert.deepEqual(tables.range('hints', all).map(plain), [['a', 'two']]);
@@ -35,7 +35,7 @@ export function tablesConformance(name: string, open: () => Tables): void {
       assert.deepEqual([tables.count('data'), tables.count('damaged')], [1, 0]);
     });
 
-    it('applies the changes of one turn in the order of their calls', async () => {
+    it('applies the writes of one event loop turn in call order', async () => {
       const writes = [
         tables.write([data('a', 'one'), data('b', 'one')]),
         tables.write([data('a', 'two'), data('b', undefined)]),
@@ -48,7 +48,7 @@ export function tablesConformance(name: string, open: () => Tables): void {
       ]);
     });
 
-    it('takes writes while others are under way', async () => {
+    it('accepts writes while others are in flight', async () => {
       const writes: Promise<void>[] = [];
       for (let index = 0; index < 50; index++) {
         writes.push(tables.write([data('same', `${index}`), data(`key${index}`, 'x')]));
@@ -59,7 +59,7 @@ export function tablesConformance(name: string, open: () => Tables): void {
       assert.equal(tables.count('data'), 51);
     });
 
-    it('visits a range in both directions, until the visitor has enough', async () => {
+    it('visits a range in both directions until the visitor stops', async () => {
       const all = ['\u0001', 'b', 'c', 'd', 'e'];
       await tables.write(all.map((key) => data(key, `value of ${key}`)));
       const visited = (start: string, end: string | undefined, enough: number) => {
@@ -80,19 +80,19 @@ export function tablesConformance(name: string, open: () => Tables): void {
       assert.deepEqual(visited('f', undefined, 9), [[], []]);
     });
 
-    it('removes what is not there without a word', async () => {
+    it('ignores the removal of an absent key', async () => {
       await tables.write([data('none', undefined), data('a', 'one')]);
       await tables.write([data('a', undefined)]);
       assert.equal(tables.get('data', encodeText('a')), undefined);
       assert.equal(tables.count('data'), 0);
     });
 
-    it('writes nothing where there is nothing to write', async () => {
+    it('accepts an empty write', async () => {
       await tables.write([]);
       assert.equal(tables.count('data'), 0);
     });
 
-    it('shows at once what is written at once', async () => {
+    it('makes a synchronous write visible immediately', async () => {
       const later = tables.write([data('b', 'later')]);
       tables.writeNow([data('a', 'one'), data('c', undefined)]);
       assert.equal(read(tables, 'a'), 'one');
@@ -100,7 +100,7 @@ export function tablesConformance(name: string, open: () => Tables): void {
       assert.equal(read(tables, 'b'), 'later');
     });
 
-    it('gives what the caller may keep and change, whatever is read or written later', async () => {
+    it('returns copies that later reads and writes do not affect', async () => {
       const value = Uint8Array.of(1, 2, 3);
       await tables.write([{ table: 'data', key: encodeText('a'), value }, data('b', 'two')]);
       const kept = tables.get('data', encodeText('a'));
@@ -114,7 +114,7 @@ export function tablesConformance(name: string, open: () => Tables): void {
       assert.deepEqual([read(tables, 'a'), read(tables, 'b')], ['other', 'two']);
     });
 
-    it('lends what get would give', async () => {
+    it('returns the same bytes from view and get', async () => {
       const large = new Uint8Array(300_000).fill(7);
       await tables.write([data('a', 'one'), { ...data('b', ''), value: large }]);
       for (const key of ['a', 'b', 'none'].map(encodeText)) {
@@ -123,7 +123,7 @@ export function tablesConformance(name: string, open: () => Tables): void {
       }
     });
 
-    it('scans from a key on until the visitor has enough', async () => {
+    it('scans from a start key until the visitor stops', async () => {
       await tables.write(['a', 'b', 'c', 'd'].map((key) => data(key, key)));
       const seen: Entry[] = [];
       tables.scan('data', encodeText('aa'), (entry) => seen.push(entry) < 2);
@@ -134,14 +134,14 @@ export function tablesConformance(name: string, open: () => Tables): void {
       tables.scan('data', encodeText('x'), () => assert.fail('there is nothing'));
     });
 
-    it('ends a slice by its count, or after the entry that passes its bytes', async () => {
+    it('limits a slice by entry count and by bytes', async () => {
       await tables.write(['a', 'b', 'c', 'd'].map((key) => data(key, 'x'.repeat(9))));
       const count = (limit: number, bytesMax: number) =>
         tables.range('data', { ...all, limit, bytesMax }).length;
       assert.deepEqual([count(0, 99), count(2, 99), count(9, 1), count(9, 10)], [0, 2, 1, 2]);
     });
 
-    it('takes keys of 1,978 bytes and refuses what is longer or empty', async () => {
+    it('accepts keys of 1,978 bytes and rejects longer or empty ones', async () => {
       const longest = new Uint8Array(1_978).fill(255);
       await tables.write([{ table: 'hints', key: longest, value: encodeText('x') }]);
       assert.equal(hex(tables.get('hints', longest)), '78');
@@ -151,7 +151,7 @@ export function tablesConformance(name: string, open: () => Tables): void {
       }
     });
 
-    it('keeps all entries in byte order, as a sorted array does', async () => {
+    it('matches a sorted-array model', async () => {
       const arbitraryChange = fc.tuple(
         arbitraryKey,
         fc.option(fc.uint8Array({ maxLength: 20 }), { nil: undefined }),
@@ -200,7 +200,7 @@ export function tablesConformance(name: string, open: () => Tables): void {
       );
     });
 
-    it('takes nothing after it was closed', async () => {
+    it('rejects writes after close', async () => {
       const other = open();
       const written = other.write([data('a', 'one')]);
       await other.close();

@@ -3,19 +3,19 @@ import { afterEach, beforeEach, describe, it } from 'node:test';
 import { ZookeeperError } from '../../src/zookeeper/zookeeper-error.ts';
 import type { ZookeeperSession } from '../../src/zookeeper/zookeeper-session.ts';
 
-/** A ZooKeeper, fake or real, and the ways to wait under its clock. */
+/** A fake or real ZooKeeper server, with ways to wait on its clock. */
 export interface ZookeeperUnderTest {
-  /** A connected session below a root that is new for each test. */
+  /** Connects a session under a root that is unique to the test. */
   open(): Promise<ZookeeperSession>;
   settle<T>(promise: Promise<T>): Promise<T>;
   until(condition: () => boolean): Promise<void>;
-  /** Ends all sessions. */
+  /** Closes all sessions. */
   stop(): Promise<void>;
 }
 
 const bytes = (text: string) => Buffer.from(text);
 
-/** What a session promises on every server that works. */
+/** The contract of a session with a healthy server. */
 export function zookeeperSessionConformance(
   name: string,
   create: () => Promise<ZookeeperUnderTest>,
@@ -40,14 +40,14 @@ export function zookeeperSessionConformance(
 
     afterEach(() => zookeeper.stop());
 
-    it('makes the znodes above one that is needed, again and again', async () => {
+    it('creates parent znodes idempotently', async () => {
       await settle(session.ensure('/deep/down/below'));
       await settle(session.ensure('/deep/down/below'));
       assert.deepEqual(await settle(session.children('/')), ['deep']);
       assert.deepEqual(await settle(session.children('/deep/down')), ['below']);
     });
 
-    it('keeps what was written, and says undefined for what is not there', async () => {
+    it('reads back data, and returns undefined for a missing znode', async () => {
       assert.equal(await settle(session.get('/a')), undefined);
       assert.equal(await settle(session.exists('/a')), undefined);
       assert.equal(await settle(session.children('/a')), undefined);
@@ -62,7 +62,7 @@ export function zookeeperSessionConformance(
       assert.equal(await codeOf(session.createPersistent('/b/c', bytes('two'))), 'NO_NODE');
     });
 
-    it('changes and deletes only the version that is named', async () => {
+    it('updates and deletes only the expected version', async () => {
       await settle(session.createPersistent('/a', bytes('0')));
       assert.equal((await settle(session.set('/a', bytes('1'), 0))).version, 1);
       assert.equal(await codeOf(session.set('/a', bytes('x'), 0)), 'BAD_VERSION');
@@ -76,7 +76,7 @@ export function zookeeperSessionConformance(
       assert.equal(await settle(session.delete('/a')), false);
     });
 
-    it('does all of a transaction or nothing, and says what failed', async () => {
+    it('applies a transaction atomically and reports the failure', async () => {
       await settle(session.createPersistent('/a', bytes('0')));
       const error = await failure(
         session.multi([
@@ -100,7 +100,7 @@ export function zookeeperSessionConformance(
       assert.equal((await settle(session.exists('/a')))?.version, 1);
     });
 
-    it('means 0 by version 0 in a transaction', async () => {
+    it('treats version 0 in a transaction as an exact version', async () => {
       await settle(session.createPersistent('/a', bytes('0')));
       await settle(session.set('/a', bytes('1')));
       for (const kind of ['check', 'delete'] as const) {
@@ -113,7 +113,7 @@ export function zookeeperSessionConformance(
       assert.equal(await codeOf(session.multi([set])), 'BAD_VERSION');
     });
 
-    it('gives a znode that is deleted and made again in one transaction a new czxid', async () => {
+    it('assigns a new czxid to a znode recreated within one transaction', async () => {
       const before = await settle(session.createEphemeral('/a', bytes('0')));
       await settle(
         session.multi([
@@ -126,7 +126,7 @@ export function zookeeperSessionConformance(
       assert.equal(after.ephemeralOwner, session.sessionId);
     });
 
-    it('tells a watcher of children once, however often it asked', async () => {
+    it('fires a child watch once, however often it was registered', async () => {
       let events = 0;
       const onChange = () => {
         events++;
@@ -137,14 +137,14 @@ export function zookeeperSessionConformance(
       await settle(other.createPersistent('/a', bytes('')));
       await zookeeper.until(() => events === 1);
       await settle(other.createPersistent('/b', bytes('')));
-      // Answers come after the events of what was before them.
+      // A response arrives after the watch events of all earlier changes.
       assert.equal((await settle(session.children('/', onChange)))?.length, 2);
       assert.equal(events, 1);
       await settle(other.delete('/a'));
       await zookeeper.until(() => events === 2);
     });
 
-    it('tells who waits for a znode when it is there, changes and goes', async () => {
+    it('notifies a watcher when a znode is created, changed and deleted', async () => {
       const seen: string[] = [];
       const other = await zookeeper.open();
       await settle(session.exists('/a', () => seen.push('made')));
@@ -159,7 +159,7 @@ export function zookeeperSessionConformance(
       assert.deepEqual(seen, ['made', 'changed', 'gone']);
     });
 
-    it('watches nothing for a read of what is not there', async () => {
+    it('sets no watch when reading a missing znode', async () => {
       let events = 0;
       const onChange = () => {
         events++;
@@ -177,7 +177,7 @@ export function zookeeperSessionConformance(
       assert.equal(events, 0);
     });
 
-    it('takes its ephemeral znodes along when it ends', async () => {
+    it('deletes its ephemeral znodes when it closes', async () => {
       const other = await zookeeper.open();
       const stat = await settle(other.createEphemeral('/a', bytes('here')));
       assert.equal(stat.ephemeralOwner, other.sessionId);
@@ -195,7 +195,7 @@ export function zookeeperSessionConformance(
       assert.ok(mine.czxid > stat.czxid);
     });
 
-    it('numbers sequential znodes in their order', async () => {
+    it('numbers sequential znodes in creation order', async () => {
       await settle(session.ensure('/election'));
       const other = await zookeeper.open();
       const paths: string[] = [];

@@ -998,7 +998,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     ],
     test: [
       'test/server/storage/records/votes.test.js',
-      'are told only when they outlive the process',
+      'are acknowledged only once durable',
     ],
   },
   {

@@ -31,7 +31,7 @@ function keyOf(index: number): Uint8Array {
   return Uint8Array.of(index >> 8, index & 255);
 }
 
-/** A target that notes what it is sent and answers when the test says so. */
+/** A fake replica that records requests and replies on demand. */
 class Target implements ReplicaClient {
   isLive = true;
   readonly requests: ReplicaRequest[] = [];
@@ -48,7 +48,7 @@ class Target implements ReplicaClient {
     return true;
   }
 
-  /** Answers all that waits, and says how many that were. */
+  /** Replies to all pending requests and returns their number. */
   async answer(reply: ReplicaReply = stored): Promise<number> {
     const waiting = this.waiting.splice(0);
     for (const onReply of waiting) onReply(reply);
@@ -56,7 +56,7 @@ class Target implements ReplicaClient {
     return waiting.length;
   }
 
-  /** The tokens and the round of the last wish for a copy. */
+  /** The tokens and round of the last streaming request. */
   lastCopy() {
     const request = this.requests.at(-1);
     assert.ok(request?.operation === 'copy');
@@ -64,17 +64,17 @@ class Target implements ReplicaClient {
   }
 }
 
-describe('Healer', () => {
+describe('RepairScheduler', () => {
   let time: SimulatedTime;
   let clock: SimulatedHost;
   let ledger: RepairBacklog;
   let target: Target;
   let chance: number;
   let unreadable: Set<string>;
-  let healer: Healer;
+  let scheduler: Healer;
 
   /** Tokens 0 to 63 are on a, b, c; 64 to 127 on b, c, d; 128 to 191 on c, d, a; then d, a, b. */
-  const healerOf = (node: string, ring = ringOf('a', 'b', 'c', 'd')) => {
+  const schedulerOf = (node: string, ring = ringOf('a', 'b', 'c', 'd')) => {
     let round = 0n;
     const random = { fraction: () => chance, uint64: () => ++round };
     const context = { ...contextOf(clock, ring), random };
@@ -98,9 +98,9 @@ describe('Healer', () => {
     target = new Target();
     chance = 0;
     unreadable = new Set();
-    healer = healerOf('b');
-    healer.start();
-    // The first look, at nothing.
+    scheduler = schedulerOf('b');
+    scheduler.start();
+    // Let the initial, empty pass finish.
     await time.advance(2);
   });
 
@@ -109,15 +109,15 @@ describe('Healer', () => {
   };
   const left = () => ledger.hintCount('b');
 
-  it('gives the hints of a node that has left to those that entered its tokens', async () => {
+  it('reassigns the hints of a removed node to the new replicas', async () => {
     const first = ringOf('a', 'b', 'c', 'd');
     const { id, command, owners, leaver } = planLeave(first, 'b');
     const change = { id, command, owners, leaver, isPaused: false, without: [] };
     let ring = beginChange(first, change);
     while (!areTokensSettled(ring)) ring = moveOn(ring, tokenCount, () => true) ?? ring;
     target.isLive = false;
-    healerOf('b', ring).start();
-    // Replica d takes the place of b; a and c have had the token before.
+    schedulerOf('b', ring).start();
+    // Replica d replaces b; a and c already had the token.
     keep(3);
     await time.advance(20_000);
     assert.deepEqual(
@@ -128,7 +128,7 @@ describe('Healer', () => {
 
   it('sends the original record, and deletes it only when it is acknowledged', async () => {
     keep(1);
-    healer.wake();
+    scheduler.wake();
     await time.advance(1_000);
     const [request] = target.requests;
     assert.ok(request?.operation === 'spread' && target.requests.length === 1);
@@ -142,7 +142,7 @@ describe('Healer', () => {
     assert.equal(left(), 0);
   });
 
-  it('begins at a random moment within a second', async () => {
+  it('starts after a random delay of up to a second', async () => {
     for (const [fraction, atMs] of [
       [0, 1],
       [0.5, 501],
@@ -150,7 +150,7 @@ describe('Healer', () => {
     ] as const) {
       chance = fraction;
       keep(1);
-      healer.wake();
+      scheduler.wake();
       await time.advance(atMs - 1);
       assert.equal(target.waiting.length, 0, `before ${atMs} ms`);
       await time.advance(1);
@@ -159,25 +159,25 @@ describe('Healer', () => {
     }
   });
 
-  it('replays once at a time to a target', async () => {
+  it('runs one replay at a time per target', async () => {
     keep(1);
-    healer.wake();
-    healer.wake();
+    scheduler.wake();
+    scheduler.wake();
     await time.advance(1_000);
-    healer.wake();
+    scheduler.wake();
     await time.advance(1_000);
     assert.equal(target.requests.length, 1);
   });
 
   it('does nothing for a target that is down or has no hints', async () => {
-    healer.wake();
+    scheduler.wake();
     keep(1);
     target.isLive = false;
-    healer.wake();
+    scheduler.wake();
     await time.advance(2_000);
     assert.equal(target.requests.length, 0);
     target.isLive = true;
-    healer.wake();
+    scheduler.wake();
     target.isLive = false;
     await time.advance(2_000);
     assert.equal(target.requests.length, 0);
@@ -188,15 +188,15 @@ describe('Healer', () => {
     { outcome: 'unknown', reason: 'failed' },
     { outcome: 'refused', reason: 'not-sent' },
   ] as const) {
-    it(`keeps a hint that came back as ${reply.outcome}, ${reply.reason}, and tries again`, async () => {
+    it(`retries a hint after the reply ${reply.outcome}, ${reply.reason}`, async () => {
       keep(1);
-      healer.wake();
+      scheduler.wake();
       await time.advance(1_000);
       await target.answer(reply);
       assert.equal(left(), 1);
       await time.advance(1_000);
       assert.equal(target.waiting.length, 0);
-      healer.wake();
+      scheduler.wake();
       await time.advance(1_000);
       await target.answer();
       assert.equal(left(), 0);
@@ -204,18 +204,18 @@ describe('Healer', () => {
     });
   }
 
-  it('gives up a hint that its target refuses as not its own, and marks it DIRTY', async () => {
+  it('drops a hint and marks its token dirty if the target is not a replica', async () => {
     keep(1);
-    healer.wake();
+    scheduler.wake();
     await time.advance(1_000);
     await target.answer({ outcome: 'refused', reason: 'not-a-replica' });
     assert.equal(left(), 0);
     assert.deepEqual(ledger.dirtyTokens('b').tokens(), [0]);
   });
 
-  it('forgets those of a batch that were acknowledged and keeps those that were not', async () => {
+  it('deletes only the acknowledged hints of a batch', async () => {
     keep(3);
-    healer.wake();
+    scheduler.wake();
     await time.advance(1_000);
     const [first, second, third] = target.waiting;
     second?.({ outcome: 'unknown', reason: 'timed-out' });
@@ -228,9 +228,9 @@ describe('Healer', () => {
     );
   });
 
-  it('keeps a newer version that came while the older one was on its way', async () => {
+  it('keeps a newer hint stored while the older one was in flight', async () => {
     keep(1);
-    healer.wake();
+    scheduler.wake();
     await time.advance(1_000);
     ledger.keep('b', keyOf(0), textRecord(v2));
     await target.answer();
@@ -241,9 +241,9 @@ describe('Healer', () => {
     assert.equal(left(), 0);
   });
 
-  it('sends the next batch when the last is acknowledged, and larger ones while that is fast', async () => {
+  it('grows batches while acknowledgements are fast', async () => {
     keep(600);
-    healer.wake();
+    scheduler.wake();
     await time.advance(1);
     const batches: number[] = [];
     for (let batch = await target.answer(); batch > 0; batch = await target.answer()) {
@@ -254,12 +254,12 @@ describe('Healer', () => {
     assert.equal(left(), 0);
   });
 
-  it('waits for all of a batch before the next', async () => {
+  it('waits for a whole batch before sending the next', async () => {
     keep(20);
-    healer.wake();
+    scheduler.wake();
     await time.advance(1_000);
     for (const onReply of target.waiting.splice(1)) onReply(stored);
-    healer.wake();
+    scheduler.wake();
     await time.advance(1_000);
     assert.equal(target.waiting.length, 1);
     target.waiting.shift()?.(stored);
@@ -267,9 +267,9 @@ describe('Healer', () => {
     assert.equal(target.waiting.length, 4);
   });
 
-  it('sends a batch every 50 ms, and leaves 5 ms for clients after one that took longer', async () => {
+  it('sends a batch every 50 ms, and pauses 5 ms after a slower one', async () => {
     keep(200);
-    healer.wake();
+    scheduler.wake();
     await time.advance(1);
     for (const [tookMs, restMs, batch] of [
       [0, 50, 16],
@@ -285,9 +285,9 @@ describe('Healer', () => {
     assert.equal(target.waiting.length, 88);
   });
 
-  it('is not held up by a hint that its target cannot take', async () => {
+  it('continues past a hint that the target rejects', async () => {
     keep(40);
-    healer.wake();
+    scheduler.wake();
     await time.advance(1);
     const [first, ...others] = target.waiting.splice(0);
     first?.({ outcome: 'unknown', reason: 'failed' });
@@ -304,7 +304,7 @@ describe('Healer', () => {
 
   it('sends smaller batches while acknowledgements are slow, but not under 16', async () => {
     keep(500);
-    healer.wake();
+    scheduler.wake();
     await time.advance(1);
     for (const expected of [16, 32, 64]) {
       assert.equal(await target.answer(), expected);
@@ -317,12 +317,12 @@ describe('Healer', () => {
     }
   });
 
-  it('sends no more than a few large ones at once, since clients wait for them', async () => {
+  it('limits the bytes in a batch', async () => {
     const value = { kind: 'bytes', bytes: new Uint8Array(400_000) } as const;
     for (let index = 0; index < 20; index++) {
       ledger.keep('b', keyOf(index), { version: v1, value });
     }
-    healer.wake();
+    scheduler.wake();
     await time.advance(1);
     for (let batch = await target.answer(); left() > 0; batch = await target.answer()) {
       assert.ok(batch <= 3, `${batch} at once`);
@@ -330,9 +330,9 @@ describe('Healer', () => {
     }
   });
 
-  it('stops between batches when the target is gone', async () => {
+  it('stops between batches when the target goes down', async () => {
     keep(20);
-    healer.wake();
+    scheduler.wake();
     await time.advance(1_000);
     target.isLive = false;
     await target.answer();
@@ -340,7 +340,7 @@ describe('Healer', () => {
     assert.equal(left(), 4);
   });
 
-  it('sweeps every 10 s, which catches lost news and drops what is too old', async () => {
+  it('sweeps every 10 s to cover missed events and expire hints', async () => {
     keep(1);
     await time.advance(9_998);
     assert.equal(target.requests.length, 0);
@@ -353,29 +353,29 @@ describe('Healer', () => {
     assert.deepEqual(ledger.dirtyTokens('b').tokens(), [0]);
   });
 
-  it('gives a batch a limit of time', async () => {
+  it('sends each batch with a timeout', async () => {
     keep(1);
-    healer.wake();
+    scheduler.wake();
     await time.advance(1);
     assert.deepEqual(target.deadlinesMs, [clock.monotonicMs() + 10_000]);
   });
 
   it('sends nothing after it was stopped', async () => {
     keep(20);
-    healer.wake();
+    scheduler.wake();
     await time.advance(1_000);
-    void healer.stop();
+    void scheduler.stop();
     await target.answer();
     assert.equal(left(), 4);
-    healer.wake();
+    scheduler.wake();
     await time.advance(30_000);
     assert.equal(target.requests.length, 16);
   });
 
-  it('does not begin a replay that was due when it was stopped', async () => {
+  it('cancels a scheduled replay when stopped', async () => {
     keep(1);
-    healer.wake();
-    void healer.stop();
+    scheduler.wake();
+    void scheduler.stop();
     await time.advance(2_000);
     assert.equal(target.requests.length, 0);
   });
@@ -383,7 +383,7 @@ describe('Healer', () => {
   const mark = (...tokens: number[]) => ledger.mark('b', TokenSet.of(tokens));
   const dirty = (node = 'b') => ledger.dirtyTokens(node).tokens();
 
-  it('asks for a copy within a second of the mark, and clears it when that is done', async () => {
+  it('requests streaming within a second of a mark, and clears the mark on completion', async () => {
     await mark(3, 70);
     await time.advance(1_001);
     assert.deepEqual([target.requests.length, target.lastCopy().tokens], [1, [3, 70]]);
@@ -393,7 +393,7 @@ describe('Healer', () => {
     assert.equal(target.requests.length, 1);
   });
 
-  it('asks every 2 s in the same round until it is done', async () => {
+  it('polls a round every 2 s until it completes', async () => {
     await mark(3);
     await time.advance(1);
     const rounds = new Set<bigint>();
@@ -409,7 +409,7 @@ describe('Healer', () => {
     assert.deepEqual(dirty(), [3]);
   });
 
-  it('does not clear what was marked again since the round began', async () => {
+  it('does not clear tokens marked again during the round', async () => {
     await mark(3, 4, 5);
     await time.advance(1);
     const first = target.lastCopy();
@@ -427,7 +427,7 @@ describe('Healer', () => {
     assert.deepEqual(dirty(), []);
   });
 
-  it('asks for what can be copied later without waiting for the rest', async () => {
+  it('starts a separate round for tokens that become repairable later', async () => {
     await mark(3);
     await time.advance(1);
     await target.answer(copying);
@@ -439,7 +439,7 @@ describe('Healer', () => {
     assert.deepEqual(dirty(), [3]);
   });
 
-  it('does not clear what was marked again while the last reply was on its way', async () => {
+  it('does not clear tokens marked again while the final reply was in flight', async () => {
     await mark(3);
     await time.advance(1);
     await mark(3);
@@ -447,7 +447,7 @@ describe('Healer', () => {
     assert.deepEqual(dirty(), [3]);
   });
 
-  it('sends hints before it asks for a copy, and new ones while that goes on', async () => {
+  it('replays hints before and during streaming', async () => {
     keep(1);
     await mark(3);
     await time.advance(1);
@@ -463,18 +463,18 @@ describe('Healer', () => {
     );
   });
 
-  it('waits for a target that is away, and asks within a second of its return', async () => {
+  it('contacts a target within a second of its recovery', async () => {
     target.isLive = false;
     await mark(3);
     await time.advance(25_000);
     assert.equal(target.requests.length, 0);
     target.isLive = true;
-    healer.wake();
+    scheduler.wake();
     await time.advance(1_001);
     assert.equal(target.requests.length, 1);
   });
 
-  it('begins with the tokens of which all replicas can be asked', async () => {
+  it('starts with the tokens whose replicas are all available', async () => {
     unreadable.add('d');
     await mark(3, 70);
     await time.advance(1);
@@ -486,7 +486,7 @@ describe('Healer', () => {
     assert.deepEqual(target.lastCopy().tokens, [70]);
   });
 
-  it('begins a new round when a source was lost in the middle of one', async () => {
+  it('restarts a round that loses a source replica', async () => {
     await mark(3, 70);
     await time.advance(1);
     const { round } = target.lastCopy();
@@ -499,13 +499,13 @@ describe('Healer', () => {
     assert.deepEqual(dirty(), [70]);
   });
 
-  it('asks a target that is rebuilding, and copies from no source that is', async () => {
+  it('accepts a rebuilding node as a target but not as a source', async () => {
     unreadable.add('b');
     await mark(3);
     await time.advance(1);
     assert.deepEqual(target.lastCopy().tokens, [3]);
-    healer = healerOf('c');
-    healer.start();
+    scheduler = schedulerOf('c');
+    scheduler.start();
     await ledger.mark('c', TokenSet.of([3]));
     await time.advance(30_000);
     assert.equal(target.requests.length, 1);
@@ -519,9 +519,9 @@ describe('Healer', () => {
     assert.deepEqual(dirty(), [3]);
   });
 
-  it('asks nothing after it was stopped', async () => {
+  it('requests no streaming after it was stopped', async () => {
     await mark(3);
-    void healer.stop();
+    void scheduler.stop();
     await mark(4);
     await time.advance(30_000);
     assert.equal(target.requests.length, 0);

@@ -44,7 +44,7 @@ const folder = temporaryFolder();
 after(folder.remove);
 let files = 0;
 
-/** Where hints may be kept. Both settle by themselves, whatever the clock of the store says. */
+/** The backends under test. Their writes complete independently of the store's simulated clock. */
 const kinds: readonly { readonly name: string; readonly open: () => Tables }[] = [
   { name: 'MemoryTables', open: () => new MemoryTables({ clock: new SystemClock() }) },
   {
@@ -60,7 +60,7 @@ for (const { name, open } of kinds) {
     let tables: Tables;
     let ledger: RepairBacklog;
 
-    /** Opens the store of node a on what the tables hold. */
+    /** Opens node a's backlog over the existing tables. */
     const reopen = (limits: Partial<HintLimits> = {}) => {
       ledger = new RepairBacklog({
         ...contextOf(new SimulatedHost(time), ring),
@@ -84,7 +84,7 @@ for (const { name, open } of kinds) {
       [...ledger.hints.hintsFor(target)].map(({ key, record }) => [key[0], record.version]);
     const dirtyOf = (target = 'b') => ledger.dirtyTokens(target).tokens();
 
-    it('says whether anybody may lack something of some tokens that is older than a clock', async () => {
+    it('reports whether any replica may be missing older writes in a set of tokens', async () => {
       keep(7, textRecord(v2));
       const isClear = (token: number, { clock } = v3) =>
         ledger.isClear(TokenSet.of([token, 9]), clock);
@@ -94,14 +94,14 @@ for (const { name, open } of kinds) {
       await ledger.mark('c', TokenSet.of([7]));
       assert.deepEqual([isClear(7, v1), isClear(8, v1)], [false, true]);
       ledger.dirty.unmark('c', TokenSet.of([7]));
-      // Too many to look through count as if one of them were.
+      // Above the scan limit, the result is conservatively false.
       for (let index = 0; index <= 10_000; index++) {
         ledger.keep('b', Uint8Array.of(70, index >> 8, index), textRecord(v2));
       }
       assert.equal(isClear(7), false);
     });
 
-    it('gives hints back with their original record, the longest kept first', () => {
+    it('returns hints with their original records, oldest first', () => {
       keep(3, textRecord(v1, 'one'));
       keep(1, { version: v2, value: undefined });
       assert.deepEqual(kept(), [
@@ -113,7 +113,7 @@ for (const { name, open } of kinds) {
       assert.equal(second?.record.value, undefined);
     });
 
-    it('keeps the hints of each target apart', () => {
+    it('stores hints separately per target', () => {
       keep(1, textRecord(v1), 'b');
       keep(1, textRecord(v2), 'c');
       ledger.hints.removeHint('b', numberKey(1), v1);
@@ -122,7 +122,7 @@ for (const { name, open } of kinds) {
       assert.equal(ledger.hintSummary('d').count, 0);
     });
 
-    it('keeps only the newest version of a key, in the place of the first', () => {
+    it('replaces a hint with a newer version in the same position', () => {
       keep(1, textRecord(v2));
       keep(2, textRecord(v1));
       keep(1, textRecord(v3));
@@ -141,7 +141,7 @@ for (const { name, open } of kinds) {
       assert.deepEqual(kept(), [[1, v1]]);
     });
 
-    it('forgets a delivered hint by its exact version only', () => {
+    it('deletes a delivered hint only if its version matches', () => {
       keep(1, textRecord(v2));
       ledger.hints.removeHint('b', numberKey(1), v1);
       ledger.hints.removeHint('b', numberKey(1), v3);
@@ -157,7 +157,7 @@ for (const { name, open } of kinds) {
       });
     });
 
-    it('marks the token of a hint over the count DIRTY, and still takes newer versions', () => {
+    it('marks the token dirty above the count limit, but still accepts newer versions', () => {
       reopen({ hintsPerTargetMax: 2 });
       for (const key of [5, 9, 200, 100]) keep(key, textRecord(v1));
       keep(5, textRecord(v2));
@@ -170,7 +170,7 @@ for (const { name, open } of kinds) {
       assert.deepEqual(dirtyOf('c'), []);
     });
 
-    it('marks the token of a hint over the bytes DIRTY', () => {
+    it('marks the token dirty above the byte limit', () => {
       const record = textRecord(v1, 'x'.repeat(100));
       reopen({ hintBytesPerTargetMax: 2 * recordBytes(numberKey(1), record) });
       for (const key of [1, 2, 3]) keep(key, record);
@@ -182,7 +182,7 @@ for (const { name, open } of kinds) {
       assert.equal(ledger.hintSummary('b').dropped, 1);
     });
 
-    it('gives up the older version too when the newer does not fit in its place', () => {
+    it('drops the older hint when its replacement does not fit', () => {
       const small = textRecord(v1, 'x');
       reopen({ hintBytesPerTargetMax: 200 });
       keep(1, small);
@@ -192,7 +192,7 @@ for (const { name, open } of kinds) {
       assert.equal(ledger.hintSummary('b').bytes, 0);
     });
 
-    it('gives up what can never be delivered and marks its token DIRTY', () => {
+    it('drops an undeliverable hint and marks its token dirty', () => {
       keep(1, textRecord(v1));
       ledger.hints.abandonHint('b', numberKey(1), v1);
       assert.deepEqual(kept(), []);
@@ -200,13 +200,13 @@ for (const { name, open } of kinds) {
       assert.equal(ledger.hintSummary('b').dropped, 1);
     });
 
-    it('keeps a newer version than the one that is given up', () => {
+    it('keeps a hint that is newer than the abandoned one', () => {
       keep(1, textRecord(v2));
       ledger.hints.abandonHint('b', numberKey(1), v1);
       assert.deepEqual(kept(), [[1, v2]]);
     });
 
-    it('drops what is older than the age limit, counted from the first version', async () => {
+    it('expires hints by the age of their first version', async () => {
       reopen({ hintAgeMsMax: 1_000 });
       keep(1, textRecord(v1));
       keep(2, textRecord(v1));
@@ -224,7 +224,7 @@ for (const { name, open } of kinds) {
       assert.equal(ledger.hintSummary('b').oldestAgeMs, 400);
     });
 
-    it('finds again after a reopen what it held: order, count, bytes and the oldest', async () => {
+    it('preserves order, count, bytes and the oldest hint across a restart', async () => {
       const deleted = { version: v2, value: undefined };
       const expiring = { version: v1, value: { ...text('late'), expireTimeMs: 1_800_000_000_000 } };
       keep(3, textRecord(v1, 'one'));
@@ -255,7 +255,7 @@ for (const { name, open } of kinds) {
       assert.deepEqual(dirtyOf(), []);
     });
 
-    it('counts the age over a reopen', async () => {
+    it('measures age across a restart', async () => {
       keep(1, textRecord(v1));
       await ledger.settled();
       await time.advance(999);
@@ -269,7 +269,7 @@ for (const { name, open } of kinds) {
       assert.equal(tables.count('hints'), 0);
     });
 
-    it('leaves no row of what was delivered or given up', async () => {
+    it('deletes the rows of delivered and dropped hints', async () => {
       for (const key of [1, 2, 3, 4]) keep(key, textRecord(v1));
       await ledger.settled();
       ledger.hints.removeHint('b', numberKey(1), v1);
@@ -283,7 +283,7 @@ for (const { name, open } of kinds) {
       assert.equal(ledger.hintCount('b'), 0);
     });
 
-    it('drops all of a target by hand and marks their tokens DIRTY', () => {
+    it('drops all hints of a target on request and marks their tokens dirty', () => {
       for (const key of [1, 2, 100]) keep(key, textRecord(v1));
       keep(1, textRecord(v1), 'c');
       assert.equal(ledger.dropHints('b'), 3);
@@ -293,7 +293,7 @@ for (const { name, open } of kinds) {
       assert.equal(ledger.dropHints('b'), 0);
     });
 
-    it('shows while it is walked through what comes and not what goes', () => {
+    it('reflects additions and removals during iteration', () => {
       for (const key of [1, 2, 3]) keep(key, textRecord(v1));
       const walk = ledger.hints.hintsFor('b');
       assert.equal(walk.next().value?.key[0], 1);
@@ -305,7 +305,7 @@ for (const { name, open } of kinds) {
       );
     });
 
-    /** Changes a byte of a row, as a disk does that decays. */
+    /** Simulates bit rot in one byte of a row. */
     const damage = async (row: number, offset: number) => {
       await ledger.settled();
       const { key, value } = rows(tables)[row] ?? assert.fail('no such row');
@@ -315,7 +315,7 @@ for (const { name, open } of kinds) {
       await tables.write([{ table: 'hints', key, value: flipped }]);
     };
 
-    it('gives a hint with a damaged record up, marks its token and goes on', async () => {
+    it('drops a corrupt hint, marks its token dirty and continues', async () => {
       for (const key of [1, 2, 3]) keep(key, textRecord(v1));
       await damage(1, -1);
       assert.deepEqual(kept(), [
@@ -327,7 +327,7 @@ for (const { name, open } of kinds) {
       assert.deepEqual([tables.count('hints'), ledger.hintSummary('b').dropped], [2, 1]);
     });
 
-    it('marks the token of a record that is found damaged at the start', async () => {
+    it('marks the token of a record found corrupt at startup', async () => {
       for (const key of [1, 2, 3]) keep(key, textRecord(v1));
       await damage(1, -1);
       reopen();
@@ -337,7 +337,7 @@ for (const { name, open } of kinds) {
       assert.equal(tables.count('hints'), 2);
     });
 
-    it('marks all tokens of all nodes when nobody can tell what was missed', async () => {
+    it('marks all tokens of all nodes if a row header is corrupt', async () => {
       for (const key of [1, 2, 3]) keep(key, textRecord(v1));
       await damage(1, 15);
       reopen();
@@ -352,7 +352,7 @@ for (const { name, open } of kinds) {
       assert.equal(tables.count('hints'), 2);
     });
 
-    it('notices every changed byte of a row', async () => {
+    it('detects corruption in any byte of a row', async () => {
       keep(1, textRecord(v1));
       await ledger.settled();
       const [row] = rows(tables);
@@ -369,7 +369,7 @@ for (const { name, open } of kinds) {
       }
     });
 
-    it('notices a row that stands under the key of another', async () => {
+    it('detects a row stored under the wrong key', async () => {
       keep(1, textRecord(v1), 'b');
       keep(2, textRecord(v1), 'c');
       await ledger.settled();
@@ -381,14 +381,14 @@ for (const { name, open } of kinds) {
       assert.ok(ledger.dirtyTokens('b').has(1));
     });
 
-    it('finds a hint again that the node keeps for itself', async () => {
+    it('reloads a hint addressed to the local node', async () => {
       keep(1, textRecord(v1), 'a');
       await ledger.settled();
       reopen();
       assert.deepEqual([kept('a'), dirtyOf('a'), dirtyOf('b')], [[[1, v1]], [], []]);
     });
 
-    it('marks the tokens of a node that left the ring for those that hold them now', async () => {
+    it('marks the current replicas dirty for the hints of a removed node', async () => {
       keep(70, textRecord(v1), 'gone');
       await ledger.settled();
       reopen();
@@ -397,7 +397,7 @@ for (const { name, open } of kinds) {
       assert.equal(tables.count('hints'), 0);
     });
 
-    it('loses nothing without a trace: each key is kept in its newest version, or DIRTY', async () => {
+    it('covers every missed write with its newest hint or a dirty token', async () => {
       const writes = fc.array(fc.tuple(arbitraryKey, arbitraryRecord), { maxLength: 30 });
       const limits = fc.tuple(
         fc.integer({ min: 1, max: 10 }),
@@ -458,7 +458,7 @@ describe('a RepairBacklog on a disk that fails', () => {
 
   const keep = (key: number, version = v1) => ledger.keep('b', numberKey(key), textRecord(version));
 
-  it('marks DIRTY what does not fit on a full disk, and keeps hints again later', async () => {
+  it('marks tokens dirty while the disk is full, then stores hints again', async () => {
     keep(1);
     await time.advance(10);
     disk.isFull = true;
@@ -476,11 +476,11 @@ describe('a RepairBacklog on a disk that fails', () => {
     disk.cut();
     reopen();
     const found = [...ledger.hints.hintsFor('b')].map(({ key }) => key[0]);
-    // The older version of key 1 is still on the disk: it is sent once more, which does no harm.
+    // The older hint for key 1 is still on disk. Redelivering it is harmless.
     assert.deepEqual(found, [1, 5]);
   });
 
-  it('marks DIRTY what a broken disk did not take', async () => {
+  it('marks the token dirty when the disk fails', async () => {
     disk.failFlush(1);
     keep(1);
     keep(2);
@@ -489,7 +489,7 @@ describe('a RepairBacklog on a disk that fails', () => {
     assert.equal(ledger.hintCount('b'), 0);
   });
 
-  it('marks nothing for a version that failed when a newer one or the delivery took its place', async () => {
+  it('ignores the failed write of a hint that was replaced or delivered', async () => {
     disk.failFlush(1);
     keep(1);
     ledger.hints.removeHint('b', numberKey(1), v1);
@@ -497,7 +497,7 @@ describe('a RepairBacklog on a disk that fails', () => {
     assert.ok(ledger.dirtyTokens('b').isEmpty);
   });
 
-  it('keeps the newest of two rows of one key that a full disk left', async () => {
+  it('keeps the newer of two rows left for one key by a full disk', async () => {
     keep(1);
     await time.advance(10);
     disk.isFull = true;
@@ -519,7 +519,7 @@ describe('a RepairBacklog on a disk that fails', () => {
     assert.ok(ledger.dirtyTokens('b').isEmpty);
   });
 
-  it('has after a power cut what was flushed', async () => {
+  it('recovers flushed hints after a power loss', async () => {
     keep(1);
     await time.advance(10);
     keep(2);
@@ -564,7 +564,7 @@ describe('the dirty tokens of a RepairBacklog', () => {
   const dirtyIn = (file: MemoryStateFile<NodeState>, target: string) =>
     file.read().dirty.get(target)?.tokens();
 
-  it('are durable when the mark settles, and found again', async () => {
+  it('survive a restart once the mark resolves', async () => {
     const file = new MemoryStateFile(initialNodeState);
     const { ledger } = open(file);
     const marked = ledger.mark('b', TokenSet.of([1, 2]));
@@ -577,7 +577,7 @@ describe('the dirty tokens of a RepairBacklog', () => {
     assert.ok(again.dirtyTokens('c').isEmpty);
   });
 
-  it('join those that are there, and go one by one', async () => {
+  it('accumulate, and are cleared individually', async () => {
     const file = new MemoryStateFile({ ...initialNodeState, ceiling: 7n });
     const { ledger, state } = open(file);
     await Promise.all([ledger.mark('b', TokenSet.of([1])), ledger.mark('c', TokenSet.of([9]))]);
@@ -588,7 +588,7 @@ describe('the dirty tokens of a RepairBacklog', () => {
     assert.equal(file.read().ceiling, 7n, 'the rest of the state is left alone');
   });
 
-  it('are not written again if they are there', async () => {
+  it('cause no write when marked again', async () => {
     const file = new MemoryStateFile(initialNodeState);
     const { ledger } = open(file);
     await ledger.mark('b', TokenSet.of([1, 2]));
@@ -597,7 +597,7 @@ describe('the dirty tokens of a RepairBacklog', () => {
     assert.equal(file.read(), before);
   });
 
-  it('are after an unclean stop those being written, for all their replicas and the node itself', async () => {
+  it('cover in-flight tokens on all replicas after an unclean stop', async () => {
     const writing = TokenSet.of([0, 64, 200]);
     const file = new MemoryStateFile({ ...initialNodeState, writing, isClean: false });
     await open(file).ledger.markUncleanStop();
@@ -611,7 +611,7 @@ describe('the dirty tokens of a RepairBacklog', () => {
     assert.ok(file.read().writing.isEmpty, 'the next run does not mark them again');
   });
 
-  it('are none after a clean stop', async () => {
+  it('are empty after a clean stop', async () => {
     const file = new MemoryStateFile({ ...initialNodeState, writing: TokenSet.of([7]) });
     await open(file).ledger.markUncleanStop();
     assert.equal(file.read().dirty.size, 0);
@@ -630,7 +630,7 @@ function rows(tables: Tables): readonly Entry[] {
   return tables.range('hints', { start: new Uint8Array(), limit: 1_000, bytesMax: 2 ** 30 });
 }
 
-/** A hint with its bytes as text, so that two are equal when their bytes are. */
+/** Converts a hint's bytes to text for comparison. */
 function plain({ key, record }: Hint) {
   const { version, value } = record;
   return [formatHex(key), version, value && { ...value, bytes: formatHex(value.bytes) }];

@@ -7,10 +7,10 @@ import { isAlive, ownRun } from '../../../../src/server/storage/directory/proces
 import { temporaryFolder } from '../../../support/processes.ts';
 import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
 
-/** Above the greatest id that a system gives. */
+/** Above the maximum pid. */
 const nobody = 99_999_999;
 
-describe('the lock of a directory', () => {
+describe('DirectoryLock', () => {
   const { path: folder, remove } = temporaryFolder();
   after(remove);
   let count = 0;
@@ -37,7 +37,7 @@ describe('the lock of a directory', () => {
     return outcome;
   }
 
-  it('is for one at a time, and for the next after it is released', async () => {
+  it('is exclusive until released', async () => {
     const { take, read, numbers, time } = setUp();
     const lock = await taken(take());
     assert.equal(read('1'), ownName);
@@ -50,13 +50,13 @@ describe('the lock of a directory', () => {
     next.release();
   });
 
-  it('is refused while another process lives that wrote its name', async () => {
+  it('is refused while its holder is alive', async () => {
     const { take, numbers } = setUp({ 1: `${process.ppid}/` });
     assert.deepEqual(await take(), { pid: process.ppid, start: '' });
     assert.deepEqual(numbers(), ['1']);
   });
 
-  it('comes free while a starter waits for a moment', async () => {
+  it('is acquired if it is released during the wait', async () => {
     const { take, time } = setUp();
     const first = await taken(take());
     time.at(time.nowMs + 300, () => first.release());
@@ -79,7 +79,7 @@ describe('the lock of a directory', () => {
     });
   }
 
-  it('sweeps old numbers, and keeps some', async () => {
+  it('deletes old generations and retains recent ones', async () => {
     const old = Array.from({ length: 20 }, (_, index) => [String(index + 1), 'nobody']);
     const { take, numbers } = setUp(Object.fromEntries(old));
     const lock = await taken(take());
@@ -87,12 +87,12 @@ describe('the lock of a directory', () => {
     lock.release();
   });
 
-  it('needs no room: the name of a holder fits into the inode of its link', () => {
+  it('needs no data block, because the holder fits in the inode of the link', () => {
     const longest = `4194304/${own.start.replace(/\d+$/, '999999999999')}`;
     assert.ok(longest.length < 60, longest);
   });
 
-  it('tells which run of a process is alive', () => {
+  it('distinguishes processes with the same pid', () => {
     assert.ok(isAlive(ownRun()));
     assert.ok(isAlive({ pid: process.pid, start: '' }));
     assert.ok(!isAlive({ pid: nobody, start: '' }));

@@ -13,7 +13,7 @@ import { temporaryFolder } from '../../../support/processes.ts';
 const pageBytes = 4096;
 const everything = { leavesMax: 1_000_000, isOver: () => false };
 
-describe('a look at an LMDB file', () => {
+describe('the LMDB structure check', () => {
   const { path: folder, remove } = temporaryFolder();
   after(remove);
   const path = join(folder, 'bad.mdb');
@@ -21,7 +21,7 @@ describe('a look at an LMDB file', () => {
 
   before(async () => {
     const tables = new LmdbTables({ clock: new SystemClock() }, join(folder, 'data.mdb'));
-    // Several rounds, so that there are free pages, branches and values on pages of their own.
+    // Several rounds produce free pages, branch pages and overflow pages.
     for (const round of [1, 2, 3]) {
       const changes = Array.from({ length: 2_000 }, (_, index) => ({
         table: index % 10 === 0 ? ('hints' as const) : ('data' as const),
@@ -34,13 +34,13 @@ describe('a look at an LMDB file', () => {
     good = readFileSync(join(folder, 'data.mdb'));
   });
 
-  function look(bytes: Uint8Array, limits = everything): LookResult {
+  function check(bytes: Uint8Array, limits = everything): LookResult {
     writeFileSync(path, bytes);
     return lookAtLmdbFile(path, limits);
   }
 
-  /** A look at the good file, which lies there, with some bytes replaced for the moment. */
-  function lookPatched(at: number, bytes: Uint8Array): LookResult {
+  /** Checks the intact file with some bytes temporarily replaced. */
+  function checkPatched(at: number, bytes: Uint8Array): LookResult {
     const descriptor = openSync(path, 'r+');
     try {
       writeSync(descriptor, bytes, 0, bytes.length, at);
@@ -51,84 +51,84 @@ describe('a look at an LMDB file', () => {
     }
   }
 
-  /** The file with a change. */
+  /** A modified copy of the file. */
   function changed(change: (bytes: Buffer) => void): Buffer {
     const bytes = Buffer.from(good);
     change(bytes);
     return bytes;
   }
 
-  it('finds nothing wrong with a sound one, and reads its pages once', () => {
-    const { fault, pagesRead } = look(good);
+  it('accepts an intact file and reads each page once', () => {
+    const { fault, pagesRead } = check(good);
     assert.equal(fault, undefined);
     assert.ok(pagesRead > 40 && pagesRead < good.length / pageBytes, `${pagesRead} pages`);
   });
 
-  it('finds nothing wrong with a write that stopped halfway behind the last page', () => {
-    assert.equal(look(Buffer.concat([good, Buffer.alloc(3 * pageBytes + 17)])).fault, undefined);
+  it('accepts a partial write after the last page', () => {
+    assert.equal(check(Buffer.concat([good, Buffer.alloc(3 * pageBytes + 17)])).fault, undefined);
   });
 
-  it('reads only so many leaves, and ends when it is told to', () => {
-    assert.ok(look(good, { ...everything, leavesMax: 4 }).pagesRead < 30);
-    const { fault } = look(good, { leavesMax: 1_000_000, isOver: () => true });
+  it('respects the leaf and time limits', () => {
+    assert.ok(check(good, { ...everything, leavesMax: 4 }).pagesRead < 30);
+    const { fault } = check(good, { leavesMax: 1_000_000, isOver: () => true });
     assert.equal(fault, undefined);
   });
 
-  it('says how a file was cut short, wherever that was', () => {
+  it('reports truncation at any offset', () => {
     for (const bytes of [0, 1, 159, pageBytes, pageBytes + 100, 2 * pageBytes, 30_000]) {
-      assert.match(look(good.subarray(0, bytes)).fault ?? '', /^was cut short/, `${bytes} bytes`);
+      assert.match(check(good.subarray(0, bytes)).fault ?? '', /^was cut short/, `${bytes} bytes`);
     }
-    const half = look(good.subarray(0, good.length / 2)).fault;
+    const half = check(good.subarray(0, good.length / 2)).fault;
     assert.match(half ?? '', /^was cut short: it needs page \d+ and has \d+ pages$/);
   });
 
-  it('knows what is no database, and formats of other versions', () => {
+  it('rejects other file types and format versions', () => {
     const text = Buffer.alloc(good.length, 'some text ');
-    assert.match(look(text).fault ?? '', /^is no database of Quorate/);
-    assert.match(look(Buffer.alloc(good.length)).fault ?? '', /its head is all zeros/);
+    assert.match(check(text).fault ?? '', /^is no database of Quorate/);
+    assert.match(check(Buffer.alloc(good.length)).fault ?? '', /its head is all zeros/);
     const zeroed = changed((bytes) => bytes.fill(0, pageBytes, 2 * pageBytes));
-    assert.match(look(zeroed).fault ?? '', /its head is all zeros/);
+    assert.match(check(zeroed).fault ?? '', /its head is all zeros/);
     const newer = changed((bytes) => bytes.writeUInt32LE(3, 28));
-    assert.match(look(newer).fault ?? '', /has a format, 3,/);
+    assert.match(check(newer).fault ?? '', /has a format, 3,/);
     const odd = changed((bytes) => bytes.writeUInt32LE(4_000, 48));
-    assert.match(look(odd).fault ?? '', /pages of 4000 bytes/);
+    assert.match(check(odd).fault ?? '', /pages of 4000 bytes/);
   });
 
-  it('finds every page that it needs replaced by zeros, by garbage and by another page', () => {
-    const { pagesRead } = look(good);
+  it('detects any live page replaced by zeros, garbage or another page', () => {
+    const { pagesRead } = check(good);
     const zeros = Buffer.alloc(pageBytes);
     const needed = Array.from({ length: good.length / pageBytes - 2 }, (_, index) => index + 2)
       .map((number) => number * pageBytes)
-      .filter((at) => lookPatched(at, zeros).fault !== undefined);
-    assert.equal(needed.length, pagesRead, 'all pages that a look at a sound file reads');
+      .filter((at) => checkPatched(at, zeros).fault !== undefined);
+    assert.equal(needed.length, pagesRead, 'all pages that a check at a sound file reads');
     for (const at of needed) {
       const garbage = Buffer.alloc(pageBytes, 0xab);
-      assert.match(lookPatched(at, garbage).fault ?? '', /^is damaged at page/);
+      assert.match(checkPatched(at, garbage).fault ?? '', /^is damaged at page/);
       const other = at === 2 * pageBytes ? 3 * pageBytes : 2 * pageBytes;
       const moved = good.subarray(other, other + pageBytes);
-      assert.match(lookPatched(at, moved).fault ?? '', /bears another number|all zeros/);
+      assert.match(checkPatched(at, moved).fault ?? '', /bears another number|all zeros/);
     }
   });
 
-  it('ends with a sentence or with nothing, but never throws, for any byte of a page', () => {
-    look(good);
+  it('never throws, whichever byte of a page is corrupt', () => {
+    check(good);
     const root = Number(good.readBigUInt64LE(136)) * pageBytes;
     for (const start of [0, pageBytes, root]) {
       for (let at = start; at < start + 160; at++) {
         for (const value of [0x00, 0xff]) {
-          const { fault } = lookPatched(at, Uint8Array.of(value));
+          const { fault } = checkPatched(at, Uint8Array.of(value));
           assert.ok(fault === undefined || fault.length > 10);
         }
       }
     }
   });
 
-  it('ends when a tree leads back into itself', () => {
+  it('terminates on a cyclic tree', () => {
     const head = good.readBigUInt64LE(152) > good.readBigUInt64LE(pageBytes + 152) ? 0 : pageBytes;
     const root = Number(good.readBigUInt64LE(head + 136)) * pageBytes;
     const leaf = good.subarray(root, root + pageBytes);
     assert.equal(leaf.readUInt16LE(18), 0x02);
-    // The table of tables as a branch of 50 levels that has itself for its only child.
+    // Turn the main tree into a 50-level branch whose only child is itself.
     const loop = changed((bytes) => {
       bytes.writeUInt16LE(40, head + 96 + 6);
       bytes.writeUInt16LE(0x01, root + 18);
@@ -138,6 +138,6 @@ describe('a look at an LMDB file', () => {
         bytes.writeUInt16LE(0, node + 4);
       }
     });
-    assert.match(look(loop).fault ?? '', /more pages than the file/);
+    assert.match(check(loop).fault ?? '', /more pages than the file/);
   });
 });

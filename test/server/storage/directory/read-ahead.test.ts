@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { readAhead } from '../../../../src/server/storage/directory/read-ahead.ts';
 
-describe('reading ahead', () => {
+describe('readAhead', () => {
   const size = 5 * 1024 * 1024 + 1;
   let folder: string;
   let path: string;
@@ -17,11 +17,11 @@ describe('reading ahead', () => {
   });
   after(() => rmSync(folder, { recursive: true }));
 
-  it('goes on to the end of the file', async () => {
+  it('reads to the end of the file', async () => {
     assert.equal(await readAhead(path, new AbortController().signal), size);
   });
 
-  it('ends early when the data is closed', async () => {
+  it('stops when aborted', async () => {
     const closing = new AbortController();
     const reading = readAhead(path, closing.signal);
     closing.abort();

@@ -16,7 +16,7 @@ describe('a snapshot', () => {
   const { path: folder, remove } = temporaryFolder();
   after(remove);
 
-  it('does not hold up the node that writes it, however many records there are', async () => {
+  it('does not block the node, regardless of the number of records', async () => {
     const options = { clusterName: 'quorate', node: 'replica0', rebuild: false };
     const opened = await DataDirectory.open(components, join(folder, 'data'), options);
     const changes = Array.from({ length: records }, (_, index) => {

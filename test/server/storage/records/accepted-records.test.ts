@@ -1,4 +1,4 @@
-/** Records that are on the disk as proposals when they are stored. */
+/** Commits of records that are already durable as Paxos proposals. */
 import assert from 'node:assert/strict';
 import { beforeEach, describe, it } from 'node:test';
 import fc from 'fast-check';
@@ -27,7 +27,7 @@ function written(version: Version, madeAt = version.clock): VersionedValue {
   return { ...textRecord(version), origin: { madeAt, requestId: 'r', restsOn: undefined } };
 }
 
-describe('DurableStorage with a record that was accepted before', () => {
+describe('DurableStorage with an accepted record', () => {
   let time: SimulatedTime;
   let disk: PowerCutTables;
   let storage: DurableStorage;
@@ -47,7 +47,7 @@ describe('DurableStorage with a record that was accepted before', () => {
     storage = new DurableStorage(disk.tables);
   };
 
-  it('shows it at once, and writes it behind the answer', async () => {
+  it('serves it immediately and applies it in the background', async () => {
     await accept(written(next));
     assert.deepEqual(storage.versionOf(key), v1);
     const flushes = disk.flushes;
@@ -62,7 +62,7 @@ describe('DurableStorage with a record that was accepted before', () => {
     assert.deepEqual(storage.versionOf(key), next);
   });
 
-  it('writes it with the next one that is accepted', async () => {
+  it('applies it in the transaction of the next proposal', async () => {
     await accept(written(next));
     const flushes = disk.flushes;
     await store(written(next));
@@ -73,7 +73,7 @@ describe('DurableStorage with a record that was accepted before', () => {
     assert.deepEqual(storage.proposalOf(key)?.record.version, second);
   });
 
-  it('shows it until a newer one is on the disk, which does not wait for long', async () => {
+  it('serves it until a newer record, which does not linger, is durable', async () => {
     await accept(written(next));
     await store(written(next));
     const startMs = time.nowMs;
@@ -85,7 +85,7 @@ describe('DurableStorage with a record that was accepted before', () => {
     assert.equal(time.nowMs - startMs, 10);
   });
 
-  it('lists its key before it is in its table', async () => {
+  it('lists its key before it is applied', async () => {
     for (const number of [0, 2]) {
       const record = written(versionAfter(undefined));
       const created = { ballot: versionAt(5), record };
@@ -100,7 +100,7 @@ describe('DurableStorage with a record that was accepted before', () => {
     );
   });
 
-  it('doubts after a power cut what it may have shown, until it is trusted or stored', async () => {
+  it('keeps the key in doubt after a power loss until it is trusted or written', async () => {
     await accept(written(next));
     await store(written(next));
     cut();
@@ -114,7 +114,7 @@ describe('DurableStorage with a record that was accepted before', () => {
     assert.equal(storage.isDoubted(key), false);
   });
 
-  it('knows after a power cut a clock that is not older', async () => {
+  it('still bounds its clock after a power loss', async () => {
     const late = versionAt(90_000).clock;
     await accept(written(next, late));
     await store(written(next, late));
@@ -122,7 +122,7 @@ describe('DurableStorage with a record that was accepted before', () => {
     assert.ok((storage.newestClock() ?? 0n) >= late);
   });
 
-  it('writes it when a full disk has room again, before another takes its place', async () => {
+  it('applies it when a full disk recovers, before its proposal is replaced', async () => {
     await accept(written(next));
     disk.isFull = true;
     await store(written(next));
@@ -143,7 +143,7 @@ describe('DurableStorage with a record that was accepted before', () => {
     assert.deepEqual([storage.versionOf(key), storage.doubtedKeys()], [next, []]);
   });
 
-  it('has after a power cut what it acknowledged, or doubts the key and has the proposal', async () => {
+  it('recovers every acknowledged record after a power loss, or has its proposal in doubt', async () => {
     await fc.assert(
       fc.asyncProperty(fc.nat(), async (seed) => {
         const random = new SeededRandom(seed);

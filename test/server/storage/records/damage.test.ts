@@ -12,7 +12,7 @@ const key = numberKey(1);
 const all = { start: new Uint8Array(), limit: 1_000, bytesMax: 2 ** 40 };
 const damaged = { code: 'RECORD_DAMAGED' };
 
-describe('a damaged record', () => {
+describe('a corrupt record', () => {
   let time: SimulatedTime;
   let disk: PowerCutTables;
   let storage: DurableStorage;
@@ -30,7 +30,7 @@ describe('a damaged record', () => {
     reopen();
     await put(textRecord(v2, 'two'));
     await put(textRecord(v1), numberKey(2));
-    // The versions that the first storage remembers are gone with it.
+    // Reopening discards the version cache.
     reopen();
     flip(key);
   });
@@ -39,7 +39,7 @@ describe('a damaged record', () => {
     time.settle(storage.applyBatch([{ key: at, record }]));
   const heal = (newest: VersionedValue | undefined) => time.settle(storage.heal(key, newest));
 
-  /** Flips a bit of a record where the storage does not see it. */
+  /** Flips a bit directly in the table, bypassing the storage. */
   function flip(at: Uint8Array, place = -1): void {
     const bytes = disk.tables.get('data', at) ?? assert.fail('nothing to flip');
     const index = (place + bytes.length) % bytes.length;
@@ -47,7 +47,7 @@ describe('a damaged record', () => {
     disk.tables.writeNow([{ table: 'data', key: at, value: bytes }]);
   }
 
-  it('is also one that was only marked, over a restart too, until it is healed', async () => {
+  it('can be marked explicitly, and stays marked across restarts until repaired', async () => {
     await heal(textRecord(v2, 'two'));
     await time.settle(storage.markCorrupt([key]));
     assertDamaged();
@@ -76,14 +76,14 @@ describe('a damaged record', () => {
     assert.equal(disk.tables.count('damaged'), 0);
   }
 
-  it('gives no answer, and one alarm', () => {
+  it('fails reads and is reported once', () => {
     assertDamaged();
     assertDamaged();
     assert.equal(storage.entryCount(), 2);
     assert.deepEqual(storage.versionOf(numberKey(2)), v1);
   });
 
-  it('leaves no clock to name for all keys until it is healed', async () => {
+  it('makes the newest clock unknown until it is repaired', async () => {
     assert.ok((storage.newestClock() ?? 0n) >= v1.clock);
     assertDamaged();
     assert.equal(storage.newestClock(), undefined);
@@ -91,7 +91,7 @@ describe('a damaged record', () => {
     assert.ok((storage.newestClock() ?? 0n) >= v2.clock);
   });
 
-  it('is found by a version query, a walk and a store as well', async () => {
+  it('is also detected by version reads, scans and writes', async () => {
     assert.throws(() => storage.versionOf(key), damaged);
     assert.deepEqual(alarms, ['01']);
     reopen();
@@ -102,7 +102,7 @@ describe('a damaged record', () => {
     assert.deepEqual(alarms, ['01']);
   });
 
-  it('does no harm under a newer store if its version was still known', async () => {
+  it('is safely overwritten by a newer write if its version was cached', async () => {
     await heal(textRecord(v2, 'two'));
     await put(textRecord(v2, 'two'));
     flip(key);
@@ -112,7 +112,7 @@ describe('a damaged record', () => {
     assert.deepEqual(alarms, []);
   });
 
-  it('is no "already newer" for a record whose version was still known', async () => {
+  it('does not cause a write to be discarded because of its cached version', async () => {
     await heal(textRecord(v2, 'two'));
     await put(textRecord(v2, 'two'));
     disk.tables.writeNow([{ table: 'data', key, value: undefined }]);
@@ -120,7 +120,7 @@ describe('a damaged record', () => {
     assertHolds(textRecord(v2));
   });
 
-  it('stays healed after a restart if a newer record came while it was being healed', async () => {
+  it('stays repaired after a restart if a newer write arrived during the repair', async () => {
     assertDamaged();
     const healed = storage.heal(key, textRecord(v2, 'two'));
     const stored = storage.applyBatch([{ key, record: textRecord(v3) }]);
@@ -131,7 +131,7 @@ describe('a damaged record', () => {
     assertHolds(textRecord(v3));
   });
 
-  it('does not end a slice early, however much of it is damaged', async () => {
+  it('does not end a slice early', async () => {
     for (let number = 10; number < 20; number++) await put(textRecord(v1), numberKey(number));
     for (let number = 10; number < 19; number++) flip(numberKey(number));
     const slice = storage.range({ start: numberKey(9), limit: 1, bytesMax: 1 });
@@ -142,7 +142,7 @@ describe('a damaged record', () => {
     assert.equal(alarms.length, 9);
   });
 
-  it('keeps and acknowledges a store, and still gives no answer, also after a restart', async () => {
+  it('accepts writes but still fails reads, even after a restart', async () => {
     assert.deepEqual(await put(textRecord(v3)), [v3]);
     assertDamaged();
     disk.cut();
@@ -152,7 +152,7 @@ describe('a damaged record', () => {
     assert.deepEqual(await put(textRecord(v1)), [v3]);
   });
 
-  it('does not cover damage without its mark when the power is cut', async () => {
+  it('is never overwritten without its marker, even on power loss', async () => {
     for (const isFlushingKept of [true, false]) {
       storage.applyBatch([{ key, record: textRecord(v3) }]).catch(() => assert.fail('cut'));
       await time.advance(0);
@@ -162,25 +162,25 @@ describe('a damaged record', () => {
     }
   });
 
-  it('ends with the newest of the others', async () => {
+  it('is replaced by the newest record of the other replicas', async () => {
     assertDamaged();
     await heal(textRecord(v3, 'three'));
     assertHolds(textRecord(v3));
     assert.equal(Buffer.from(storage.get(key)?.value?.bytes ?? []).toString(), 'three');
   });
 
-  it('ends with an older one too: nobody knows what it was', async () => {
+  it('can be replaced by an older record, since its own version is unknown', async () => {
     await heal(textRecord(v1));
     assertHolds(textRecord(v1));
   });
 
-  it('goes if no other has one', async () => {
+  it('is deleted if no other replica has the key', async () => {
     await heal(undefined);
     assertHolds(undefined);
     assert.equal(storage.entryCount(), 1);
   });
 
-  it('does not lower a newer good record that came meanwhile', async () => {
+  it('keeps a newer write that arrived before the repair', async () => {
     await put(textRecord(v3, 'three'));
     await heal(textRecord(v2, 'two'));
     assertHolds(textRecord(v3));
@@ -188,20 +188,20 @@ describe('a damaged record', () => {
     assertHolds(textRecord(v3));
   });
 
-  it('keeps a good record that came meanwhile if no other has one', async () => {
+  it('keeps a later write if no other replica has the key', async () => {
     await put(textRecord(v3));
     await heal(undefined);
     assertHolds(textRecord(v3));
   });
 
-  it('does not lower a newer store that is in flight', async () => {
+  it('keeps a newer write that is in flight during the repair', async () => {
     const store = storage.applyBatch([{ key, record: textRecord(v3) }]);
     const healed = storage.heal(key, textRecord(v2));
     await time.settle(Promise.all([store, healed]));
     assertHolds(textRecord(v3));
   });
 
-  it('stays when there is no space to heal it, and is healed when there is', async () => {
+  it('stays corrupt on a full disk and is repaired once there is space', async () => {
     disk.isFull = true;
     const store = storage.applyBatch([{ key, record: textRecord(v3) }]);
     const healed = storage.heal(key, textRecord(v2));
@@ -214,7 +214,7 @@ describe('a damaged record', () => {
     assertHolds(textRecord(v2));
   });
 
-  it('stays when healing it does not reach the disk', async () => {
+  it('stays corrupt if the repair is not durable', async () => {
     assertDamaged();
     storage.heal(key, textRecord(v3)).catch(() => assert.fail('cut'));
     await time.advance(0);
@@ -224,7 +224,7 @@ describe('a damaged record', () => {
     assertDamaged();
   });
 
-  it('is not removed as a tombstone', async () => {
+  it('is not purged by tombstone GC', async () => {
     await put({ version: v3, value: undefined });
     await time.settle(storage.remove([{ key, version: v3 }]));
     assertDamaged();

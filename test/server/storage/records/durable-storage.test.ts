@@ -20,7 +20,7 @@ after(folder.remove);
 
 let opened = 0;
 
-/** A storage whose tables end with it. */
+/** A storage that also closes its tables. */
 async function open(tables: Tables): Promise<DurableStorage> {
   const storage = new DurableStorage(tables);
   const close = storage.close.bind(storage);
@@ -36,8 +36,8 @@ storageConformance('DurableStorage in LMDB', () =>
   open(new LmdbTables({ clock }, join(folder.path, `data${opened++}.mdb`))),
 );
 
-describe('DurableStorage in LMDB, opened again', () => {
-  it('has all that was acknowledged, and the damage that it knew of', async () => {
+describe('DurableStorage on a reopened LMDB database', () => {
+  it('recovers acknowledged writes and known corrupt keys', async () => {
     const path = join(folder.path, 'again.mdb');
     const first = new LmdbTables({ clock }, path);
     const storage = new DurableStorage(first);
@@ -89,7 +89,7 @@ describe('DurableStorage in LMDB, opened again', () => {
     return { key, tables, storage: new DurableStorage(tables) };
   }
 
-  /** Walks through everything in slices of three. */
+  /** Scans all records in slices of three. */
   function walk(storage: DurableStorage): void {
     let start: Uint8Array = new Uint8Array();
     for (let slices = 0; slices <= 200; slices++) {
@@ -100,7 +100,7 @@ describe('DurableStorage in LMDB, opened again', () => {
     assert.fail('the walk goes round');
   }
 
-  it('ends for good when a flipped key has broken the order that searches rely on', async () => {
+  it('fails permanently when a corrupt key breaks the key order', async () => {
     for (const [index, flipped] of [8, 32, 64, 96, 160, 184].entries()) {
       const opened = await openFlipped(`order${index}.mdb`, flipped, 6, 0x40);
       const states: string[] = [];
@@ -113,8 +113,8 @@ describe('DurableStorage in LMDB, opened again', () => {
     }
   });
 
-  it('finds a flipped key that is still in its place', async () => {
-    // The last key, and its last digit: 1199 becomes 119= or so, behind all others.
+  it('detects a corrupt key that preserves the key order', async () => {
+    // Corrupt the last digit of the last key, 1199, so that it still sorts last.
     const { key, tables, storage } = await openFlipped('place.mdb', 199, 7, 0x04);
     walk(storage);
     assert.equal(tables.state, 'open');

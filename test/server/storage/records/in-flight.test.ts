@@ -20,7 +20,7 @@ const [v1, v2, v3] = [versionAt(1), versionAt(2), versionAt(3)];
 const key = numberKey(1);
 const all = { start: new Uint8Array(), limit: 100, bytesMax: 2 ** 40 };
 
-/** What has become of a promise, without waiting for it. */
+/** Exposes a promise's state without awaiting it. */
 async function outcomeOf(promise: Promise<unknown>): Promise<'pending' | 'settled' | 'rejected'> {
   let outcome: 'pending' | 'settled' | 'rejected' = 'pending';
   promise.then(
@@ -48,7 +48,7 @@ describe('DurableStorage with records in flight', () => {
 
   const put = (record: VersionedValue) => storage.applyBatch([{ key, record }]);
 
-  it('shows nothing of a record before its flush', async () => {
+  it('hides a record until it is flushed', async () => {
     await time.settle(put(textRecord(v1)));
     const stored = put(textRecord(v2));
     await time.advance(9);
@@ -61,7 +61,7 @@ describe('DurableStorage with records in flight', () => {
     assert.deepEqual(storage.versionOf(key), v2);
   });
 
-  it('says "already newer" only after the flush of the newer one', async () => {
+  it('reports a newer version only after its flush', async () => {
     const newer = put(textRecord(v2));
     await time.advance(5);
     const older = put(textRecord(v1));
@@ -74,19 +74,19 @@ describe('DurableStorage with records in flight', () => {
     assert.equal(disk.flushes, 1);
   });
 
-  it('says "already newer" at once of what is durable', async () => {
+  it('reports a durable newer version immediately', async () => {
     await time.settle(put(textRecord(v2)));
     assert.equal(await outcomeOf(put(textRecord(v1))), 'settled');
   });
 
-  it('fails what waits for a newer one that fails', async () => {
+  it('fails a write if the newer write that superseded it fails', async () => {
     disk.failFlush(1);
     const stores = Promise.allSettled([put(textRecord(v2)), put(textRecord(v1))]);
     for (const { status } of await time.settle(stores)) assert.equal(status, 'rejected');
     assert.equal(storage.versionOf(key), undefined);
   });
 
-  it('compares with the durable one again after a newer one has failed', async () => {
+  it('compares with the durable version after a newer write fails', async () => {
     disk.isFull = true;
     await assert.rejects(time.settle(put(textRecord(v3))), { code: 'NO_SPACE' });
     disk.isFull = false;
@@ -95,7 +95,7 @@ describe('DurableStorage with records in flight', () => {
     assert.deepEqual(storage.versionOf(key), v1);
   });
 
-  it('does not lower a version that an older flush would end after', async () => {
+  it('never lowers a version across overlapping flushes', async () => {
     const stores = [put(textRecord(v2))];
     await time.advance(5);
     stores.push(put(textRecord(v3)), put(textRecord(v1)));
@@ -103,7 +103,7 @@ describe('DurableStorage with records in flight', () => {
     assert.deepEqual(storage.versionOf(key), v3);
   });
 
-  it('writes the newest of the records of a key that wait for one transaction, and only that', async () => {
+  it('coalesces queued writes of one key into the newest', async () => {
     const written: (readonly TableChange[])[] = [];
     const flush = async (changes: readonly TableChange[]) => {
       written.push(changes.filter(({ table }) => table === 'data'));
@@ -136,7 +136,7 @@ describe('DurableStorage with records in flight', () => {
     );
   });
 
-  it('names no newer clock than it must, and after a power cut none that is less', async () => {
+  it('keeps the newest clock tight, and never lowers it after a power loss', async () => {
     const far = versionAt(1_000);
     for (const version of [v1, v2, far]) await time.settle(put(textRecord(version)));
     assert.equal(storage.newestClock(), far.clock);
@@ -155,21 +155,21 @@ describe('DurableStorage with records in flight', () => {
     }
   });
 
-  it('writes its newest clock again where a full disk did not take it', async () => {
+  it('persists the clock mark again after a full disk rejected it', async () => {
     const far = versionAt(10_000);
     await time.settle(put(textRecord(far)));
     disk.isFull = true;
     await assert.rejects(time.settle(put(textRecord(versionAt(10_001)))), { code: 'NO_SPACE' });
     disk.isFull = false;
     await time.advance(1_100);
-    // An old hint of another key takes the mark along, and does not lower it.
+    // An old hint for another key persists the mark without lowering it.
     await time.settle(storage.applyBatch([{ key: numberKey(2), record: textRecord(v1) }]));
     disk.cut();
     storage = new DurableStorage(disk.tables);
     assert.ok((storage.newestClock() ?? 0n) >= far.clock);
   });
 
-  it('acknowledges nothing in the place of a store that went nowhere', async () => {
+  it('does not acknowledge a write on the basis of one that was never submitted', async () => {
     const [first, second] = [numberKey(1), numberKey(2)];
     const tables = disk.tables;
     const view = tables.view.bind(tables);
@@ -185,7 +185,7 @@ describe('DurableStorage with records in flight', () => {
     assert.deepEqual(storage.versionOf(key), v2);
   });
 
-  it('names no newest clock beside records of which nobody noted it, also after more of them', async () => {
+  it('leaves the newest clock unknown if records exist without a mark', async () => {
     await time.settle(put(textRecord(v1)));
     for (const value of [undefined, Uint8Array.of(1)]) {
       disk.tables.writeNow([{ table: 'meta', key: encodeText('newest clock'), value }]);
@@ -197,7 +197,7 @@ describe('DurableStorage with records in flight', () => {
     }
   });
 
-  it('waits in close for what is under way', async () => {
+  it('waits for pending writes on close', async () => {
     const stored = put(textRecord(v1));
     const closed = storage.close();
     await time.advance(5);
@@ -207,7 +207,7 @@ describe('DurableStorage with records in flight', () => {
     await stored;
   });
 
-  it('holds after a power cut all that it acknowledged or showed before', async () => {
+  it('recovers every acknowledged or served record after a power loss', async () => {
     await fc.assert(
       fc.asyncProperty(fc.nat(), async (seed) => {
         const random = new SeededRandom(seed);

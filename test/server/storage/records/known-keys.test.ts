@@ -4,7 +4,7 @@ import { enterFlight, KnownKeys } from '../../../../src/server/storage/records/k
 import { versionAt } from '../../../model/samples.ts';
 
 describe('KnownKeys', () => {
-  it('keeps what is used, and forgets the rest within two generations', () => {
+  it('evicts unused keys within two generations', () => {
     const keys = new KnownKeys(10);
     keys.of('used').durable = versionAt(1);
     keys.of('unused').durable = versionAt(2);
@@ -17,7 +17,7 @@ describe('KnownKeys', () => {
     assert.ok(kept.filter((known) => known !== undefined).length < 20);
   });
 
-  it('never forgets a key with a change in flight', () => {
+  it('never evicts a key with a write in flight', () => {
     const keys = new KnownKeys(2);
     const known = keys.of('flying');
     enterFlight(known, versionAt(1), undefined);
@@ -28,7 +28,7 @@ describe('KnownKeys', () => {
     assert.equal(keys.find('flying'), undefined);
   });
 
-  it('knows one and the same of a key, whoever asks', () => {
+  it('returns the same entry for every lookup of a key', () => {
     const keys = new KnownKeys(2);
     const known = keys.of('key');
     keys.of('another');

@@ -1,4 +1,4 @@
-/** Proposals between the moment at which the disk has a change and that at which it says so. */
+/** Proposals in the window between a commit and the resolution of its promise. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { encodeText } from '../../../../src/base/bytes.ts';
@@ -15,13 +15,13 @@ const proposal = {
 };
 
 describe('a proposal', () => {
-  it('that was removed a moment ago is gone, and not damaged', async () => {
+  it('that was just removed is absent rather than corrupt', async () => {
     const time = new SimulatedTime();
     const tables = new MemoryTables({ clock: new SimulatedHost(time) });
     const proposals = new Proposals(tables);
     await time.settle(proposals.keep(key, proposal));
     assert.deepEqual(proposals.of(key), proposal);
-    // LMDB shows what it has flushed before its callback says so.
+    // LMDB exposes a commit to readers before it runs the callback.
     await time.settle(tables.write([{ table: 'proposals', key, value: undefined }]));
     assert.equal(proposals.of(key), undefined);
   });

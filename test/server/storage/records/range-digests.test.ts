@@ -61,7 +61,7 @@ describe('RangeDigests', () => {
     }
   });
 
-  it('are equal where keys and versions are, in whatever order they came', async () => {
+  it('match for equal keys and versions, regardless of write order', async () => {
     assert.equal(left.sum(), right.sum());
     await left.put(k1, textRecord(v2));
     await left.put(k3, textRecord(v1));
@@ -86,14 +86,14 @@ describe('RangeDigests', () => {
     });
   }
 
-  it('differ where one key is another, and where one is missing', async () => {
+  it('differ if a key differs or is missing', async () => {
     await left.put(k3, textRecord(v1));
     assert.notEqual(left.sum(), right.sum());
     await right.put(keyOf(4), textRecord(v1));
     assert.notEqual(left.sum(), right.sum());
   });
 
-  it('leave out what is gone below the floor, and nothing else', async () => {
+  it('exclude only records deleted or expired below the GC threshold', async () => {
     const token = k3[0] ?? 0;
     await left.put(k3, { version: v1, value: undefined });
     assert.notEqual(left.sum(), right.sum());
@@ -106,7 +106,7 @@ describe('RangeDigests', () => {
     assert.equal(left.sum(), right.sum(), 'expired before the floor');
   });
 
-  it('do not exist where a record is damaged, or is not in its table yet', async () => {
+  it('have no sum for a range with a corrupt or unapplied record', async () => {
     await left.storage.markCorrupt([k2]);
     assert.deepEqual(
       left.make({ partKeys: 1 }).map(({ sum }) => sum === undefined),
@@ -120,7 +120,7 @@ describe('RangeDigests', () => {
     assert.equal(right.sum(), undefined);
   });
 
-  it('stand for one part after the other, for the asked tokens alone', async () => {
+  it('cover consecutive parts of a range, for the requested tokens only', async () => {
     const parts = left.make({ partKeys: 1 });
     assert.deepEqual(
       parts.map(({ end }) => end && Buffer.from(end)),
@@ -130,7 +130,7 @@ describe('RangeDigests', () => {
     assert.notEqual(left.make({ round: 7n })[0]?.sum, left.make({ round: 8n })[0]?.sum);
   });
 
-  it('look through a limited number of keys at once', async () => {
+  it('scan a bounded number of keys per call', async () => {
     const keys = Array.from({ length: 5_000 }, (_, index) => keyOf(index));
     await left.storage.applyBatch(keys.map((key) => ({ key, record: textRecord(v2) })));
     const [first, ...rest] = left.make();

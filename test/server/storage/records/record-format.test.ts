@@ -24,7 +24,7 @@ const samples: Readonly<Record<string, VersionedValue>> = {
 };
 
 describe('the record format', () => {
-  it('gives back every record, and its version alone', () => {
+  it('round-trips records and versions', () => {
     fc.assert(
       fc.property(arbitraryKey, arbitraryRecord, (anyKey, record) => {
         const bytes = encodeRecord(anyKey, record);
@@ -34,7 +34,7 @@ describe('the record format', () => {
     );
   });
 
-  it('stays what it is on disk', () => {
+  it('has a stable on-disk encoding', () => {
     const hex = Object.values(samples).map((record) => formatHex(encodeRecord(key, record)));
     assert.deepEqual(hex, [
       '9d6d53fe01010102030405060708056e6f6465316869',
@@ -44,7 +44,7 @@ describe('the record format', () => {
     ]);
   });
 
-  it('has the sum that RFC 3720 gives for 32 zeros, wherever the key ends', () => {
+  it('matches the RFC 3720 checksum of 32 zeros for any key length', () => {
     const zeros = new Uint8Array(32);
     assert.equal(checksum(zeros), 0x8a91_36aa);
     for (let end = 0; end <= 32; end++) {
@@ -52,7 +52,7 @@ describe('the record format', () => {
     }
   });
 
-  it('has the same sum for records of all lengths', () => {
+  it('computes the same checksum on the short and long paths', () => {
     const large = new Uint8Array(5_000).map((_, index) => index * 7);
     const sums = [0, 1, 903, 4_999].map((end) =>
       recordChecksum(large.subarray(0, end), large.subarray(end)),
@@ -67,7 +67,7 @@ describe('the record format', () => {
   });
 
   for (const [name, record] of Object.entries(samples)) {
-    it(`finds each flipped bit of ${name}, in key, sum, header and value`, () => {
+    it(`detects any flipped bit in the key, checksum, header or value of ${name}`, () => {
       const bytes = encodeRecord(key, record);
       for (const [part, at, bit] of [...bitsOf(bytes), ...bitsOf(key)]) {
         part[at] = (part[at] ?? 0) ^ bit;
@@ -78,7 +78,7 @@ describe('the record format', () => {
       assert.notEqual(decodeRecord(key, bytes), undefined);
     });
 
-    it(`finds ${name} cut short or longer`, () => {
+    it(`detects truncation or extension of ${name}`, () => {
       const bytes = encodeRecord(key, record);
       for (let length = 0; length < bytes.length; length++) {
         assert.equal(decodeRecord(key, bytes.subarray(0, length)), undefined);
@@ -101,13 +101,13 @@ describe('the record format', () => {
     );
   });
 
-  it('takes no record for another key', () => {
+  it('rejects a record stored under another key', () => {
     const bytes = encodeRecord(key, textRecord(versionAt(1)));
     assert.equal(decodeRecord(encodeText('kez'), bytes), undefined);
     assert.equal(decodeVersion(encodeText('ke'), bytes), undefined);
   });
 
-  it('takes nothing of another shape, even with a right sum', () => {
+  it('rejects a malformed record with a valid checksum', () => {
     const changes: readonly (readonly [number, number])[] = [
       [4, 2],
       [5, 4],

@@ -17,7 +17,7 @@ function tablesOf(flushes: { count: number } = { count: 0 }, from?: MemoryTables
 }
 
 describe('promises', () => {
-  it('seldom wait for a flush', async () => {
+  it('rarely wait for a flush', async () => {
     const flushes = { count: 0 };
     const promises = new Promises(tablesOf(flushes), 0n);
     await promises.promise(numberKey(1), versionAt(0));
@@ -27,7 +27,7 @@ describe('promises', () => {
     assert.ok(flushes.count <= 6, `${flushes.count} flushes for a second of promises`);
   });
 
-  it('are told only when they outlive the process, and then hold for every key', async () => {
+  it('are acknowledged only once durable, and apply to every key after a restart', async () => {
     const tables = tablesOf();
     const promises = new Promises(tables, 0n);
     const told = promises.promise(numberKey(1), versionAt(5));
@@ -42,7 +42,7 @@ describe('promises', () => {
     }
   });
 
-  it('hold for every key up to now if nobody can tell what they were', async () => {
+  it('apply to every key up to the present if the mark is corrupt', async () => {
     const tables = tablesOf();
     await new Promises(tables, 0n).promise(numberKey(1), versionAt(5));
     await tables.write([{ table: 'meta', key: encodeText('promised'), value: Uint8Array.of(1) }]);
@@ -51,13 +51,13 @@ describe('promises', () => {
     assert.equal(next.all, versionAt(9).clock);
   });
 
-  it('are named to others without the room that the mark has', async () => {
+  it('report a bound without the headroom of the mark', async () => {
     const promises = new Promises(tablesOf(), 0n);
     await promises.promise(numberKey(1), versionAt(5));
     assert.equal(promises.bound, versionAt(5).clock);
   });
 
-  it('that are forgotten for want of room hold for every key', async () => {
+  it('apply to every key once evicted', async () => {
     const promises = new Promises(tablesOf(), 0n, 2);
     for (const key of [1, 2, 3, 4, 5]) await promises.promise(numberKey(key), versionAt(key));
     assert.ok(compareVersions(promises.of(numberKey(1)), versionAt(1)) >= 0);
@@ -75,7 +75,7 @@ describe('outcomes', () => {
   const ask = (outcomes: Outcomes, requestId: string, madeAt = 50n, asker = 'm') =>
     outcomes.knowledgeOf(numberKey(7), { version, requestId, madeAt }, asker);
 
-  it('tell what was accepted from what was chosen, and from what was never here', () => {
+  it('distinguish accepted, chosen and unseen attempts', () => {
     const outcomes = new Outcomes(0n);
     assert.equal(ask(outcomes, 'a'), 'never');
     outcomes.noteAccepted(numberKey(7), written('a'), 'n');
@@ -84,7 +84,7 @@ describe('outcomes', () => {
     assert.deepEqual([ask(outcomes, 'a'), ask(outcomes, 'b')], ['other', 'chosen']);
   });
 
-  it('tell the node that asks whether only its own ballots were accepted', () => {
+  it('report whether only ballots of the requester were accepted', () => {
     const outcomes = new Outcomes(0n);
     outcomes.noteAccepted(numberKey(7), written('a'), 'm');
     assert.equal(ask(outcomes, 'a'), 'accepted-from-asker');
@@ -93,7 +93,7 @@ describe('outcomes', () => {
     assert.equal(ask(outcomes, 'a'), 'accepted');
   });
 
-  it('say "forgotten", never "never", of what may have been before a restart or was dropped', () => {
+  it('report "forgotten" for attempts that predate a restart or an eviction', () => {
     const outcomes = new Outcomes(40n, 1);
     assert.deepEqual([ask(outcomes, 'a', 40n), ask(outcomes, 'a', 41n)], ['forgotten', 'never']);
     outcomes.noteAccepted(numberKey(7), written('a', 60n), 'n');

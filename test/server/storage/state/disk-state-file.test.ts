@@ -37,7 +37,7 @@ describe('the state file', () => {
     return { path, images };
   }
 
-  /** What a start finds in some bytes, as plain data. */
+  /** The state recovered from a file's bytes, as plain data. */
   async function found(path: string, bytes: Uint8Array): Promise<unknown> {
     writeFileSync(path, bytes);
     const file = await DiskStateFile.open(nodeStateFormat, path, dataId);
@@ -46,14 +46,14 @@ describe('the state file', () => {
     return plain(file.read());
   }
 
-  it('gives back the last state that was written, from its first one on', async () => {
+  it('returns the initial state and then the last one written', async () => {
     const { path, images } = await history(5);
     for (const [number, image] of images.entries()) {
       assert.deepEqual(await found(path, image), plain(sampleState(number)));
     }
   });
 
-  it('gives the state before or after a write, at whichever byte the power goes', async () => {
+  it('recovers the old or new state from a write torn at any byte', async () => {
     const { path, images } = await history(4);
     let torn = 0;
     for (let number = 1; number <= 4; number++) {
@@ -67,7 +67,7 @@ describe('the state file', () => {
         assert.deepEqual(await found(path, image), plain(sampleState(number - 1)), `byte ${cut}`);
         torn++;
       }
-      // Disks do not write in order either: the last byte came, one before it did not.
+      // Disks may reorder writes, so persist the last byte but not an earlier one.
       for (const missing of changed) {
         const image = Buffer.from(after);
         image[missing] = before[missing] ?? 0;
@@ -77,7 +77,7 @@ describe('the state file', () => {
     assert.ok(torn > 300, `only ${torn} torn writes were tried`);
   });
 
-  it('writes on after a torn write, and the next one counts', async () => {
+  it('accepts new writes after a torn write', async () => {
     const { path, images } = await history(3);
     const torn = Buffer.from(images[3] ?? []);
     const at = [...torn.keys()].findLast((byte) => torn[byte] !== images[2]?.[byte]) ?? 0;
@@ -89,7 +89,7 @@ describe('the state file', () => {
     assert.deepEqual(await found(path, readFileSync(path)), plain(sampleState(30)));
   });
 
-  it('is damaged when neither slot is whole, or when its space is gone', async () => {
+  it('is corrupt if both slots are invalid or the file is truncated', async () => {
     const { path, images } = await history(2);
     const image = Buffer.from(images[2] ?? []);
     for (const slot of [0, image.length / 2]) image[slot + 20] = (image[slot + 20] ?? 0) ^ 1;
@@ -100,7 +100,7 @@ describe('the state file', () => {
     assert.equal(await DiskStateFile.open(nodeStateFormat, path, dataId), 'damaged');
   });
 
-  it('is missing, or belongs to other data', async () => {
+  it('reports a missing file or a different data id', async () => {
     const { path } = await history(1);
     assert.equal(
       await DiskStateFile.open(nodeStateFormat, join(folder, 'none'), dataId),
@@ -117,7 +117,7 @@ describe('the state file', () => {
     assert.equal(DiskStateFile.salvage(nodeStateFormat, join(folder, 'none')), undefined);
   });
 
-  it('has all its space from the start', async () => {
+  it('is fully preallocated', async () => {
     const { path } = await history(0);
     const { size, blocks } = statSync(path);
     await history(0);

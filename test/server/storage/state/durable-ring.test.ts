@@ -11,14 +11,14 @@ const first = ringOf('a', 'b', 'c', 'd');
 const second = nextEpoch(first, {});
 const third = nextEpoch(second, {});
 
-describe('the ring of a node', () => {
+describe('DurableRing', () => {
   const open = () => {
     const time = new SimulatedTime();
     const file = new PowerCutStateFile(new SimulatedHost(time), () => 5, noStoredRing);
     return { time, file, ring: new DurableRing(file, first, assert.fail) };
   };
 
-  it('is a newer one as soon as that is on the disk, and no sooner', async () => {
+  it('adopts a newer ring only once it is durable', async () => {
     const { time, file, ring } = open();
     const told: number[] = [];
     ring.onChange((now, before) => told.push(before.epoch, now.epoch));
@@ -32,7 +32,7 @@ describe('the ring of a node', () => {
     assert.equal(new DurableRing(file, first, assert.fail).current, second);
   });
 
-  it('never goes back, and settles for each who brings the same one', async () => {
+  it('ignores older rings and resolves every adoption of the same ring', async () => {
     const { time, ring } = open();
     const both = [ring.adopt(third), ring.adopt(third), ring.adopt(second)];
     await time.settle(Promise.all(both));
@@ -41,7 +41,7 @@ describe('the ring of a node', () => {
     assert.equal(ring.adopt(third), undefined);
   });
 
-  it('has room on the disk for the largest cluster', () => {
+  it('fits the largest cluster in one slot', () => {
     const nodes = Array.from({ length: 256 }, (_, index) => `${index}`.padStart(64, 'n'));
     const bytes = ringFormat.encode({ ...noStoredRing, ring: ringOf(...nodes) });
     assert.ok(bytes.length < ringFormat.slotBytes, `${bytes.length} bytes`);

@@ -12,7 +12,7 @@ import {
 } from '../../../../src/server/storage/state/state-file.ts';
 import { settlePromises } from '../../../support/simulated-time.ts';
 
-/** A file whose writes end when the test says so. */
+/** A file whose writes complete on demand. */
 class HeldStateFile implements StateFile<NodeState> {
   readonly written: NodeState[] = [];
   readonly #open: { readonly resolve: () => void; readonly reject: (error: Error) => void }[] = [];
@@ -28,7 +28,7 @@ class HeldStateFile implements StateFile<NodeState> {
 
   async close(): Promise<void> {}
 
-  /** How many writes are under way. */
+  /** Number of writes in flight. */
   get open(): number {
     return this.#open.length;
   }
@@ -58,7 +58,7 @@ function setUp() {
 }
 
 describe('a durable state', () => {
-  it('settles a change after its write, and only then calls it durable', async () => {
+  it('reports an update as durable only after its write', async () => {
     const { file, state, settled, update } = setUp();
     update('first', raiseTo(1n));
     await settlePromises();
@@ -67,7 +67,7 @@ describe('a durable state', () => {
     assert.deepEqual([settled, state.durable.ceiling], [['first'], 1n]);
   });
 
-  it('writes the changes of one turn at once, and all that came meanwhile in the next', async () => {
+  it('batches the updates of one turn, and those made during a write', async () => {
     const { file, settled, update } = setUp();
     update('a', raiseTo(1n));
     update('b', raiseTo(2n));
@@ -83,7 +83,7 @@ describe('a durable state', () => {
     assert.equal(file.open, 0);
   });
 
-  it('writes nothing for a change that changes nothing, but waits for what it relies on', async () => {
+  it('skips the write for a no-op update but waits for earlier ones', async () => {
     const { file, settled, update } = setUp();
     update('idle', (state) => state);
     await settlePromises();
@@ -97,7 +97,7 @@ describe('a durable state', () => {
     assert.deepEqual([settled, file.written.length], [['idle', 'a', 'relies on a'], 1]);
   });
 
-  it('waits for a change that is taken back while its write is under way', async () => {
+  it('waits for an update that reverts a write in flight', async () => {
     const { file, settled, update, state } = setUp();
     const before = state.latest;
     update('a', raiseTo(1n));
@@ -109,7 +109,7 @@ describe('a durable state', () => {
     assert.deepEqual([settled, state.durable.ceiling], [['a', 'back'], 0n]);
   });
 
-  it('is at its end after a write that failed, and says so once', async () => {
+  it('fails permanently after a write error and reports it once', async () => {
     const { file, failures, settled, update } = setUp();
     update('a', raiseTo(1n));
     await settlePromises();
@@ -122,7 +122,7 @@ describe('a durable state', () => {
     assert.match(failures[0]?.message ?? '', /EIO/);
   });
 
-  it('stops when nothing is under way any more', async () => {
+  it('waits for pending writes on stop', async () => {
     const { file, state, update } = setUp();
     update('a', raiseTo(1n));
     let isStopped = false;
@@ -135,7 +135,7 @@ describe('a durable state', () => {
     await stopping;
   });
 
-  it('lives in memory as well', async () => {
+  it('works with an in-memory file', async () => {
     const file = new MemoryStateFile(initialNodeState);
     await new DurableState(file, assert.fail).update(raiseTo(7n));
     assert.equal(new DurableState(file, assert.fail).latest.ceiling, 7n);

@@ -10,8 +10,8 @@ import {
 } from '../../../../src/server/storage/state/node-state.ts';
 import { plain, sampleState } from './states.ts';
 
-describe('the bytes of a state', () => {
-  it('bring it back', () => {
+describe('the node state encoding', () => {
+  it('round-trips', () => {
     for (const state of [
       initialNodeState,
       ...Array.from({ length: 9 }, (_, n) => sampleState(n)),
@@ -22,7 +22,7 @@ describe('the bytes of a state', () => {
     }
   });
 
-  it('hold the greatest clock, DIRTY tokens of 255 nodes and a long provenance in less than a slot', () => {
+  it('fits the highest clock, dirty tokens of 255 nodes and a long provenance in one slot', () => {
     const names = Array.from({ length: 255 }, (_, n) => String(n).padStart(63, 'x'));
     const dirty = new Map(names.map((name) => [name, TokenSet.of([3])]));
     const provenance = {
@@ -37,7 +37,7 @@ describe('the bytes of a state', () => {
     assert.equal(decodeNodeState(bytes)?.ceiling, 2n ** 64n - 1n);
   });
 
-  it('are refused when cut short or longer than they say', () => {
+  it('rejects truncated input and trailing bytes', () => {
     const bytes = encodeNodeState(sampleState(5));
     for (let length = 0; length < bytes.length; length++) {
       assert.equal(decodeNodeState(bytes.subarray(0, length)), undefined, `${length} bytes`);

@@ -1,7 +1,7 @@
 import { TokenSet } from '../../../../src/model/token-set.ts';
 import type { NodeState } from '../../../../src/server/storage/state/node-state.ts';
 
-/** A state that differs from that of every other number. */
+/** Returns a distinct state for each number. */
 export function sampleState(number: number): NodeState {
   return {
     ceiling: BigInt(number) << 20n,

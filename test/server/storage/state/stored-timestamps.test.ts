@@ -5,7 +5,7 @@ import { StoredTimestamps } from '../../../../src/server/storage/state/stored-ti
 import { MemoryTables } from '../../../../src/server/storage/tables/memory-tables.ts';
 import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
 
-it('times are kept over a restart, and a damaged row does not keep a node from starting', async () => {
+it('timestamps survive a restart, and a corrupt row does not prevent startup', async () => {
   const time = new SimulatedTime();
   const tables = new MemoryTables({ clock: new SimulatedHost(time) });
   new StoredTimestamps(tables, 'times').set('a', 7);

@@ -10,7 +10,7 @@ function change(key: string): TableChange {
   return { table: 'data', key: encodeText(key), value: encodeText(key) };
 }
 
-/** What a write ends with, which must be an error. */
+/** Returns the error of a write that must fail. */
 function errorOf(written: Promise<void>): Promise<StorageError> {
   return written.then(
     () => assert.fail('it was written'),
@@ -18,7 +18,7 @@ function errorOf(written: Promise<void>): Promise<StorageError> {
   );
 }
 
-describe('the writes of tables', () => {
+describe('group-committed writes', () => {
   let time: SimulatedTime;
   let disk: PowerCutTables;
   let states: string[];
@@ -33,7 +33,7 @@ describe('the writes of tables', () => {
   const write = (key: string) => disk.tables.write([change(key)]);
   const has = (key: string) => disk.tables.get('data', encodeText(key)) !== undefined;
 
-  it('share a flush with those of their turn, and with those of the flush before', async () => {
+  it('share a flush when made in one turn or during the previous flush', async () => {
     const first = [write('a'), write('b')];
     await time.advance(5);
     const second = [write('c'), write('d')];
@@ -51,7 +51,7 @@ describe('the writes of tables', () => {
     assert.ok(has('a'));
   });
 
-  it('end for ever with the first failed flush, which is told once', async () => {
+  it('fail permanently after a failed flush, which is reported once', async () => {
     await time.settle(write('a'));
     disk.failFlush(1);
     const failed = errorOf(write('b'));
@@ -70,7 +70,7 @@ describe('the writes of tables', () => {
     assert.equal(disk.flushes, 2);
   });
 
-  it('are refused while the disk is full, and taken again within 1.1 s of space', async () => {
+  it('are rejected on a full disk and resume within 1.1 s of space being freed', async () => {
     disk.isFull = true;
     const refused = errorOf(write('a'));
     await time.advance(5);
@@ -91,7 +91,7 @@ describe('the writes of tables', () => {
     assert.deepEqual(['a', 'b', 'c', 'd'].map(has), [false, false, false, true]);
   });
 
-  it('are taken from a listener that hears of space', async () => {
+  it('are accepted from a state listener when space returns', async () => {
     disk.isFull = true;
     await assert.rejects(time.settle(write('a')), { code: 'NO_SPACE' });
     disk.isFull = false;
@@ -104,7 +104,7 @@ describe('the writes of tables', () => {
     assert.equal(has('b'), true);
   });
 
-  it('end for ever when the probe of a full disk fails otherwise', async () => {
+  it('fail permanently if the space probe hits another error', async () => {
     disk.isFull = true;
     await assert.rejects(time.settle(write('a')), { code: 'NO_SPACE' });
     disk.failFlush(1);
@@ -115,7 +115,7 @@ describe('the writes of tables', () => {
     await assert.rejects(write('b'), { code: 'FAILED' });
   });
 
-  it('settle before close does, and nothing is probed after it', async () => {
+  it('settle before close, which stops probing', async () => {
     const written = write('a');
     let isClosed = false;
     const closed = disk.tables.close().then(() => {
@@ -129,7 +129,7 @@ describe('the writes of tables', () => {
     assert.equal(has('a'), true);
   });
 
-  it('are lost with the power if they were not flushed, all of a write or none', async () => {
+  it('are lost atomically if power fails before their flush', async () => {
     for (const isKept of [false, true]) {
       const tables = disk.tables;
       tables.write([change('a'), change('b')]).catch(() => assert.fail('cut'));

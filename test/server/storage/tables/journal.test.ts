@@ -26,7 +26,7 @@ describe('a journal', () => {
     await time.settle(journal.append(changes));
   }
 
-  it('has what was added, in order, removals too', async () => {
+  it('recovers puts and removals in order', async () => {
     const { journal } = open() ?? {};
     await append(journal, change('a', 3), change('b', undefined));
     await append(journal, change('a', 6_000));
@@ -38,7 +38,7 @@ describe('a journal', () => {
     ]);
   });
 
-  it('goes round, and never over what is still needed', async () => {
+  it('wraps around without overwriting unreleased frames', async () => {
     const { journal } = open() ?? {};
     let oldest = 0;
     const next = change('next', 3 * pageBytes);
@@ -54,7 +54,7 @@ describe('a journal', () => {
     }
   });
 
-  it('is refused if a frame is damaged that others follow, or the oldest one', async () => {
+  it('is refused if its oldest frame or a middle frame is corrupt', async () => {
     const { journal } = open() ?? {};
     for (const key of ['a', 'b', 'c']) await append(journal, change(key, 3));
     for (const page of [0, 1, 2]) {
@@ -69,7 +69,7 @@ describe('a journal', () => {
     ]);
   });
 
-  it('is refused if the last frame of a round is damaged and the next round has begun', async () => {
+  it('is refused if the last frame of the previous lap is corrupt', async () => {
     const { journal } = open() ?? {};
     for (let page = 1; page < 16; page++) await append(journal, change(`${page}`, 3));
     journal?.release(3);
@@ -79,7 +79,7 @@ describe('a journal', () => {
     assert.equal(open(3), undefined);
   });
 
-  it('is refused if the last frame is damaged before one that was too large for the end of a round', async () => {
+  it('is refused if the frame before a wrap-around gap is corrupt', async () => {
     const { journal } = open() ?? {};
     for (let page = 1; page < 14; page++) await append(journal, change(`${page}`, 3));
     journal?.release(12);
@@ -89,7 +89,7 @@ describe('a journal', () => {
     assert.equal(open(12), undefined);
   });
 
-  it('is refused with other data', () => {
+  it('is refused under a different data id', () => {
     assert.equal(open(0, new Uint8Array(16).fill(2)), undefined);
   });
 

@@ -38,7 +38,7 @@ tablesConformance('JournaledTables', () => {
   return open(clock, new DiskJournalFile(`${path}.journal`), new LmdbTables({ clock }, path));
 });
 
-/** A write of some keys, with values of a length; then a pause. */
+/** One step: a write of some keys with a given value length, followed by a pause. */
 const arbitraryWrite = fc.record({
   keys: fc.array(fc.integer({ min: 0, max: 30 }), { minLength: 1, maxLength: 4 }),
   length: fc.oneof(fc.constant(undefined), fc.nat(200), fc.integer({ min: 9_000, max: 70_000 })),
@@ -56,7 +56,7 @@ const keptSectors = {
   first: (sector: number) => sector === 0,
 };
 
-describe('a journal in front of tables', () => {
+describe('JournaledTables', () => {
   for (const microtasks of [0, 1, 2, 3, 4]) {
     it(`keeps a write whose flush ends ${microtasks} microtasks after a checkpoint is requested`, async () => {
       const clock = new SystemClock();
@@ -99,7 +99,7 @@ describe('a journal in front of tables', () => {
     await device.close();
   });
 
-  it('has every acknowledged write after each power cut, or a newer one', async () => {
+  it('recovers each acknowledged write, or a newer one, after every power loss', async () => {
     const lives = fc.array(fc.tuple(fc.array(arbitraryWrite, { maxLength: 40 }), arbitraryCut), {
       minLength: 1,
       maxLength: 6,
@@ -110,7 +110,7 @@ describe('a journal in front of tables', () => {
         const clock = new SimulatedHost(time);
         const file = new PowerCutJournalFile(clock, Journal.blank(owner, 512 * 1024));
         const disk = new PowerCutTables(clock, () => 7);
-        /** The writes of each key that it may show: the last acknowledged one, and those after it. */
+        /** Allowed values per key: the last acknowledged write and any later ones. */
         const possible = new Map<number, number[]>();
         const contents = new Map([[0, 'none']]);
         let number = 0;
@@ -120,7 +120,7 @@ describe('a journal in front of tables', () => {
             const value = tables.get('data', encodeText(`${key}`));
             const found = numbers.find((each) => contents.get(each) === textOf(value));
             assert(found !== undefined, `key ${key} shows ${textOf(value)?.slice(0, 9)}`);
-            // It is what the key has now: what it may have had instead never returns.
+            // Once a value has been recovered, the alternatives must never reappear.
             possible.set(key, [found]);
           }
           for (const { keys, length, pauseMs } of writes) {
@@ -150,7 +150,7 @@ describe('a journal in front of tables', () => {
     );
   });
 
-  it('counts without a look at all that is on its way to the tables', async () => {
+  it('estimates the count from a sample of the memtable', async () => {
     const time = new SimulatedTime();
     const clock = new SimulatedHost(time);
     const file = new PowerCutJournalFile(clock, Journal.blank(owner));
