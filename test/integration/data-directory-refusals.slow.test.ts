@@ -78,7 +78,7 @@ describe('quorate replica with a data directory', () => {
     const [node, other] = await Promise.all([ready(flags), ready(otherFlags, 'replica1')]);
     await other.kill();
     assert.match(node.stderr, /storage is durable/);
-    await refuses(flags, /is in use by process \d+: stop that one first/);
+    await refuses(flags, /is in use by process \d+: stop that process first/);
     await node.kill();
     const next = await ready(flags);
     next.signal('SIGTERM');
@@ -89,7 +89,7 @@ describe('quorate replica with a data directory', () => {
     await refuses([...flags, '--in-memory'], /contradict each other/);
     await refuses(['--rebuild', '--in-memory'], /nothing in memory to rebuild/);
     truncateSync(join(directory, 'data.mdb'), 20_000);
-    await refuses(flags, /data\.mdb was cut short.*--rebuild/);
+    await refuses(flags, /data\.mdb is truncated.*--rebuild/);
     truncateSync(join(directory, 'data.mdb'));
     await refuses(flags, /data\.mdb is missing or empty.*--rebuild/);
     rmSync(join(directory, 'state'));
@@ -127,7 +127,7 @@ describe('quorate replica with a data directory', () => {
     await second.kill();
     await refuses(
       [...flags, '--partitioner', 'hash'],
-      /placed with --partitioner byte-ordered, not hash, which a cluster keeps: leave the flag out/,
+      /placed with --partitioner byte-ordered, not hash, and a cluster cannot switch partitioners: omit the flag/,
     );
     for (const more of [[], ['--rebuild']]) {
       const next = await ready([...flags, ...more]);

@@ -141,12 +141,12 @@ describe('a data directory', () => {
     ['half a journal', /file journal is damaged/, (at) => truncateSync(join(at, 'journal'), 5_000)],
     [
       'half of the data',
-      /data\.mdb was cut short/,
+      /data\.mdb is truncated/,
       (at) => truncateSync(join(at, 'data.mdb'), statSync(join(at, 'data.mdb')).size / 2),
     ],
     [
       'data of zeros',
-      /its head is all zeros/,
+      /its header is all zeros/,
       (at) => writeFileSync(join(at, 'data.mdb'), Buffer.alloc(500_000)),
     ],
     [
@@ -159,7 +159,7 @@ describe('a data directory', () => {
     ],
     [
       'text for data',
-      /data\.mdb is no database of Quorate/,
+      /data\.mdb is not a Quorate database/,
       (at) => writeFileSync(join(at, 'data.mdb'), 'text '.repeat(9_000)),
     ],
     [
@@ -265,14 +265,14 @@ describe('a data directory', () => {
   it('is refused with fresh data beside a state file, as if the disk had been lost', async () => {
     const directory = copy((at) => rmSync(join(at, 'data.mdb')));
     await new LmdbTables(components, join(directory, 'data.mdb')).close();
-    await refuses(directory, /data\.mdb does not say whose it is/);
+    await refuses(directory, /data\.mdb has no node identity/);
   });
 
   it('is refused where another program keeps its files', async () => {
     const directory = join(folder, 'photos');
     mkdirSync(directory);
     writeFileSync(join(directory, 'holiday.jpg'), 'x');
-    await refuses(directory, /is no data directory of Quorate, for it holds "holiday\.jpg"/);
+    await refuses(directory, /is not a Quorate data directory, because it contains "holiday\.jpg"/);
     await refuses(directory, /holiday\.jpg/, { rebuild: true });
     assert.deepEqual(readdirSync(directory), ['holiday.jpg']);
   });
@@ -433,7 +433,7 @@ describe('the lock of a data directory among processes', () => {
       const holder = start('hold', directory);
       assert.deepEqual(await once(holder, 'message'), ['held', undefined]);
       await assert.rejects(DataDirectory.open(components, directory, replica0), {
-        message: new RegExp(`is in use by process ${holder.pid}: stop that one first`),
+        message: new RegExp(`is in use by process ${holder.pid}: stop that process first`),
       });
       // Not even waiting until the system has told of its end.
       holder.kill('SIGKILL');

@@ -125,7 +125,7 @@ export class Healer {
     const tokens = this.#rounds.reduce((left, round) => left.without(round.tokens), repairable);
     if (tokens.isEmpty) return;
     this.#rounds = [...this.#rounds, { id: random.uint64(), tokens, markedAgain: noTokens }];
-    logger.info('asking for a copy of dirty tokens', { target, tokens: tokens.tokens().length });
+    logger.info('requesting repair of dirty tokens', { target, tokens: tokens.tokens().length });
   }
 
   #canRepair(token: Token): boolean {

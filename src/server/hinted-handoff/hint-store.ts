@@ -107,7 +107,7 @@ export class HintStore {
       const record = hint.unflushed ?? this.#read(target, hint);
       if (record !== undefined) yield { key, record };
       else {
-        this.#context.logger.error('a damaged hint is given up', { target });
+        this.#context.logger.error('dropped a corrupt hint', { target });
         this.#drop(target, [mapKey]);
       }
     }
@@ -276,7 +276,7 @@ export class HintStore {
       }
       return true;
     });
-    if (lost > 0) logger.warn('hints that cannot be delivered are given up', { hints: lost });
+    if (lost > 0) logger.warn('dropped undeliverable hints', { hints: lost });
     if (removed.length === 0) return;
     const marks = [...missed].map(([target, tokens]) =>
       this.#dirty.mark(target, tokens.common(ring.tokensHeld(target))),

@@ -195,5 +195,5 @@ export class DataDirectory {
 }
 
 const rebuildingMessage =
-  'The node rebuilds its data: take the snapshot when `quorate status` says that it is done';
-const busyMessage = 'The node is writing a snapshot already: wait for that one';
+  'The node is rebuilding its data: take the snapshot after `quorate status` shows that it has finished';
+const busyMessage = 'The node is already writing a snapshot: wait for it to finish';

@@ -114,6 +114,7 @@ function readHolder(path: string): ProcessRun | undefined {
 function sweep(folder: string, highest: number): void {
   for (const name of readdirSync(folder)) {
     const number = generationOf(name);
-    if (number > 0 && number <= highest - retainedGenerations) rmSync(join(folder, name), { force: true });
+    if (number > 0 && number <= highest - retainedGenerations)
+      rmSync(join(folder, name), { force: true });
   }
 }

@@ -95,7 +95,7 @@ class StructureCheck {
     }
     const second = this.#readMetaPage(this.#pageBytes);
     if (second.readUInt32LE(48) !== this.#pageBytes) {
-      throw new Fault('is damaged: its two heads contradict each other');
+      throw new Fault('is damaged: its two meta pages disagree on the page size');
     }
     this.#page = Buffer.alloc(this.#pageBytes);
     const head = second.readBigUInt64LE(152) > first.readBigUInt64LE(152) ? second : first;
@@ -105,15 +105,14 @@ class StructureCheck {
   #readMetaPage(position: number): Buffer {
     const head = Buffer.alloc(160);
     if (readSync(this.#descriptor, head, 0, head.length, position) !== head.length) {
-      throw new Fault(`was cut short: it has ${this.#fileBytes} bytes and no complete head`);
+      throw new Fault(`is truncated: it has ${this.#fileBytes} bytes and no complete header`);
     }
-    if (head.every((byte) => byte === 0)) throw new Fault('is damaged: its head is all zeros');
+    if (head.every((byte) => byte === 0)) throw new Fault('is damaged: its header is all zeros');
     if (head.readUInt32LE(24) !== magic || (head.readUInt16LE(18) & kindMeta) === 0) {
-      throw new Fault('is no database of Quorate, or its head is damaged');
+      throw new Fault('is not a Quorate database, or its header is damaged');
     }
     const version = head.readUInt32LE(28) & 0xffff;
-    if (version !== dataVersion)
-      throw new Fault(`has a format, ${version}, that is not known here`);
+    if (version !== dataVersion) throw new Fault(`has unsupported LMDB format ${version}`);
     return head;
   }
 
@@ -167,7 +166,7 @@ class StructureCheck {
       const valueBytes = page.readUInt32LE(node);
       const isBig = (flags & flagBigValue) !== 0;
       const inside = isBig ? 24 : valueBytes;
-      if (value + inside > page.length) throw corruptPage(number, 'an entry leaves it');
+      if (value + inside > page.length) throw corruptPage(number, 'an entry extends past its end');
       if (isBig) this.#locateRun(page.readBigUInt64LE(value), page.readBigUInt64LE(value + 16));
       if ((flags & flagTable) !== 0 && valueBytes >= 48) tables.push(treeAt(page, value));
     }
@@ -186,7 +185,7 @@ class StructureCheck {
         throw corruptPage(number, 'an entry lies outside of it');
       }
       const keyEnd = node + entryHeaderBytes + page.readUInt16LE(node + 6);
-      if (keyEnd > page.length) throw corruptPage(number, 'a key leaves it');
+      if (keyEnd > page.length) throw corruptPage(number, 'a key extends past its end');
       return node;
     });
   }
@@ -198,10 +197,10 @@ class StructureCheck {
     if (bytes !== page.length) throw this.#truncated(BigInt(number));
     if (page.readBigUInt64LE(0) !== BigInt(number)) {
       const isZero = page.every((byte) => byte === 0);
-      throw corruptPage(number, isZero ? 'it is all zeros' : 'it bears another number');
+      throw corruptPage(number, isZero ? 'it is all zeros' : 'it has the wrong page number');
     }
     if ((page.readUInt16LE(18) & (kindBranch | kindLeaf)) !== kind) {
-      throw corruptPage(number, 'it is of another kind');
+      throw corruptPage(number, 'it has the wrong page type');
     }
     return page;
   }
@@ -213,14 +212,14 @@ class StructureCheck {
   }
 
   #locateRun(first: bigint, count: bigint): void {
-    if (first < 2n) throw new Fault('is damaged: a tree leads into its head');
+    if (first < 2n) throw new Fault('is damaged: a tree points to a meta page');
     const end = (first + count) * BigInt(this.#pageBytes);
     if (end > BigInt(this.#fileBytes)) throw this.#truncated(first);
   }
 
   #truncated(number: bigint): Fault {
     const pages = Math.floor(this.#fileBytes / this.#pageBytes);
-    return new Fault(`was cut short: it needs page ${number} and has ${pages} pages`);
+    return new Fault(`is truncated: it needs page ${number} and has ${pages} pages`);
   }
 }
 

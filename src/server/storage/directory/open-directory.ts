@@ -137,7 +137,7 @@ async function openExisting(
   const { fault, identity } = await probe(join(path, dataFileName), clock);
   if (fault !== undefined) throw refusal.damaged(path, `${dataFileName} ${fault}`);
   if (identity === undefined) {
-    throw refusal.lostIdentity(path, `${dataFileName} does not say whose it is`);
+    throw refusal.lostIdentity(path, `${dataFileName} has no node identity`);
   }
   checkOwner(path, identity, options);
   if (identity.format > dataFormat) throw refusal.later(path);

@@ -53,8 +53,8 @@ interface ChildExit {
 }
 
 function parseResult(output: string, { code, signal, errors }: ChildExit): Finding {
-  if (signal !== null) return { fault: `is damaged: reading it ended in ${signal}` };
+  if (signal !== null) return { fault: `is damaged: the integrity check crashed with ${signal}` };
   if (code === 0 && output !== '') return JSON.parse(output) as Finding;
   const reason = /^\w*Error.*$/m.exec(Buffer.concat(errors).toString())?.[0];
-  return { fault: `cannot be read: ${reason ?? `the look at it ended with code ${code}`}` };
+  return { fault: `cannot be read: ${reason ?? `the integrity check exited with code ${code}`}` };
 }

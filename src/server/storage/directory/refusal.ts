@@ -37,18 +37,18 @@ function refusal(
 
 const elsewhere = 'name another directory with --data-dir';
 const rebuild =
-  'put back what is missing, or start this node once with --rebuild: it moves what is there aside and copies the data from the other replicas';
+  'put the missing files back, or start this node once with --rebuild, which moves the existing files aside and copies the data from the other replicas';
 
 export function unusable(directory: string, cause: unknown): QuorateError {
   const reason = cause instanceof Error ? cause.message : String(cause);
-  const remedy = isFull(cause) ? 'make room on its disk' : 'make it writable for this user';
+  const remedy = isFull(cause) ? 'free space on its disk' : 'make it writable for this user';
   const problem = `cannot be used as a data directory (${reason}): ${remedy}, or ${elsewhere}.`;
   return refusal('unusable', directory, problem, cause);
 }
 
 /** @param name the inaccessible file. */
 export function denied(directory: string, name: string): QuorateError {
-  const problem = `has data that this user may not use: make ${name} readable and writable for the user that runs this node (see its owner and its mode). Do not rebuild: nothing says that the data is lost.`;
+  const problem = `has data that this user may not use: make ${name} readable and writable for the user that runs this node (check its owner and mode). Do not rebuild: there is no sign of data loss.`;
   return refusal('unusable', directory, problem);
 }
 
@@ -64,7 +64,7 @@ function isFull(error: unknown): boolean {
 }
 
 export function otherFiles(directory: string, name: string): QuorateError {
-  const problem = `is no data directory of Quorate, for it holds "${name}": ${elsewhere}, an empty or a new one.`;
+  const problem = `is not a Quorate data directory, because it contains "${name}": pass a new or empty directory to --data-dir.`;
   return refusal('foreign', directory, problem);
 }
 
@@ -102,7 +102,7 @@ export function later(directory: string): QuorateError {
 export function otherRing(directory: string, found: string, expected: string): QuorateError {
   const [stored, wanted] = [found, expected].map((text) => ringOfOrigin(text)?.partitioner.name);
   if (stored !== wanted) {
-    const problem = `holds keys that were placed with --partitioner ${stored}, not ${wanted}, which a cluster keeps: leave the flag out; to change it, export all keys, start all nodes with new directories (--data-dir), and import them.`;
+    const problem = `holds keys that were placed with --partitioner ${stored}, not ${wanted}, and a cluster cannot switch partitioners: omit the flag; to change it, export all keys, start all nodes with new directories (--data-dir), and import them.`;
     return refusal('foreign', directory, problem);
   }
   const problem = `holds records that were placed by the ring ${found}, not by ${expected}: start with the replicas file, --partitioner and --replication-factor that they were written with, or ${elsewhere}.`;
@@ -110,7 +110,7 @@ export function otherRing(directory: string, found: string, expected: string): Q
 }
 
 export function inUse(directory: string, pid: number): QuorateError {
-  const problem = `is in use by process ${pid}: stop that one first, or ${elsewhere}.`;
+  const problem = `is in use by process ${pid}: stop that process first, or ${elsewhere}.`;
   return refusal('in-use', directory, problem);
 }
 
@@ -121,7 +121,7 @@ export function lostIdentity(directory: string, what: string): QuorateError {
 
 /** @param time when the snapshot was made. */
 export function snapshot(directory: string, time: string): QuorateError {
-  const problem = `holds a snapshot of ${time}, which lacks all that was acknowledged since: start every node of the cluster on its own snapshot, once with --restore; to bring back this node alone, start it with --rebuild.`;
+  const problem = `holds a snapshot of ${time}, which is missing all later writes: start every node of the cluster on its own snapshot, once with --restore; to bring back this node alone, start it with --rebuild.`;
   return refusal('snapshot', directory, problem);
 }
 

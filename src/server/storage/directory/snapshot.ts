@@ -73,8 +73,7 @@ export async function writeSnapshot(
   { identity, copyTo, readState }: SnapshotSource,
   directory: string,
 ): Promise<void> {
-  if (!isAbsolute(directory))
-    throw refused(directory, 'is no absolute path: name it from the root');
+  if (!isAbsolute(directory)) throw refused(directory, 'is not an absolute path');
   const part = join(directory, partFileName);
   try {
     makeFolder(directory);
@@ -99,7 +98,7 @@ export async function writeSnapshot(
     if (error instanceof QuorateError) throw error;
     removeParts(directory);
     const reason = error instanceof Error ? error.message : String(error);
-    throw refused(directory, `cannot be written on the machine of the node (${reason})`, error);
+    throw refused(directory, `cannot be written on the node's machine (${reason})`, error);
   }
 }
 

@@ -62,14 +62,16 @@ export class Outcomes {
   knowledgeOf(
     key: Uint8Array,
     { version, requestId, madeAt: at }: EarlierTry,
-requester?: string,
+    requester?: string,
   ): TryKnowledge {
     const outcomes = this.#recent.get(cacheKeyOf(key, { version })) ?? [];
     const known = outcomes.find((outcome) => outcome.requestId === requestId);
     if (known?.isChosen) return 'chosen';
     if (outcomes.some(({ isChosen }) => isChosen)) return 'other';
     if (known !== undefined) {
-return known.proposers.every((node) => node === requester) ? 'accepted-from-asker' : 'accepted';
+      return known.proposers.every((node) => node === requester)
+        ? 'accepted-from-asker'
+        : 'accepted';
     }
     return at <= this.#horizon ? 'forgotten' : 'never';
   }

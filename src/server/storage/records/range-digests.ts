@@ -110,7 +110,8 @@ export class RangeDigests {
       const to = sumsOf[token];
       if (to !== undefined && !this.#isPurgeable(token, found, record)) sums.add(found, record, to);
       scanned++;
-      const isEnd = scanned === keysMax || (isOpen && scanned >= digestedAtOnce && isBoundary(found));
+      const isEnd =
+        scanned === keysMax || (isOpen && scanned >= digestedAtOnce && isBoundary(found));
       const isFull = scanned % partKeys === 0 || isEnd;
       isDone ||= isEnd;
       last = isFull ? keyAfter(found) : undefined;

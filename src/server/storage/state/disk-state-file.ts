@@ -95,7 +95,7 @@ export class DiskStateFile<State> implements StateFile<State> {
     const bytes = encodeSlot(this.#format, { sequence, dataId: this.#dataId, state });
     const position = Number(sequence % 2n) * this.#format.slotBytes;
     const { bytesWritten } = await this.#handle.write(bytes, 0, bytes.length, position);
-    if (bytesWritten !== bytes.length) throw new Error('the disk took only a part of the state');
+    if (bytesWritten !== bytes.length) throw new Error('short write to the state file');
     await this.#handle.datasync();
     this.#sequence = sequence;
     this.#state = state;

@@ -41,8 +41,7 @@ export class DiskJournalFile implements JournalFile {
     return new Promise((resolve, reject) => {
       write(this.#descriptor, bytes, 0, bytes.length, position, (error, written) => {
         if (error !== null) reject(error);
-        else if (written !== bytes.length)
-          reject(new Error('the disk took only a part of a write'));
+        else if (written !== bytes.length) reject(new Error('short write to the journal'));
         else if (this.#isWriteDurable) resolve();
         else fdatasync(this.#descriptor, (failure) => (failure ? reject(failure) : resolve()));
       });

@@ -120,7 +120,8 @@ export class JournaledTables implements Tables {
     visit: (key: Uint8Array, value: Uint8Array) => boolean,
   ): void {
     const memtable = this.#memtableOf(table);
-    const visitBase = (visitRow: typeof visit) => this.#base.visit(table, range, isReverse, visitRow);
+    const visitBase = (visitRow: typeof visit) =>
+      this.#base.visit(table, range, isReverse, visitRow);
     if (memtable.size === 0) return visitBase(visit);
     visitMerged(entriesWithin(memtable, range, isReverse), visitBase, isReverse, visit);
   }

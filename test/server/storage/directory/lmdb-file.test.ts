@@ -76,20 +76,20 @@ describe('the LMDB structure check', () => {
 
   it('reports truncation at any offset', () => {
     for (const bytes of [0, 1, 159, pageBytes, pageBytes + 100, 2 * pageBytes, 30_000]) {
-      assert.match(check(good.subarray(0, bytes)).fault ?? '', /^was cut short/, `${bytes} bytes`);
+      assert.match(check(good.subarray(0, bytes)).fault ?? '', /^is truncated/, `${bytes} bytes`);
     }
     const half = check(good.subarray(0, good.length / 2)).fault;
-    assert.match(half ?? '', /^was cut short: it needs page \d+ and has \d+ pages$/);
+    assert.match(half ?? '', /^is truncated: it needs page \d+ and has \d+ pages$/);
   });
 
   it('rejects other file types and format versions', () => {
     const text = Buffer.alloc(good.length, 'some text ');
-    assert.match(check(text).fault ?? '', /^is no database of Quorate/);
-    assert.match(check(Buffer.alloc(good.length)).fault ?? '', /its head is all zeros/);
+    assert.match(check(text).fault ?? '', /^is not a Quorate database/);
+    assert.match(check(Buffer.alloc(good.length)).fault ?? '', /its header is all zeros/);
     const zeroed = changed((bytes) => bytes.fill(0, pageBytes, 2 * pageBytes));
-    assert.match(check(zeroed).fault ?? '', /its head is all zeros/);
+    assert.match(check(zeroed).fault ?? '', /its header is all zeros/);
     const newer = changed((bytes) => bytes.writeUInt32LE(3, 28));
-    assert.match(check(newer).fault ?? '', /has a format, 3,/);
+    assert.match(check(newer).fault ?? '', /has unsupported LMDB format 3$/);
     const odd = changed((bytes) => bytes.writeUInt32LE(4_000, 48));
     assert.match(check(odd).fault ?? '', /pages of 4000 bytes/);
   });
@@ -106,7 +106,7 @@ describe('the LMDB structure check', () => {
       assert.match(checkPatched(at, garbage).fault ?? '', /^is damaged at page/);
       const other = at === 2 * pageBytes ? 3 * pageBytes : 2 * pageBytes;
       const moved = good.subarray(other, other + pageBytes);
-      assert.match(checkPatched(at, moved).fault ?? '', /bears another number|all zeros/);
+      assert.match(checkPatched(at, moved).fault ?? '', /has the wrong page number|all zeros/);
     }
   });
 
