@@ -110,11 +110,10 @@ function add({ seed, operations, problems, faults, keptFaults: kept }) {
 }
 
 function showProgress() {
-  if (!process.stderr.isTTY) return;
   const { seeds: done, failed } = totals;
-  process.stderr.write(
-    `\r${done} of ${seeds} seeds, ${perSecond(done)} a second, ${failed} failed `,
-  );
+  const line = `${done} of ${seeds} seeds, ${perSecond(done)} a second, ${failed} failed`;
+  if (process.stderr.isTTY) process.stderr.write(`\r${line} `);
+  else if (done % Math.ceil(seeds / 20) === 0) process.stderr.write(`${line}\n`);
 }
 
 function perSecond(count) {

@@ -3,8 +3,12 @@ import { existsSync, readdirSync } from 'node:fs';
 
 const smokeTest = 'integration/smoke.test.js';
 
+/** Simulations that would take a third of the fast suite's time. */
+const longSimulations =
+  /^(simulation\/(seeds|liveness|zones)|scenarios\/(quorum-reads|damage|ring-changes|tombstones|reclaim-rounds))\./;
+
 const isIntegration = (path) => path.startsWith('integration/');
-const isMarkedSlow = (path) => path.endsWith('.slow.test.js');
+const isMarkedSlow = (path) => path.endsWith('.slow.test.js') || longSimulations.test(path);
 const isSlow = (path) => isMarkedSlow(path) || (isIntegration(path) && path !== smokeTest);
 
 /** Every file is in exactly one of `fast` and `slow`. */

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import type { QuorateClient } from '../../src/client/quorate-client.ts';
 import type { SimulatedTime } from '../support/simulated-time.ts';
 
-export interface ProbeContext {
+interface ProbeContext {
   readonly client: QuorateClient;
   readonly time: SimulatedTime;
   /** Used by this probe only. It may hold whatever an earlier, possibly failed, run left. */

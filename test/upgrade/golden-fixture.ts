@@ -21,7 +21,7 @@ import { QuorateNode } from '../../src/server/node/quorate-node.ts';
 import { freePorts, temporaryFolder, until } from '../support/processes.ts';
 
 /** What the writing program returned for a key; empty if the key was absent. */
-export interface Reading {
+interface Reading {
   readonly value?: string;
   readonly version?: string;
   readonly expireTimeMs?: number;
@@ -50,7 +50,7 @@ export function archivePath(name: string): string {
   return fileURLToPath(new URL(`../../../test/fixtures/golden/${name}.tar.gz`, import.meta.url));
 }
 
-export function readingOf({ value, version, expireTimeMs }: GetAnswer): Reading {
+function readingOf({ value, version, expireTimeMs }: GetAnswer): Reading {
   if (value === undefined) return {};
   const content =
     value.kind === 'bytes'
