@@ -18,20 +18,13 @@ import {
 } from './issue.ts';
 import { daysLeft, isVouchedFor, parseIdentity } from './tls-identity.ts';
 
-/**
- * A folder with all certificates of a cluster:
- *
- *     authority.key       whoever has it can make any certificate: it belongs on no node
- *     authority.crt       for clients without a certificate of their own
- *     nodes/replica0.pem  all that a node needs, in one file
- *     users/ada.pem       all that a user needs
- */
+/** The status of one certificate in the folder. */
 export interface HeldCertificate {
   readonly name: string;
   readonly kind: 'authority' | CertificateName['kind'];
   readonly path: string;
   readonly daysLeft: number;
-  /** Whether it was made just now. */
+  /** Whether this run issued it. */
   readonly isNew: boolean;
 }
 
@@ -39,11 +32,19 @@ const dayMs = 86_400_000;
 const authorityDays = 3_650;
 /** Browsers refuse more than 825 days. */
 const certificateDays = 365;
-/** Nodes warn 30 days before the end; by then a monthly run has renewed it. */
+/** Nodes warn 30 days before expiry; a monthly run renews the certificate before that. */
 const renewedAtDays = 60;
-/** Clocks differ, and a certificate may be used at once. */
-const earlyMs = 3_600_000;
+/** Backdating lets a machine with a slow clock accept a new certificate immediately. */
+const backdateMs = 3_600_000;
 
+/**
+ * Issues and renews the certificates of a cluster, stored in one directory:
+ *
+ *     authority.key       the CA key, which can issue any identity; keep it off the nodes
+ *     authority.crt       the CA certificate, for clients without their own certificate
+ *     nodes/replica0.pem  a node's key, certificate and CA certificate
+ *     users/ada.pem       the same for a user
+ */
 export class CertificateFolder {
   readonly #components: { readonly clock: Clock; readonly random: Random };
   readonly #path: string;
@@ -60,23 +61,24 @@ export class CertificateFolder {
   }
 
   /**
-   * Makes what is missing, and renews what ends soon.
+   * Issues missing certificates and renews those close to expiry.
    *
-   * @param users those to add; the ones that are there are looked after too.
+   * @param users the users to add. Existing users' certificates are renewed too.
    * @throws QuorateError CONFIGURATION if a file cannot be read or written.
    */
   complete(nodes: readonly NodeAddress[], users: readonly string[]): readonly HeldCertificate[] {
     const { authority, isNew } = this.#authority();
     const all = new Set([...this.#users(), ...users]);
     return [
-      this.#held('authority', this.#cluster, authority.certificate, isNew),
-      ...nodes.map(({ name, host }) => this.#renewed(authority, 'node', name, [host])),
-      ...[...all].map((name) => this.#renewed(authority, 'user', name, [])),
+      this.#describe('authority', this.#cluster, authority.certificate, isNew),
+      ...nodes.map(({ name, host }) => this.#ensureValid(authority, 'node', name, [host])),
+      ...[...all].map((name) => this.#ensureValid(authority, 'user', name, [])),
     ];
   }
 
   /**
-   * Keeps the certificates of one cluster from becoming those of another, whose nodes refuse all users.
+   * Rejects a directory that belongs to another cluster. Reissuing its certificates under a
+   * different cluster name would make that cluster's nodes reject every user.
    *
    * @throws QuorateError CONFIGURATION
    */
@@ -90,7 +92,6 @@ export class CertificateFolder {
     throw new QuorateError('CONFIGURATION', { path, cluster }, message);
   }
 
-  /** Where a certificate is. */
   pathOf(kind: HeldCertificate['kind'], name: string): string {
     return join(this.#path, kind === 'authority' ? 'authority.crt' : `${kind}s/${name}.pem`);
   }
@@ -102,11 +103,11 @@ export class CertificateFolder {
       const certificate = readTextFile(certificatePath);
       const authority = {
         certificate,
-        // Only new certificates need it, and it may be kept elsewhere.
+        // Read lazily: only issuing needs the key, which may be stored elsewhere.
         get key() {
           const key = readTextFile(keyPath);
           if (new X509Certificate(certificate).checkPrivateKey(createPrivateKey(key))) return key;
-          const message = `${keyPath} does not belong to ${certificatePath}: put the key there that was made with it`;
+          const message = `${keyPath} does not belong to ${certificatePath}: restore the matching CA key`;
           throw new QuorateError('CONFIGURATION', { path: keyPath }, message);
         },
       };
@@ -125,36 +126,36 @@ export class CertificateFolder {
     return readdirSync(folder).flatMap((file) => /^(.+)\.pem$/.exec(file)?.[1] ?? []);
   }
 
-  #renewed(
+  #ensureValid(
     authority: Issued,
     kind: CertificateName['kind'],
     name: string,
     hosts: readonly string[],
   ): HeldCertificate {
     const path = this.pathOf(kind, name);
-    const kept = existsSync(path) ? this.#kept(path, authority, hosts) : undefined;
-    if (kept !== undefined) return this.#held(kind, name, kept, false);
+    const existing = existsSync(path) ? this.#reusable(path, authority, hosts) : undefined;
+    if (existing !== undefined) return this.#describe(kind, name, existing, false);
     const fullName = { cluster: this.#cluster, kind, name };
     const validity = this.#validFor(certificateDays);
     const issued = issueCertificate(this.#components.random, authority, fullName, hosts, validity);
     replaceFile(path, issued.key + issued.certificate + authority.certificate, secretMode);
-    return this.#held(kind, name, issued.certificate, true);
+    return this.#describe(kind, name, issued.certificate, true);
   }
 
-  /** The certificate in a file, unless it has to be made anew. */
-  #kept(path: string, authority: Issued, hosts: readonly string[]): string | undefined {
+  /** Returns the certificate in a file, or `undefined` if it must be reissued. */
+  #reusable(path: string, authority: Issued, hosts: readonly string[]): string | undefined {
     const { own } = parseIdentity(readTextFile(path), path);
     if (own === undefined || own.name?.cluster !== this.#cluster) return undefined;
     const { certificate } = own;
-    const isForAll = hosts.every((host) => {
+    const coversHosts = hosts.every((host) => {
       return isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host);
     });
-    const isOurs = isVouchedFor(parseIdentity(authority.certificate, path), certificate);
+    const isFromThisCa = isVouchedFor(parseIdentity(authority.certificate, path), certificate);
     const isFresh = this.#daysLeft(certificate) >= renewedAtDays;
-    return isForAll && isOurs && isFresh ? certificate.toString() : undefined;
+    return coversHosts && isFromThisCa && isFresh ? certificate.toString() : undefined;
   }
 
-  #held(
+  #describe(
     kind: HeldCertificate['kind'],
     name: string,
     certificate: string,
@@ -170,9 +171,9 @@ export class CertificateFolder {
 
   #validFor(days: number): Validity {
     const nowMs = this.#components.clock.realtimeMs();
-    return { fromMs: nowMs - earlyMs, untilMs: nowMs + days * dayMs };
+    return { fromMs: nowMs - backdateMs, untilMs: nowMs + days * dayMs };
   }
 }
 
-/** Keys are for their owner alone. */
+/** File mode for private keys. */
 const secretMode = 0o600;

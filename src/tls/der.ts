@@ -1,11 +1,8 @@
-/**
- * The few types of DER that certificates are made of. Each value is a tag, a length and the content (ITU-T
- * X.690).
- */
+/** Encodes the DER types that certificates need, each as tag, length and content (ITU-T X.690). */
 
 import { formatTime } from '../runtime/format-time.ts';
 
-/** A value whose content is other values. */
+/** A value whose content is the concatenation of `parts`. */
 export function der(tag: number, ...parts: readonly Uint8Array[]): Buffer {
   const content = Buffer.concat(parts);
   return Buffer.concat([Buffer.of(tag, ...lengthBytes(content.length)), content]);
@@ -17,15 +14,15 @@ export const octets = (bytes: Uint8Array) => der(0x04, bytes);
 export const text = (value: string) => der(0x0c, Buffer.from(value));
 export const yes = der(0x01, Buffer.of(0xff));
 
-/** A whole number that is not negative. */
+/** A non-negative INTEGER. */
 export function integer(value: bigint): Buffer {
   const hex = value.toString(16);
   const bytes = Buffer.from(hex.padStart(hex.length + (hex.length % 2), '0'), 'hex');
-  // The first bit is the sign.
+  // Prepend a zero byte if the sign bit is set.
   return der(0x02, Buffer.alloc((bytes[0] ?? 0) >> 7), bytes);
 }
 
-/** Bits, the last `unused` of which do not count. */
+/** A BIT STRING whose last `unused` bits are padding. */
 export function bits(bytes: Uint8Array, unused = 0): Buffer {
   return der(0x03, Buffer.of(unused), bytes);
 }
@@ -35,7 +32,7 @@ export function identifier(hex: string): Buffer {
   return der(0x06, Buffer.from(hex, 'hex'));
 }
 
-/** A moment, to the second. Certificates write years before 2050 with two digits (RFC 5280, 4.1.2.5). */
+/** UTCTime before 2050, otherwise GeneralizedTime (RFC 5280, section 4.1.2.5). */
 export function time(atMs: number): Buffer {
   const digits = formatTime(atMs).replace(/[-:T]|\.\d+/g, '');
   return digits < '2050' ? der(0x17, Buffer.from(digits.slice(2))) : der(0x18, Buffer.from(digits));

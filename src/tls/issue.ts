@@ -14,8 +14,8 @@ import { isIssuedBy, tlsPurposes } from './chain.ts';
 import { bits, der, identifier, integer, octets, sequence, set, text, time, yes } from './der.ts';
 
 /**
- * Makes certificates, so that nobody needs openssl for a cluster: X.509 version 3 (RFC 5280) with keys on
- * the curve P-256, which everything that speaks TLS knows.
+ * Issues X.509 v3 certificates (RFC 5280), so that setting up a cluster does not require openssl.
+ * Keys use the P-256 curve, which every TLS implementation supports.
  */
 
 /** A certificate with its key, both as PEM. */
@@ -24,25 +24,25 @@ export interface Issued {
   readonly key: string;
 }
 
-/** From when to when a certificate is valid. */
+/** A validity period in Unix milliseconds. */
 export interface Validity {
   readonly fromMs: number;
   readonly untilMs: number;
 }
 
-const authorityOf = 'Quorate authority of ';
+const caSubjectPrefix = 'Quorate authority of ';
 
-/** The cluster that an authority was made for; `undefined` if it was made elsewhere. */
+/** The cluster of a built-in CA; `undefined` for an external CA. */
 export function clusterOf({ subject }: X509Certificate): string | undefined {
-  const [before, cluster] = subject.split(authorityOf);
+  const [before, cluster] = subject.split(caSubjectPrefix);
   return before === 'CN=' ? cluster : undefined;
 }
 
-/** Makes an authority, which vouches for the nodes and users of one cluster. */
+/** Creates the self-signed CA of a cluster. */
 export function issueAuthority(random: Random, cluster: string, validity: Validity): Issued {
-  const { privateKey, publicKey } = newKeys();
-  const subject = `${authorityOf}${cluster}`;
-  return signed(random, {
+  const { privateKey, publicKey } = generateKeys();
+  const subject = `${caSubjectPrefix}${cluster}`;
+  return signCertificate(random, {
     subject,
     publicKey,
     validity,
@@ -50,16 +50,16 @@ export function issueAuthority(random: Random, cluster: string, validity: Validi
     privateKey,
     extensions: [
       extension(ids.basicConstraints, sequence(yes), true),
-      // To sign certificates, and lists of revoked ones.
+      // keyCertSign and cRLSign.
       extension(ids.keyUsage, bits(Buffer.of(0b0000_0110), 1), true),
     ],
   });
 }
 
 /**
- * Makes the certificate of a node or a user.
+ * Issues a node or user certificate.
  *
- * @param hosts where clients that are not ours look for a node: they compare its address.
+ * @param hosts subject alternative names, for third-party clients that verify host names.
  */
 export function issueCertificate(
   random: Random,
@@ -68,12 +68,12 @@ export function issueCertificate(
   hosts: readonly string[],
   validity: Validity,
 ): Issued {
-  const { privateKey, publicKey } = newKeys();
+  const { privateKey, publicKey } = generateKeys();
   const issuer = new X509Certificate(authority.certificate);
   const uri = der(0x86, Buffer.from(formatCertificateName(name)));
   const purposes = name.kind === 'node' ? [ids.serverAuth, ids.clientAuth] : [ids.clientAuth];
   if (issuer.publicKey.asymmetricKeyType !== 'ec') throw externalAuthority(issuer, name);
-  const issued = signed(random, {
+  const issued = signCertificate(random, {
     subject: name.name,
     publicKey,
     validity,
@@ -112,7 +112,7 @@ interface Unsigned {
   readonly extensions: readonly Buffer[];
 }
 
-function signed(random: Random, unsigned: Unsigned): Issued {
+function signCertificate(random: Random, unsigned: Unsigned): Issued {
   const { subject, publicKey, privateKey, validity, issuer, extensions } = unsigned;
   const algorithm = sequence(identifier(ids.ecdsaWithSha256));
   const content = sequence(
@@ -139,7 +139,7 @@ function signed(random: Random, unsigned: Unsigned): Issued {
   };
 }
 
-function newKeys() {
+function generateKeys() {
   return generateKeyPairSync('ec', { namedCurve: 'prime256v1' });
 }
 
@@ -151,7 +151,7 @@ function extension(id: string, value: Uint8Array, isCritical = false): Buffer {
   return sequence(identifier(id), ...(isCritical ? [yes] : []), octets(value));
 }
 
-/** Tells which key of an authority has signed: any hash of it will do. */
+/** A key identifier only has to be unique, so any hash of the key works. */
 function keyIdOf(key: KeyObject): Buffer {
   const hash = createHash('sha256').update(key.export({ type: 'spki', format: 'der' }));
   return hash.digest().subarray(0, 20);
@@ -163,7 +163,7 @@ function hostName(host: string): Buffer {
 
 function addressBytes(address: string): Buffer {
   if (!isIPv6(address)) return Buffer.from(address.split('.').map(Number));
-  // A URL spells out what an address may leave to dots.
+  // URL parsing converts an embedded dotted IPv4 address to hexadecimal groups.
   const [before = '', after] = new URL(`http://[${address}]`).hostname.slice(1, -1).split('::');
   const groups = (part = '') => (part === '' ? [] : part.split(':'));
   const zeros = 8 - groups(before).length - groups(after).length;

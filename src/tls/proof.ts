@@ -5,33 +5,33 @@ import type { CertificateName } from '../model/certificate-name.ts';
 import { parseCertificateName } from '../model/certificate-name.ts';
 import { isVouchedFor, type TlsIdentity, tlsOptions } from './tls-identity.ts';
 
-/** Who is at the other end of a TLS connection, as far as a certificate proves it. */
+/** The result of verifying a TLS peer's certificate: its identity, or why it has none. */
 export type Proof =
   | {
       readonly name: CertificateName;
-      /** Whether the certificate has run out; everything else about it is right. */
+      /** Whether the certificate has expired. It is valid in every other respect. */
       readonly isOld: boolean;
     }
   | { readonly name: undefined; readonly problem: string };
 
-/** Reads the certificate that the other end has shown. */
+/** Verifies the certificate that the peer presented. */
 export function proofOf(
   socket: TLSSocket,
   identity: TlsIdentity,
   certificate: X509Certificate | undefined = socket.getPeerX509Certificate(),
 ): Proof {
-  if (certificate === undefined) return nobody('it shows no certificate');
+  if (certificate === undefined) return unidentified('it shows no certificate');
   const isOld = !socket.authorized && String(socket.authorizationError) === 'CERT_HAS_EXPIRED';
-  // TLS names only one of its objections, so a stranger's certificate may also be called old.
+  // OpenSSL reports only one error, so an expired certificate may also be untrusted.
   if (!socket.authorized && !(isOld && isVouchedFor(identity, certificate))) {
     const code = String(socket.authorizationError);
-    return nobody(
+    return unidentified(
       `${verifyProblems[code] ?? 'its certificate does not chain to a trusted CA'} (${code})`,
     );
   }
   const name = parseCertificateName(certificate.subjectAltName);
   return name === undefined
-    ? nobody('its certificate names neither one node nor one user')
+    ? unidentified('its certificate names neither one node nor one user')
     : { name, isOld };
 }
 
@@ -42,22 +42,22 @@ const verifyProblems: Readonly<Record<string, string>> = {
   CERT_HAS_EXPIRED: 'its certificate or its CA has expired',
 };
 
-function nobody(problem: string): Proof {
+function unidentified(problem: string): Proof {
   return { name: undefined, problem };
 }
 
 /**
- * Speaks TLS over a connection to a node.
+ * Performs the client's TLS handshake on a connection to a node.
  *
- * @param objection says why the other end is not the right one; `undefined` if it is. It also receives
- *   the certificate, if that passed verification.
+ * @param checkPeer returns why the peer is unacceptable, or `undefined` to accept it. It also
+ * receives the certificate, if that passed verification.
  * @param host sent as SNI, unless it is an IP address (RFC 6066, section 3).
- * @throws an Error whose message is for people.
+ * @throws Error with a message suitable for users.
  */
 export function secured(
   socket: Socket,
   identity: TlsIdentity,
-  objection: (proof: Proof, verified: X509Certificate | undefined) => string | undefined,
+  checkPeer: (proof: Proof, verified: X509Certificate | undefined) => string | undefined,
   host = '',
 ): Promise<TLSSocket> {
   return new Promise((resolve, reject) => {
@@ -66,13 +66,13 @@ export function secured(
       ...(host !== '' && isIP(host) === 0 && { servername: host.replace(/\.$/, '') }),
       ALPNProtocols: ['h2'],
       rejectUnauthorized: false,
-      // Names count, not addresses.
+      // `checkPeer` replaces host name verification.
       checkServerIdentity: () => undefined,
     };
     const secure = connect({ ...options, socket }, () => {
       const certificate = secure.getPeerX509Certificate();
       const verified = secure.authorized ? certificate : undefined;
-      const problem = objection(proofOf(secure, identity, certificate), verified);
+      const problem = checkPeer(proofOf(secure, identity, certificate), verified);
       if (problem === undefined) return resolve(secure);
       reject(new Error(problem));
       secure.destroy();
@@ -82,5 +82,5 @@ export function secured(
   });
 }
 
-/** The other end does not speak TLS, or has had enough before it showed a certificate. */
+/** The peer does not support TLS, or disconnected before presenting a certificate. */
 export class NoTls extends Error {}

@@ -2,8 +2,8 @@ import { createHash } from 'node:crypto';
 import type { Random } from '../runtime/random.ts';
 
 /**
- * Secrets are made, not chosen: with 192 random bits nobody can guess one, however fast, so a plain hash
- * keeps it. For chosen passwords a hash would have to be slow, and each wrong guess would cost the node 40 ms.
+ * Generates an API token. Its 192 random bits cannot be brute-forced, so a fast hash protects it.
+ * User-chosen passwords would need a slow hash, costing the node 40 ms per wrong guess.
  */
 export function makeSecret(random: Random): string {
   const secret = Buffer.alloc(24);
@@ -11,7 +11,7 @@ export function makeSecret(random: Random): string {
   return secret.toString('base64url');
 }
 
-/** What is kept of a secret: its SHA-256 in hexadecimal. */
+/** The stored form of an API token: its SHA-256 in hexadecimal. */
 export function hashOf(secret: string): string {
   return createHash('sha256').update(secret).digest('hex');
 }

@@ -7,8 +7,8 @@ import {
 } from '@grpc/grpc-js';
 
 /**
- * Has gRPC use connections that we have secured ourselves. Its own credentials compare host names, and read
- * the certificates once.
+ * gRPC channel credentials with a custom TLS handshake. The built-in credentials verify host names
+ * and read their certificates only once.
  */
 export class SecureCredentials extends ChannelCredentials {
   readonly #secure: Secure;

@@ -10,7 +10,7 @@ import {
 import { enumWords } from './enum-words.ts';
 import { timestampToMs } from './version-proto.ts';
 
-/** The cluster as one node sees it; the contract describes what is not here. */
+/** One node's view of the cluster: DescribeClusterResponse with plain numbers and strings. */
 export interface ClusterAnswer
   extends Omit<
     DescribeClusterResponse,
@@ -26,18 +26,18 @@ export interface ClusterAnswer
   readonly status: 'initializing' | 'ready' | 'draining';
   readonly clock: 'agrees' | 'uncompared' | 'apart';
   readonly entries: number;
-  /** How far the rebuild of a lost disk has come; `undefined` if none is going on. */
-  readonly rebuild: RebuildAnswer | undefined;
-  /** How many keys wait to be healed. */
+  /** Rebuild progress; `undefined` if no rebuild is running. */
+  readonly rebuild: RebuildProgress | undefined;
+  /** Keys with corrupt records that await repair. */
   readonly damagedKeys: number;
-  /** When all records were last checked; `undefined` if never in this run. */
+  /** When the last scrub completed; `undefined` if none has since startup. */
   readonly lastScrubTimeMs: number | undefined;
-  /** When the node last compared all it holds with each other replica; `undefined` if it never did. */
+  /** When anti-entropy last completed with every other replica; `undefined` if never. */
   readonly lastComparisonTimeMs: number | undefined;
   readonly nodes: readonly NodeAnswer[];
 }
 
-interface RebuildAnswer {
+interface RebuildProgress {
   readonly sourcesDone: number;
   readonly sources: number;
   readonly keysCopied: number;
@@ -54,17 +54,17 @@ export function clusterAnswer(response: DescribeClusterResponse): ClusterAnswer 
     status: nodeStatuses[response.status] ?? 'initializing',
     clock: clockVerdicts[response.clock] ?? 'uncompared',
     entries: Number(response.entries),
-    nodes: response.nodes.map(nodeAnswer),
+    nodes: response.nodes.map(nodeFromWire),
   };
 }
 
 const nodeStatuses = enumWords(DescribeClusterResponse_Status).words;
 const clockVerdicts = enumWords(DescribeClusterResponse_ClockVerdict).words;
 
-/** What can be done with the ring, and how the contract says it. */
+/** The protobuf value of each ring action. */
 export const ringActions = enumWords(ChangeRingRequest_Action).values;
 export type RingAction = keyof typeof ringActions;
-/** Which tokens go where. */
+/** The parameters of a ring change. */
 export type RingWish = Omit<ChangeRingRequest, 'action'>;
 
 /** One node as another sees it. */
@@ -85,11 +85,11 @@ export interface NodeAnswer
   /** The node's report on itself; absent if it is unreachable or runs an older release. */
   readonly health?: NodeDescription['health'];
   readonly hintsWaiting: number;
-  /** How many missed writes all nodes that can be reached keep for it. */
+  /** Hints stored for this node across all reachable nodes. */
   readonly missedWrites: number;
-  /** Of how many keys it may lack the newest value, at most, as far as anybody knows. */
+  /** Known upper bound on the node's stale or missing keys. */
   readonly mayLack: number;
-  /** Since when, in milliseconds since 1970; `undefined` if it lacks nothing. */
+  /** Since when keys may be stale, in Unix milliseconds; `undefined` if none are. */
   readonly mayLackSinceMs: number | undefined;
   /** How many keys it holds, tombstones included; `undefined` if not known. */
   readonly entries: number | undefined;
@@ -97,7 +97,7 @@ export interface NodeAnswer
   readonly clockAheadMs: number | undefined;
 }
 
-function nodeAnswer(node: NodeDescription): NodeAnswer {
+function nodeFromWire(node: NodeDescription): NodeAnswer {
   const { roundTripMilliseconds, clockAheadMilliseconds, liveness, entries, ...rest } = node;
   const { mayLackSince, ...same } = rest;
   return {

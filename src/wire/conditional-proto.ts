@@ -10,7 +10,7 @@ import { type ConsistencyLevel, isLinearizable } from '../model/consistency-leve
 import type { ConditionalRequest } from '../model/request.ts';
 import { parseExpectedVersion } from '../model/version.ts';
 
-/** The parts of requests that only conditional writes have. */
+/** Decodes and validates the request fields specific to conditional writes. */
 
 type Conditional = PutRequest | DeleteRequest | IncrementRequest;
 
@@ -38,13 +38,13 @@ export function conditionFromWire(
     case 'ifVersion': {
       const version = parseExpectedVersion(form.value);
       if (version !== undefined) return { kind: 'version', version };
-      const sentence = `if_version "${form.value}" is no version as answers show it; for a key that was never written use if_absent`;
-      throw QuorateError.invalid('if_version', sentence);
+      const message = `if_version "${form.value}" is not a valid version; for a key that was never written use if_absent`;
+      throw QuorateError.invalid('if_version', message);
     }
   }
 }
 
-/** What names a conditional write, and an earlier try of it. @throws QuorateError INVALID_ARGUMENT */
+/** Decodes the request id and the retry token (`attempt`). @throws QuorateError INVALID_ARGUMENT */
 export function identityFromWire({
   requestId,
   attempt: text,
@@ -52,12 +52,12 @@ export function identityFromWire({
   if (requestId !== '' && !isRequestId(requestId)) {
     throw QuorateError.invalid(
       'request_id',
-      'request_id has 1 to 64 printable ASCII characters, no spaces',
+      'request_id must be 1 to 64 printable ASCII characters without spaces',
     );
   }
   const attempt = text === '' ? undefined : attemptFromText(text);
   if (attempt !== undefined && requestId !== '' && attempt.requestId !== requestId) {
-    throw QuorateError.invalid('attempt', 'attempt is of a request with another request_id');
+    throw QuorateError.invalid('attempt', 'attempt belongs to a different request_id');
   }
   return { requestId: requestId === '' ? undefined : requestId, attempt };
 }
@@ -67,11 +67,11 @@ function attemptFromText(text: string): Attempt {
   if (attempt !== undefined) return attempt;
   throw QuorateError.invalid(
     'attempt',
-    'attempt is not what the metadata of an error had under that name',
+    'attempt is malformed: copy it unchanged from the error metadata',
   );
 }
 
-/** @throws QuorateError INVALID_ARGUMENT if a request without a condition has what belongs to one. */
+/** @throws QuorateError INVALID_ARGUMENT if `request_id` or `attempt` is set. */
 export function checkUnconditional({
   requestId,
   attempt,
@@ -80,13 +80,13 @@ export function checkUnconditional({
   if (requestId === '' && attempt === '') return;
   throw QuorateError.invalid(
     field,
-    `${field} goes with a condition: without one a repeated write may undo others`,
+    `${field} requires a condition: without one, a retry may overwrite later writes`,
   );
 }
 
-/** @throws QuorateError INVALID_CONSISTENCY for levels at which no condition can be kept. */
+/** @throws QuorateError INVALID_CONSISTENCY unless the level is linearizable. */
 export function checkLevel(level: ConsistencyLevel): ConsistencyLevel {
   if (isLinearizable(level)) return level;
-  const sentence = `a write that depends on what is there needs QUORUM or ALL, not ${level}`;
-  throw QuorateError.invalid('consistency', sentence, 'INVALID_CONSISTENCY');
+  const message = `a conditional write or increment needs QUORUM or ALL, not ${level}`;
+  throw QuorateError.invalid('consistency', message, 'INVALID_CONSISTENCY');
 }

@@ -7,16 +7,16 @@ import {
 } from '@bufbuild/protobuf/wkt';
 import { fileDescriptorSet } from './descriptors.ts';
 
-/** What the contracts say about themselves. */
+/** The descriptors and comments of the .proto files. */
 export interface Contracts {
   readonly registry: Registry;
-  /** The comments, by the full name of what they are about, as `quorate.v1.GetRequest.explain`. */
+  /** Comments by fully qualified name, such as `quorate.v1.GetRequest.explain`. */
   readonly comments: ReadonlyMap<string, string>;
 }
 
 let loaded: Contracts | undefined;
 
-/** The contracts. They are loaded at the first call, which takes a while. */
+/** Loads the descriptors on first use, because parsing them is slow. */
 export function contracts(): Contracts {
   loaded ??= load();
   return loaded;
@@ -30,7 +30,7 @@ function load(): Contracts {
 
 type Named = { readonly name: string };
 
-/** The numbers that lead to a part of a file, as protobuf's SourceCodeInfo has them. */
+/** The descriptor.proto field numbers that make up SourceCodeInfo paths. */
 const fields = {
   file: { messages: 4, enums: 5, services: 6 },
   message: { fields: 2, messages: 3, enums: 4 },

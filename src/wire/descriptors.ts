@@ -1,7 +1,7 @@
 import { BinaryReader } from '@bufbuild/protobuf/wire';
 import { fileDescriptorSetBase64 } from '../../generated/descriptor-set.ts';
 
-/** The encoded FileDescriptorSet of all contracts, imports and comments included. */
+/** The encoded FileDescriptorSet of all .proto files, including imports and comments. */
 export function fileDescriptorSet(): Buffer {
   return Buffer.from(fileDescriptorSetBase64, 'base64');
 }

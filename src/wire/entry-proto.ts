@@ -18,17 +18,15 @@ import { decodeStrictly } from './protobuf.ts';
 import { exactFromWire, exactToWire } from './value-proto.ts';
 import { timestampToMs, timestampToWire, writeTimeToWire } from './version-proto.ts';
 
-/** A key with its record, to and from the contract's Entry. */
+/** Converts keyed records to and from the protobuf Entry. */
 
-/** The latest time that a calendar has. */
+/** The latest time that a JavaScript Date can represent. */
 const expireTimeMsMax = 8_640_000_000_000_000;
 
-/** The largest message of entries, unless a single entry is longer. */
+/** Size limit of a batch of entries. A single entry may exceed it. */
 const messageBytes = 512 * 1024;
 
-/**
- * The first of these records that fit in one message as entries. A long one goes alone.
- */
+/** Returns the leading records that fit in one message; an oversized record is sent alone. */
 export function firstMessageOf<
   Keyed extends Pick<KeyedRecord, 'key'> & { readonly record: VersionedValue | undefined },
 >(records: readonly Keyed[]): readonly Keyed[] {
@@ -51,13 +49,12 @@ function keyedBytes({
   return recordBytes(key, record) * (record?.value?.kind === 'json' ? jsonGrowth : 1);
 }
 
-/** The entry that shows a record. */
 export function entryToWire({ key, record }: KeyedRecord, ring: Ring): Entry {
-  const isGone = record.value === undefined || record.value.isDropped === true;
+  const isTombstone = record.value === undefined || record.value.isDropped === true;
   return {
     keyForm: keyToWire(key),
-    valueForm: isGone ? undefined : exactToWire(record.value),
-    tombstone: isGone,
+    valueForm: isTombstone ? undefined : exactToWire(record.value),
+    tombstone: isTombstone,
     version: formatVersion(record.version),
     writeTime: writeTimeToWire(record),
     expireTime: timestampToWire(record.value?.expireTimeMs),
@@ -65,16 +62,12 @@ export function entryToWire({ key, record }: KeyedRecord, ring: Ring): Entry {
   };
 }
 
-/**
- * The record that an entry shows.
- *
- * @throws QuorateError INVALID_KEY, INVALID_VALUE or INVALID_ARGUMENT naming the field.
- */
+/** @throws QuorateError INVALID_KEY, INVALID_VALUE or INVALID_ARGUMENT naming the field. */
 export function entryFromWire(entry: Entry): KeyedRecord {
   const key = keyFromWire(entry.keyForm);
   const version = parseVersion(entry.version);
   if (version === undefined || isThresholdVersion(version)) {
-    throw QuorateError.invalid('version', `"${entry.version}" is no version as entries show it`);
+    throw QuorateError.invalid('version', `"${entry.version}" is not a valid version`);
   }
   const record = { version, value: recordValue(entry) };
   if (version.number === undefined) return { key, record };
@@ -129,6 +122,6 @@ function checkExpiry(ms: number | undefined): void {
   if (ms === undefined || (Number.isInteger(ms) && ms > 0 && ms <= expireTimeMsMax)) return;
   throw QuorateError.invalid(
     'expire_time',
-    'expire_time is no whole millisecond of the calendar after 1970',
+    'expire_time must be a valid date after 1970, in whole milliseconds',
   );
 }

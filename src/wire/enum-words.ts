@@ -5,20 +5,20 @@ type Word<Name extends string> = Name extends `${infer First}_${infer Rest}`
 
 type NamesOf<Values> = Exclude<keyof Values & string, 'UNSPECIFIED'>;
 
-/** The values of an enum of the contracts, by the words that the rest of the code has for them. */
+/** Maps a protobuf enum to and from kebab-case string literals. */
 export interface EnumWords<Values extends Readonly<Record<string, number>>> {
-  /** The value of a word. */
+  /** Enum number by name. */
   readonly values: Readonly<Record<Word<NamesOf<Values>>, Values[NamesOf<Values>]>>;
-  /** The word of a value; `undefined` for UNSPECIFIED, and for what a newer node may send. */
+  /** Name by enum number; `undefined` for UNSPECIFIED and for values from newer releases. */
   readonly words: readonly (Word<NamesOf<Values>> | undefined)[];
 }
 
 export function enumWords<const Values extends Readonly<Record<string, number>>>(
-  contract: Values,
+  protoEnum: Values,
 ): EnumWords<Values> {
   const values: Record<string, number> = {};
   const words: string[] = [];
-  for (const [name, value] of Object.entries(contract)) {
+  for (const [name, value] of Object.entries(protoEnum)) {
     if (name === 'UNSPECIFIED') continue;
     const word = name.toLowerCase().replaceAll('_', '-');
     values[word] = value;

@@ -16,16 +16,16 @@ import {
 import { durationToMs } from './version-proto.ts';
 
 /**
- * QuorateError to and from a gRPC status with google.rpc details, the error model of AIP-193. The
- * reason and its metadata are the API; the message is for people.
+ * Converts QuorateError to and from a gRPC status with google.rpc details (AIP-193). The reason and
+ * metadata are stable API; the message is for humans.
  */
 
-/** The domain of all reasons. */
+/** The ErrorInfo domain. */
 const errorDomain = 'quorate.v1';
 /** The metadata key that carries the encoded google.rpc.Status. */
 export const statusDetailsKey = 'grpc-status-details-bin';
 
-/** The gRPC status codes that are used, by their number. */
+/** The gRPC status codes in use. */
 const statusCodes = {
   CANCELLED: 1,
   INVALID_ARGUMENT: 3,
@@ -40,7 +40,6 @@ const statusCodes = {
   UNAUTHENTICATED: 16,
 } as const;
 
-/** The status of each code. */
 const statusOf = {
   NOT_ENOUGH_REPLICAS: statusCodes.UNAVAILABLE,
   NODE_NOT_READY: statusCodes.UNAVAILABLE,
@@ -70,7 +69,7 @@ const statusOf = {
   UNORDERED_RING: statusCodes.FAILED_PRECONDITION,
 } as const satisfies Record<QuorateErrorCode, number>;
 
-/** The gRPC status of an error as gRPC's own metrics spell it: DeadlineExceeded. */
+/** The status name used in gRPC metrics, such as `DeadlineExceeded`. */
 export function statusName(code: QuorateErrorCode): string {
   const [name = ''] =
     Object.entries(statusCodes).find(([, status]) => status === statusOf[code]) ?? [];
@@ -112,15 +111,15 @@ const textLengthMax = 2_000;
 /** gRPC clients accept 8 KiB of trailers, nginx 4 KiB; the rest is for names and other headers. */
 const trailerBytesMax = 3_600;
 
-/** For timeouts that the client notices itself: it cannot know what the replicas did. */
-const silence = { reason: 'no answer in time' };
-const silenceMessage = 'The node gave no answer in time';
+/** For client-side timeouts, where the outcome on the replicas is unknown. */
+const timeoutDetails = { reason: 'no answer in time' };
+const timeoutMessage = 'The node did not respond in time';
 
 /**
- * The error of a status. A status without our details comes from the transport or from a proxy;
- * then only its code tells what happened.
+ * Converts a gRPC status to an error. A status without Quorate's details comes from the transport
+ * or a proxy, and is classified by its code and text.
  *
- * @param isWrite whether the call may have changed something, if its error does not say.
+ * @param isWrite the default for `mayHaveApplied` if the outcome is unknown.
  */
 export function errorFromWire(
   code: number,
@@ -142,10 +141,14 @@ export function errorFromWire(
   switch (isBrokenStream(message) ? statusCodes.UNAVAILABLE : code) {
     case statusCodes.DEADLINE_EXCEEDED:
       return isWrite
-        ? new QuorateError('WRITE_TIMEOUT', { ...silence, mayHaveApplied: true }, silenceMessage)
-        : new QuorateError('READ_TIMEOUT', silence, silenceMessage);
+        ? new QuorateError(
+            'WRITE_TIMEOUT',
+            { ...timeoutDetails, mayHaveApplied: true },
+            timeoutMessage,
+          )
+        : new QuorateError('READ_TIMEOUT', timeoutDetails, timeoutMessage);
     case statusCodes.UNAVAILABLE:
-      // The connection may have ended after the request had left.
+      // The connection may have closed after the request was sent.
       return new QuorateError('CONNECTION_FAILED', {
         mayHaveApplied: isWrite && !isRefusedStream(message),
         reason: connectionProblem(message),
@@ -164,7 +167,7 @@ export function errorFromWire(
   }
 }
 
-/** The error of an encoded google.rpc.Status, as {@link errorFromWire} reads it. */
+/** Applies {@link errorFromWire} to an encoded google.rpc.Status. */
 export function errorFromStatus(encoded: Uint8Array, isWrite: boolean): QuorateError {
   const { code, message } = Status.decode(encoded);
   return errorFromWire(code, message, encoded, isWrite);
@@ -194,7 +197,7 @@ function pack(type: string, encoded: Uint8Array): Any {
   return { typeUrl: `type.googleapis.com/${type}`, value: Buffer.from(encoded) };
 }
 
-/** What the details say: why it failed, and how long the node asks its callers to wait. */
+/** Extracts ErrorInfo and RetryInfo; `undefined` if malformed or from another domain. */
 function unpack(
   encoded: Uint8Array,
 ): { readonly info: ErrorInfo; readonly retryDelayMs: number | undefined } | undefined {
@@ -221,7 +224,7 @@ function parseMetadata(metadata: { readonly [name: string]: string }): QuorateEr
   return details;
 }
 
-/** The details that are numbers: metadata has everything as text. */
+/** The details to parse as numbers, since ErrorInfo metadata holds only strings. */
 const numberDetails = new Set([
   'required',
   'received',

@@ -6,9 +6,9 @@ import type { Explanation } from '../model/request.ts';
 import { enumWords } from './enum-words.ts';
 import { levelFromWire, levelToWire } from './level-proto.ts';
 
-/** Explanations, to and from the contract's. */
+/** Converts request explanations to and from protobuf. */
 
-/** To microseconds: the clock knows no more. */
+/** Rounds to microseconds, the clock's resolution. */
 export function roundMs<Ms extends number | undefined>(ms: Ms): Ms {
   return (ms && Math.round(ms * 1_000) / 1_000) as Ms;
 }

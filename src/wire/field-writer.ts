@@ -1,24 +1,24 @@
 import { bytes, varint } from './protobuf.ts';
 
 /**
- * Writes the fields of protobuf messages straight into memory. For long lists of small messages: there the
- * writer of the library spends most of its time on the parts that it joins in the end.
+ * Writes protobuf fields into a preallocated buffer. For long lists of small messages, the
+ * library's writer spends most of its time creating and joining chunks.
  */
 export class FieldWriter {
   readonly memory: Buffer;
-  #at = 0;
+  #offset = 0;
 
-  /** @param memory has to be large enough for all that will be written. */
+  /** @param memory must be large enough for the whole output. */
   constructor(memory: Buffer) {
     this.memory = memory;
   }
 
-  /** All that was written, as a view of the memory. */
+  /** A view of the bytes written so far. */
   written(): Buffer {
-    return this.memory.subarray(0, this.#at);
+    return this.memory.subarray(0, this.#offset);
   }
 
-  /** Writes a whole number that is not negative. */
+  /** Writes a non-negative integer as a varint field. */
   number(field: number, value: number): void {
     this.#varint(varint(field));
     this.#varint(value);
@@ -28,56 +28,56 @@ export class FieldWriter {
     this.memory.set(value, this.room(field, value.length));
   }
 
-  /** Writes a part of other memory. */
+  /** Writes a slice of `source` as a length-delimited field. */
   copy(field: number, source: Buffer, start: number, end: number): void {
     let at = this.room(field, end - start);
     if (end - start > loopBytesMax) source.copy(this.memory, at, start, end);
     else for (let from = start; from < end; from++) this.memory[at++] = source[from] ?? 0;
   }
 
-  /** Makes room for the bytes of a field. @returns where they are to be written. */
+  /** Reserves a length-delimited field and returns the offset for its payload. */
   room(field: number, length: number): number {
     this.#varint(bytes(field));
     this.#varint(length);
-    this.#at += length;
-    return this.#at - length;
+    this.#offset += length;
+    return this.#offset - length;
   }
 
-  /** Writes text of which each character takes one byte. */
+  /** Writes a string with one byte per character. */
   ascii(field: number, text: string): void {
     this.memory.write(text, this.room(field, text.length), 'latin1');
   }
 
   /**
-   * Writes a field that is a message.
+   * Writes a nested message.
    *
-   * @param bytesExpected about how long it will be: if its length takes more room than this, it moves.
+   * @param bytesExpected sizes the length prefix. If the estimate is wrong, the payload is moved.
    */
   message(field: number, bytesExpected: number, write: () => void): void {
     this.#varint(bytes(field));
-    const lengthAt = this.#at;
+    const lengthAt = this.#offset;
     const start = lengthAt + varintBytes(bytesExpected);
-    this.#at = start;
+    this.#offset = start;
     write();
-    const length = this.#at - start;
-    const place = lengthAt + varintBytes(length);
-    if (place !== start) this.memory.copyWithin(place, start, this.#at);
-    this.#at = lengthAt;
+    const length = this.#offset - start;
+    const payloadAt = lengthAt + varintBytes(length);
+    if (payloadAt !== start) this.memory.copyWithin(payloadAt, start, this.#offset);
+    this.#offset = lengthAt;
     this.#varint(length);
-    this.#at = place + length;
+    this.#offset = payloadAt + length;
   }
 
   #varint(value: number): void {
     let rest = value;
     for (; rest > 0x7fff_ffff; rest = Math.floor(rest / 0x80)) {
-      this.memory[this.#at++] = (rest % 0x80) | 0x80;
+      this.memory[this.#offset++] = (rest % 0x80) | 0x80;
     }
-    for (; rest > 0x7f; rest >>>= 7) this.memory[this.#at++] = (rest & 0x7f) | 0x80;
-    this.memory[this.#at++] = rest;
+    for (; rest > 0x7f; rest >>>= 7) this.memory[this.#offset++] = (rest & 0x7f) | 0x80;
+    this.memory[this.#offset++] = rest;
   }
 }
 
-/** A call that copies costs more than a loop over so few bytes. */
+/** Up to this size, a loop is faster than `Buffer.copy`. */
 const loopBytesMax = 32;
 
 function varintBytes(value: number): number {

@@ -16,13 +16,13 @@ import { decodeAroundValues, encodeAroundValues } from './json-values.ts';
 import { isWritePath, type Method } from './methods.ts';
 
 /**
- * Methods with requests and answers in JSON, by descriptors alone: protobuf's JSON mapping, as grpcurl
- * has it. Names of fields may be `text_key` or `textKey`; answers have the second form.
+ * A method with ProtoJSON requests and responses, as in grpcurl, derived from descriptors. Requests
+ * may use `text_key` or `textKey`; responses use camel case.
  */
 export interface JsonMethod extends Method<unknown, unknown> {
   /** As `package.Service/Method`. */
   readonly name: string;
-  /** @throws QuorateError CONFIGURATION that says what does not fit, or INVALID_VALUE. */
+  /** @throws QuorateError CONFIGURATION for a schema mismatch, or INVALID_VALUE. */
   readonly requestSerialize: (request: unknown) => Buffer;
   readonly responseStream: boolean;
 }
@@ -33,7 +33,7 @@ const internalPrefix = 'quorate.internal.';
 
 let loaded: readonly JsonMethod[] | undefined;
 
-/** The methods that take one request. They are loaded at the first call, which takes a while. */
+/** The public unary and server-streaming methods, loaded on first use because that is slow. */
 export function jsonMethods(): readonly JsonMethod[] {
   loaded ??= loadMethods();
   return loaded;
@@ -75,7 +75,7 @@ function jsonMethod(registry: Registry, { parent, name, input, output, methodKin
   };
 }
 
-/** Adds what would have been right: the library names only the type. */
+/** Appends the valid fields or values to the library's error, which names only the type. */
 function explain(registry: Registry, problem: string): string {
   const [, typeName = ''] = /^cannot decode (?:message|enum) (\S+) from JSON/.exec(problem) ?? [];
   if (typeName === 'google.protobuf.Duration') return `${problem}: write seconds such as "1.5s"`;

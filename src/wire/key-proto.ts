@@ -2,13 +2,13 @@ import { asBuffer, decodeText, encodeText } from '../base/bytes.ts';
 import { keyBytesMax } from '../base/limits.ts';
 import { QuorateError } from '../base/quorate-error.ts';
 
-/** A key in one of its three spellings, as the generated types have it. */
+/** The `key_form` oneof of the generated types. */
 export type KeyForm =
   | { $case: 'key'; value: number }
   | { $case: 'textKey'; value: string }
   | { $case: 'rawKey'; value: Buffer };
 
-/** What a user names a key by: text, bytes, or a whole number, which stands for its decimal text. */
+/** A key as users pass it: text, bytes, or an integer that stands for its decimal text. */
 export type WireKeySpelling = number | PlainKey;
 
 /** A key as text or bytes. */
@@ -34,7 +34,7 @@ export function keyFromWire(form: KeyForm | undefined): Uint8Array {
 }
 
 /**
- * The key in a path of HTTP, which has one byte in each character or after each `%`.
+ * Decodes a key from a URL path, where each character or percent escape is one byte.
  *
  * @throws QuorateError INVALID_KEY
  */
@@ -46,7 +46,7 @@ export function keyFromPath(text: string): Uint8Array {
   return checkKeyLength('key', Buffer.from(latin1, 'latin1'));
 }
 
-/** How a key is shown: as text if it is valid UTF-8, otherwise as bytes. */
+/** Encodes a key as text if it is valid UTF-8, otherwise as bytes. */
 export function keyToWire(key: Uint8Array): Exclude<KeyForm, { $case: 'key' }> {
   const text = decodeText(key);
   return text === undefined
@@ -55,9 +55,9 @@ export function keyToWire(key: Uint8Array): Exclude<KeyForm, { $case: 'key' }> {
 }
 
 /**
- * The form of a spelling. The server judges how long it is.
+ * Converts a user's key to the oneof. The server validates its length.
  *
- * @throws QuorateError INVALID_KEY for a number that is no whole one, or not exact.
+ * @throws QuorateError INVALID_KEY for a number that is not a safe integer.
  */
 export function spellingToWire(spelling: WireKeySpelling): KeyForm {
   const key = plainKey(spelling);
@@ -66,22 +66,22 @@ export function spellingToWire(spelling: WireKeySpelling): KeyForm {
 }
 
 /**
- * A key as text or bytes: a number becomes its decimal text.
+ * Converts a numeric key to its decimal text.
  *
- * @throws QuorateError INVALID_KEY for a number that is no whole one, or not exact.
+ * @throws QuorateError INVALID_KEY for a number that is not a safe integer.
  */
 export function plainKey(key: WireKeySpelling): PlainKey {
   if (typeof key !== 'number') return key;
-  // Of -0 this makes 0.
+  // -0 becomes "0".
   if (Number.isSafeInteger(key)) return String(key);
-  const reason = Number.isInteger(key) ? 'too large to be exact' : 'no whole number';
+  const reason = Number.isInteger(key) ? 'too large to be exact' : 'not an integer';
   throw invalidKey('key', `key is ${key}, which is ${reason}: write it as text`);
 }
 
-/** A key that can be sent. @throws QuorateError INVALID_KEY */
+/** Validates a key before a client sends it. @throws QuorateError INVALID_KEY */
 export function outgoingKey(spelling: WireKeySpelling): PlainKey {
   const key = plainKey(spelling);
-  // A character takes three bytes at most.
+  // A UTF-16 code unit takes at most three bytes in UTF-8.
   const bytesMax = typeof key === 'string' ? key.length * 3 : key.length;
   if (bytesMax === 0 || bytesMax > keyBytesMax) {
     checkKeyLength('key', typeof key === 'string' ? encodeText(key) : key);
@@ -89,17 +89,17 @@ export function outgoingKey(spelling: WireKeySpelling): PlainKey {
   return key;
 }
 
-/** The key of a form. */
+/** Converts the oneof to text or bytes. */
 export function plainKeyFromWire(form: KeyForm | undefined): PlainKey {
   return form?.$case === 'key' ? String(form.value) : (form?.value ?? new Uint8Array());
 }
 
-/** Whether bytes can be a key. */
+/** Whether a key of this length is valid. */
 export function isKeyLength(bytes: number): boolean {
   return bytes >= 1 && bytes <= keyBytesMax;
 }
 
-/** The same key. @throws QuorateError INVALID_KEY naming the field if it is too long or empty. */
+/** Returns `key`. @throws QuorateError INVALID_KEY naming the field if it is empty or too long. */
 export function checkKeyLength(field: string, key: Uint8Array): Uint8Array {
   if (isKeyLength(key.length)) return key;
   throw invalidKey(field, `${field} has ${key.length} bytes, it must have 1 to ${keyBytesMax}`);

@@ -7,9 +7,9 @@ import {
 } from '../model/consistency-level.ts';
 
 /**
- * The level of a request; the default where it is left out.
+ * Decodes a consistency level; UNSPECIFIED gives the default.
  *
- * @throws QuorateError INVALID_CONSISTENCY: protobuf lets any number through.
+ * @throws QuorateError INVALID_CONSISTENCY for an unknown number, which protobuf enums allow.
  */
 export function levelFromWire(level: number): ConsistencyLevel {
   const known = levelsByNumber[level];

@@ -1,6 +1,6 @@
 /**
- * The keys of a list in the bytes of ListResponse, copied from those in which they are stored, without an
- * object in between. A test compares that with the generated code.
+ * Encodes ListResponse by copying from stored records, without intermediate objects. A test
+ * compares the output with the generated encoder's.
  */
 import { isUtf8 } from 'node:buffer';
 import { Value as JsonValue } from '../../generated/google/protobuf/struct.ts';
@@ -13,26 +13,26 @@ import { madeAt, type VersionedValue } from '../model/versioned-value.ts';
 import { FieldWriter } from './field-writer.ts';
 import { valueToResponse } from './value-proto.ts';
 
-/** Encodes a part once, however many lists got the same records. */
+/** Memoized, because coalesced list requests share their records. */
 export function encodeListed(part: ListPart): Buffer {
-  return encodedParts.of(part.entries, () => encodeAnew(part));
+  return encodedParts.of(part.entries, () => encodePart(part));
 }
 
 const encodedParts = new Memo<readonly PackedRecord[], Buffer>();
 
-function encodeAnew({ entries, isKeysOnly }: ListPart): Buffer {
+function encodePart({ entries, isKeysOnly }: ListPart): Buffer {
   const converted = entries.map((entry) => {
     return isKeysOnly || entry.kind !== 'json' ? undefined : encodedJson(entry.record);
   });
   let bytesMax = 0;
-  for (const { length } of entries) bytesMax += otherBytesMax + length;
+  for (const { length } of entries) bytesMax += overheadBytesMax + length;
   for (const json of converted) bytesMax += json?.length ?? 0;
   const writer = new FieldWriter(Buffer.allocUnsafe(bytesMax));
   let index = 0;
   for (const entry of entries) {
     const json = converted[index++];
     const bytesExpected = json ? entry.start - entry.keyStart + json.length : entry.length;
-    writer.message(1, otherBytes + bytesExpected, () => {
+    writer.message(1, overheadBytes + bytesExpected, () => {
       writer.copy(isText(entry) ? 2 : 3, entry.memory, entry.keyStart, entry.start);
       writer.number(4, 1);
       if (json !== undefined) writer.bytes(7, json);
@@ -44,9 +44,9 @@ function encodeAnew({ entries, isKeysOnly }: ListPart): Buffer {
   return writer.written();
 }
 
-/** What an entry has besides its key and its record: usually, and at most. */
-const otherBytes = 32;
-const otherBytesMax = 192;
+/** Typical and maximum size of an entry beyond its key and record. */
+const overheadBytes = 32;
+const overheadBytesMax = 192;
 
 /** `undefined` for JSON that is sent as text. */
 function encodedJson({ value }: VersionedValue): Uint8Array | undefined {
@@ -65,7 +65,7 @@ function writeValue(writer: FieldWriter, { kind, memory, valueStart, end }: Pack
   if (kind === 'json') writer.number(11, 1);
 }
 
-/** Writes a version as `formatVersion` has it, and its time. */
+/** Writes the version in the format of `formatVersion`, then the write time. */
 function writePlainVersion(writer: FieldWriter, { memory, start }: PackedRecord): void {
   const nameLength = memory[start + nameLengthOffset] ?? 0;
   const target = writer.memory;

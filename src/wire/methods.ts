@@ -9,22 +9,22 @@ import { decodeRequest, type KeyRequestKind } from './request-codec.ts';
 import { encodeResult, encodeSum } from './result-codec.ts';
 
 /**
- * The one definition of each public method: path, kind and types as the contract has them, the codecs
- * of both sides, and what the contract cannot say. Nodes bind a handler to each, clients call by it,
- * and whoever treats some methods unlike others asks here.
+ * An entry in the method table, the single definition of each public method: its generated path and
+ * types, its codecs, and properties that protobuf cannot express. Servers, clients, authorization
+ * and metrics all use the table.
  */
 export interface Method<Request, Response> {
   /** `/package.Service/Method`. */
   readonly path: string;
   readonly requestSerialize: (request: Request) => Buffer;
   readonly responseDeserialize: (bytes: Buffer) => Response;
-  /** Whether it changes what is stored: a call that was cut off may then have been applied. */
+  /** Whether the method changes data, so that an interrupted call may have been applied. */
   readonly isWrite: boolean;
 }
 
 /**
- * What somebody must be allowed to do who calls a method. `read` and `write` are about the keys of the
- * request, `status` is for every user, and `each` for methods whose calls are looked at one by one.
+ * The permission that a method requires. `read` and `write` apply to the request's keys, every user
+ * has `status`, and `each` authorizes the calls in a stream individually.
  */
 export type Verb = 'read' | 'write' | 'status' | 'admin' | 'each';
 
@@ -34,7 +34,7 @@ interface Definition {
 
 const read = { isWrite: false, verb: 'read' } as const;
 const write = { isWrite: true, verb: 'write' } as const;
-const look = { isWrite: false, verb: 'status' } as const;
+const status = { isWrite: false, verb: 'status' } as const;
 const inspect = { isWrite: false, verb: 'admin' } as const;
 const manage = { isWrite: true, verb: 'admin' } as const;
 
@@ -61,10 +61,10 @@ export const methods = {
     responseSerialize: encodeNews,
     ...read,
   },
-  // Its messages are taken apart call by call.
+  // Pipeline sessions decode each call themselves.
   pipeline: { ...keyValue.pipeline, ...bytesCodec(), isWrite: true, verb: 'each' },
-  describeCluster: { ...strict(cluster.describeCluster), ...look },
-  locateKey: { ...strict(cluster.locateKey), ...look },
+  describeCluster: { ...strict(cluster.describeCluster), ...status },
+  locateKey: { ...strict(cluster.locateKey), ...status },
   listEntries: { ...strict(cluster.listEntries), ...inspect },
   listHints: { ...strict(cluster.listHints), ...inspect },
   dropHints: { ...strict(cluster.dropHints), ...manage },
@@ -78,12 +78,12 @@ const writes: ReadonlySet<string> = new Set(
   Object.values(methods).flatMap(({ path, isWrite }) => (isWrite ? path : [])),
 );
 
-/** Whether the method at a path changes what is stored. Services that are not ours store nothing. */
+/** Whether the method at `path` changes data. Health and reflection never do. */
 export function isWritePath(path: string): boolean {
   return writes.has(path);
 }
 
-/** Requests for one key do without generated objects where speed counts. */
+/** Single-key requests use hand-written codecs for speed. */
 function keyCodec(kind: KeyRequestKind) {
   return {
     requestSerialize: encodeRequest,
@@ -102,9 +102,9 @@ function bytesCodec() {
   };
 }
 
-/** The same method, except that requests with text that is not UTF-8 are refused. */
+/** Makes a generated method reject malformed requests, including invalid UTF-8. */
 function strict<Generated extends Definition>(method: Generated): Generated {
-  // The generated decoders also take a reader in the place of the bytes.
+  // Generated decoders also accept a reader instead of bytes.
   const decoder = method.requestDeserialize as unknown as StrictDecoder<unknown>;
   return { ...method, requestDeserialize: (bytes: Buffer) => decodeStrictly(decoder, bytes) };
 }

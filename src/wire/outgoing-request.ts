@@ -1,6 +1,6 @@
 /**
- * Requests for one key as a client makes them: checked, since one in a message with others must not fail,
- * and written straight into the bytes of GetRequest, PutRequest, DeleteRequest and IncrementRequest.
+ * Validates a client's single-key requests and encodes them without generated objects. Validation
+ * comes first, because an encoding failure would affect the other calls in a batch.
  */
 import type { BinaryWriter } from '@bufbuild/protobuf/wire';
 import { Duration } from '../../generated/google/protobuf/duration.ts';
@@ -16,34 +16,34 @@ import { durationToWire } from './version-proto.ts';
 export interface OutgoingRequest {
   readonly kind: KeyRequest['kind'];
   readonly key: PlainKey;
-  /** Of a put. */
+  /** Set only for a put. */
   readonly value: OutgoingValue | undefined;
   readonly ttlMs: number | undefined;
   readonly level: ConsistencyLevel;
   readonly isExplained: boolean;
-  /** Of a write that depends on what is there. */
+  /** Set for a conditional write or an increment. */
   readonly conditional: OutgoingConditional | undefined;
 }
 
-/** What only writes have that depend on what is there. */
+/** The fields specific to conditional writes and increments. */
 export interface OutgoingConditional {
-  /** The version that must be there. Without it, a put needs an absent key, and a delete a value. */
+  /** The expected version. Without it, a put requires an absent key and a delete a present one. */
   readonly version?: string | undefined;
-  /** What an increment adds. */
+  /** The amount of an increment. */
   readonly by?: bigint | undefined;
-  /** Names the request when it is sent again. */
+  /** Identifies the request across retries. */
   readonly requestId?: string | undefined;
-  /** What the error of an earlier try said of how far it had come. */
+  /** The retry token from the previous attempt's error. */
   readonly attempt?: string | undefined;
 }
 
-/** What a caller can choose for one request. */
+/** Per-request options. */
 export interface RequestOptions {
-  /** How many replicas must answer; QUORUM unless the client or the view says otherwise. */
+  /** How many replicas must respond. Defaults to the client's or view's level, or QUORUM. */
   readonly consistency?: ConsistencyLevel | undefined;
-  /** Ask which replicas said what; costs a little. */
+  /** Reports each replica's response, at a small cost. */
   readonly explain?: boolean | undefined;
-  /** For how long the value is there: over 0, 3,650 days at most; it never expires without. */
+  /** Time to live: greater than 0 and at most 3,650 days. By default the value never expires. */
   readonly ttlMs?: number | undefined;
 }
 
@@ -71,14 +71,14 @@ export function outgoingRequest(
   };
 }
 
-/** The bytes of a request that goes alone. */
+/** Encodes a request for a unary call. */
 export function encodeRequest(request: OutgoingRequest): Buffer {
   return encodeMessage((writer) => writeRequest(writer, request));
 }
 
 /**
- * The numbers of the fields that are not the same in all kinds, 0 where a kind has none. `state` is
- * `if_absent` or `if_present`.
+ * Field numbers by request kind; 0 if the kind has no such field. `state` is `if_absent` or
+ * `if_present`.
  */
 const fields = {
   get: { level: 4, explain: 5, ttl: 0, state: 0, version: 0, requestId: 0, attempt: 0 },
@@ -87,7 +87,7 @@ const fields = {
   increment: { level: 5, explain: 9, ttl: 6, state: 0, version: 0, requestId: 7, attempt: 8 },
 } as const;
 
-/** Writes the message of a request. */
+/** Writes the fields of a request, without a tag or length prefix. */
 export function writeRequest(writer: BinaryWriter, request: OutgoingRequest): void {
   const { kind, key, value, level, ttlMs } = request;
   const numbers = fields[kind];

@@ -1,4 +1,4 @@
-/** The calls of a pipeline, to and from the bytes of PipelineRequest. */
+/** Encodes and decodes the calls in a PipelineRequest. */
 import { type BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire';
 import { asBuffer } from '../base/bytes.ts';
 import { QuorateError } from '../base/quorate-error.ts';
@@ -11,18 +11,18 @@ const callTag = bytes(1);
 const kinds = [undefined, undefined, 'get', 'put', 'delete', undefined, 'increment'] as const;
 const kindTags = { get: bytes(2), put: bytes(3), delete: bytes(4), increment: bytes(6) } as const;
 
-/** One call as it came. */
+/** A received call whose request is not yet decoded. */
 export interface PipelineCall {
   readonly id: number;
-  /** How long its caller waits; 0 if the call does not say. */
+  /** The caller's timeout; 0 if unset. */
   readonly timeoutMs: number;
-  /** How many bytes the call takes in its message. */
+  /** Encoded size of the call. */
   readonly bytes: number;
-  /** The request in it. @throws QuorateError as the unary call of its kind would. */
+  /** Decodes the request. @throws QuorateError as the equivalent unary call would. */
   request(): KeyRequest;
 }
 
-/** Reads the calls in one message, one after the other. */
+/** Iterates over the calls in one message. */
 export class PipelineCallReader {
   readonly #reader: BinaryReader;
   readonly #message: Buffer;
@@ -32,7 +32,7 @@ export class PipelineCallReader {
     this.#message = message;
   }
 
-  /** The next call; `undefined` after the last. @throws Error if the message is none. */
+  /** The next call; `undefined` after the last. @throws Error if the message is malformed. */
   next(): PipelineCall | undefined {
     const reader = this.#reader;
     while (reader.pos < reader.len) {
@@ -119,7 +119,7 @@ export class PipelineMessageWriter {
     this.#bytes += callBytes(call);
   }
 
-  /** The message; the next call begins another. */
+  /** Returns the message and resets the writer. */
   finish(): Buffer {
     this.#bytes = 0;
     return asBuffer(this.#writer.finish());

@@ -1,6 +1,6 @@
 /**
- * The answers of a pipeline, to and from the bytes of PipelineResponse. Values of text and bytes
- * without expiry are read without a generated object in between. A test holds both ways equal.
+ * Encodes and decodes the responses in a PipelineResponse. Text and binary values are read without
+ * generated objects. A test compares the results with the generated codec's.
  */
 import { BinaryReader, type BinaryWriter } from '@bufbuild/protobuf/wire';
 import {
@@ -16,7 +16,7 @@ import type { KeyRequestKind } from './request-codec.ts';
 import { type KeyResult, writeResult, writeSum } from './result-codec.ts';
 import { type PlainValue, plainFromResponse } from './value-proto.ts';
 
-const answerTag = bytes(1);
+const responseTag = bytes(1);
 const idTag = varint(1);
 const tags = {
   get: bytes(2),
@@ -26,15 +26,15 @@ const tags = {
   increment: bytes(6),
 } as const;
 
-/** One answer of a node. */
+/** The result or error of one call. */
 export type PipelineAnswer =
   | { readonly id: number; readonly kind: KeyRequestKind; readonly result: KeyResult }
   | { readonly id: number; readonly kind: 'error'; readonly error: QuorateError };
 
-/** Roughly how many bytes an answer takes in a message. */
-export function answerBytes(answer: PipelineAnswer): number {
-  if (answer.kind === 'error') return errorBytes;
-  const read = 'current' in answer.result ? answer.result.current : answer.result;
+/** Estimates the encoded size of a response. */
+export function answerBytes(response: PipelineAnswer): number {
+  if (response.kind === 'error') return errorBytes;
+  const read = 'current' in response.result ? response.result.current : response.result;
   const overhead = read.explanation === undefined ? overheadBytes : explainedBytes;
   const value = 'record' in read ? read.record?.value : undefined;
   if (value === undefined) return overhead;
@@ -45,26 +45,26 @@ const overheadBytes = 64;
 const explainedBytes = 1_024;
 const errorBytes = 512;
 
-export function encodeResponses(answers: readonly PipelineAnswer[]): Buffer {
+export function encodeResponses(responses: readonly PipelineAnswer[]): Buffer {
   return encodeMessage((writer) => {
-    for (const answer of answers) writeAnswer(writer, answer);
+    for (const response of responses) writeResponse(writer, response);
   });
 }
 
-function writeAnswer(writer: BinaryWriter, answer: PipelineAnswer): void {
-  writer.uint32(answerTag).fork();
-  writer.uint32(idTag).uint32(answer.id);
-  writer.uint32(tags[answer.kind]).fork();
-  if (answer.kind === 'error') writer.raw(errorToWire(answer.error).details);
-  else if (answer.kind === 'increment' && 'isApplied' in answer.result) {
-    writeSum(writer, answer.result);
-  } else writeResult(writer, answer.result);
+function writeResponse(writer: BinaryWriter, response: PipelineAnswer): void {
+  writer.uint32(responseTag).fork();
+  writer.uint32(idTag).uint32(response.id);
+  writer.uint32(tags[response.kind]).fork();
+  if (response.kind === 'error') writer.raw(errorToWire(response.error).details);
+  else if (response.kind === 'increment' && 'isApplied' in response.result) {
+    writeSum(writer, response.result);
+  } else writeResult(writer, response.result);
   writer.join().join();
 }
 
-type AnswerKind = 'read' | 'written' | 'sum' | 'error';
+type ResponseKind = 'read' | 'written' | 'sum' | 'error';
 
-const kindsByTag: Readonly<Record<number, AnswerKind>> = {
+const kindsByTag: Readonly<Record<number, ResponseKind>> = {
   [tags.get]: 'read',
   [tags.put]: 'written',
   [tags.delete]: 'written',
@@ -72,11 +72,11 @@ const kindsByTag: Readonly<Record<number, AnswerKind>> = {
   [tags.error]: 'error',
 };
 
-/** Reads the answers in one message; its properties describe the current one. */
+/** A cursor over the responses in one message. */
 export class PipelineResponseReader {
-  /** The id of the call that it answers. */
+  /** The call id of the current response. */
   id = 0;
-  kind: AnswerKind = 'error';
+  kind: ResponseKind = 'error';
   readonly #reader: BinaryReader;
   readonly #message: Buffer;
   #start = 0;
@@ -87,12 +87,12 @@ export class PipelineResponseReader {
     this.#message = message;
   }
 
-  /** Goes to the next answer. @returns whether there is one. @throws Error if the message is none. */
+  /** Advances the cursor; returns false at the end. @throws Error if the message is malformed. */
   next(): boolean {
     const reader = this.#reader;
     while (reader.pos < reader.len) {
       const tag = reader.uint32();
-      if (tag === answerTag) {
+      if (tag === responseTag) {
         this.#read(reader);
         return true;
       }
@@ -101,7 +101,7 @@ export class PipelineResponseReader {
     return false;
   }
 
-  /** For a read: only the value; `undefined` if the key is absent. */
+  /** Decodes only the value of a get response; `undefined` if the key is absent. */
   value(): PlainValue | undefined {
     const reader = this.#reader;
     const next = reader.pos;
@@ -127,22 +127,22 @@ export class PipelineResponseReader {
     }
   }
 
-  /** For a read: the whole answer. */
+  /** Decodes a full get response. */
   read(): GetResponse {
     return GetResponse.decode(this.#body());
   }
 
-  /** For a write: puts and deletes have the same answer. */
+  /** Decodes a put or delete response, which share a layout. */
   written(): PutResponse {
     return PutResponse.decode(this.#body());
   }
 
-  /** For an increment. */
+  /** Decodes an increment response. */
   sum(): IncrementResponse {
     return IncrementResponse.decode(this.#body());
   }
 
-  /** For a call that failed. @param isWrite whether it may have changed something. */
+  /** Decodes an error. @param isWrite the default for `mayHaveApplied`. */
   error(isWrite: boolean): QuorateError {
     return errorFromStatus(this.#body(), isWrite);
   }
@@ -168,6 +168,6 @@ export class PipelineResponseReader {
       } else reader.skip(tag & 7, tag >>> 3);
     }
     if (reader.pos !== end || end > reader.len)
-      throw new Error('an answer ends outside its message');
+      throw new Error('a response extends past the end of its message');
   }
 }

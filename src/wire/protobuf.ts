@@ -1,4 +1,4 @@
-/** What the codecs written by hand share: field tags, a writer that keeps its memory, and strict text. */
+/** Shared by the hand-written codecs: field tags, a reusable writer and strict decoding. */
 import { BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire';
 import { asBuffer, decodeText } from '../base/bytes.ts';
 import { valueBytesMax } from '../base/limits.ts';
@@ -6,36 +6,36 @@ import { QuorateError } from '../base/quorate-error.ts';
 import { flatShape, type MessageShape } from './message-shapes.ts';
 import { normalizeMessage } from './normalize-message.ts';
 
-/** The tags of protobuf fields, by the way in which their values are written. */
+/** Field tags by wire type. */
 export const varint = (field: number) => field << 3;
 export const fixed64 = (field: number) => (field << 3) | 1;
 export const bytes = (field: number) => (field << 3) | 2;
 
 /**
- * Writes one message, and keeps the writer's memory for the next one: a new writer starts with 128 bytes
- * and would grow through many buffers, each cleared, copied and thrown away.
+ * Encodes a message with a reused writer. A new writer starts at 128 bytes and would reallocate
+ * repeatedly as it grows.
  *
- * @param write may write other messages meanwhile.
+ * @param write may call `encodeMessage` itself.
  * @returns bytes that the caller owns.
  */
 export function encodeMessage(write: (writer: BinaryWriter) => void): Buffer {
   const writer = spare ?? new BinaryWriter();
-  // Not available while in use, and thrown away if `write` throws: then it is half full.
+  // Nested calls must not share the writer. If `write` throws, the partial output is discarded.
   spare = undefined;
   write(writer);
   const message = asBuffer(writer.finish());
-  if (message.length <= keptBytesMax) spare = writer;
+  if (message.length <= reusableBytesMax) spare = writer;
   return message;
 }
 
 let spare: BinaryWriter | undefined;
 
-/** A writer with a longer message is not kept. It has at most twice this much memory. */
-const keptBytesMax = valueBytesMax + 1024;
+/** A writer is not reused after a larger message. It retains at most twice this much memory. */
+const reusableBytesMax = valueBytesMax + 1024;
 
 /**
- * A reader that refuses text that is not UTF-8. The default replaces the bad bytes, which would make
- * different keys the same and change values on their way.
+ * A reader that rejects invalid UTF-8. The default reader substitutes replacement characters, which
+ * would merge distinct keys and alter values.
  */
 export function strictReader(bytes: Buffer): BinaryReader {
   return new BinaryReader(bytes, (part) => {
@@ -51,7 +51,7 @@ export type StrictDecoder<Message> = (reader: BinaryReader) => Message;
 /**
  * Decodes a message with generated code.
  *
- * @throws QuorateError INVALID_ARGUMENT for bytes that are no such message.
+ * @throws QuorateError INVALID_ARGUMENT if the message is malformed.
  */
 export function decodeStrictly<Message>(
   decoder: StrictDecoder<Message>,

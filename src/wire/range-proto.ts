@@ -25,7 +25,7 @@ import { decodeStrictly } from './protobuf.ts';
 import { valueToResponse } from './value-proto.ts';
 import { timestampToWire, writeTimeToWire } from './version-proto.ts';
 
-/** Requests for many keys and their answers, to and from the contract. */
+/** Decodes List and Watch requests, and encodes Watch responses. */
 
 /** @throws QuorateError INVALID_ARGUMENT, INVALID_KEY or INVALID_CONSISTENCY naming the field. */
 export function decodeList(bytes: Buffer): ListQuery {
@@ -52,20 +52,20 @@ export function decodeWatch(bytes: Buffer): WatchQuery {
   };
 }
 
-/** Encodes news once, however many watchers get the same. */
-export function encodeNews(news: WatchEvents): Buffer {
-  return encodedNews.of(news, () => encodeAnew(news));
+/** Memoized, because watchers share batches of events. */
+export function encodeNews(events: WatchEvents): Buffer {
+  return encodedBatches.of(events, () => encodeBatch(events));
 }
 
-const encodedNews = new Memo<WatchEvents, Buffer>();
+const encodedBatches = new Memo<WatchEvents, Buffer>();
 
-/** Messages of protobuf one after the other are one message, with the fields of all. */
-function encodeAnew({ changes, position, isCurrent, isRestart }: WatchEvents): Buffer {
-  const rest = { changes: [], position: asBuffer(position), isCurrent, restart: isRestart };
-  return Buffer.concat([...changes.map(encodeChange), WatchResponse.encode(rest).finish()]);
+/** Relies on protobuf merging concatenated messages into one. */
+function encodeBatch({ changes, position, isCurrent, isRestart }: WatchEvents): Buffer {
+  const trailer = { changes: [], position: asBuffer(position), isCurrent, restart: isRestart };
+  return Buffer.concat([...changes.map(encodeChange), WatchResponse.encode(trailer).finish()]);
 }
 
-/** Encodes a change once, though slow watchers get it together with others than the rest. */
+/** Memoized per change too, because slow watchers receive it in different batches. */
 function encodeChange(change: KeyedResult): Uint8Array {
   return encodedChanges.of(change, () => {
     const alone = { changes: [resultToWire(change)], position: noPosition };

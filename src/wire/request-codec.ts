@@ -1,8 +1,7 @@
 /**
- * Requests for one key out of the bytes of GetRequest, PutRequest, DeleteRequest and IncrementRequest.
- * Plain ones, with keys and values of text or bytes, must be fast: they are read as views of the message.
- * All others go through the generated code, which also decides how a wrong request is refused. A test
- * holds both ways equal.
+ * Decodes Get, Put, Delete and Increment requests. A plain request has only a key, a level and a
+ * text or binary value; a fast path decodes it as views into the message. The generated decoder
+ * handles everything else, including all invalid requests. A test checks that both paths agree.
  */
 
 import { isUtf8 } from 'node:buffer';
@@ -32,23 +31,23 @@ import { ttlFromWire } from './ttl-proto.ts';
 import { valueFromWire } from './value-proto.ts';
 
 export type KeyRequestKind = KeyRequest['kind'];
-/** The kinds that need no generated code. */
+/** The request kinds that have a fast path. */
 type PlainKind = Exclude<KeyRequestKind, 'increment'>;
 
-/** Where each kind has the level. */
+/** Field number of `consistency` by request kind. */
 const levelFields = { get: 4, put: 7, delete: 4 } as const;
 
 /**
- * A request out of its bytes.
+ * Decodes a unary request.
  *
- * @throws QuorateError INVALID_ARGUMENT, INVALID_KEY, INVALID_VALUE, INVALID_TTL,
+ * @throws QuorateError INVALID_ARGUMENT, INVALID_KEY, INVALID_VALUE, INVALID_TTL or
  * INVALID_CONSISTENCY naming the field.
  */
 export function decodeRequest(kind: KeyRequestKind, body: Buffer): KeyRequest {
   return decodeRequestIn(kind, strictReader(body), body, { start: 0, stop: body.length });
 }
 
-/** A request that is part of a message. The reader keeps its position. */
+/** Decodes a request embedded in a larger message, preserving the reader's position. */
 export function decodeRequestIn(
   kind: KeyRequestKind,
   reader: BinaryReader,
@@ -62,7 +61,7 @@ export function decodeRequestIn(
   return plain ?? decodeByContract(kind, message.subarray(part.start, part.stop));
 }
 
-/** A request of any form, by the generated code. */
+/** Decodes any request with the generated code. */
 export function decodeByContract(kind: KeyRequestKind, body: Buffer): KeyRequest {
   if (kind === 'get') return { kind, ...baseOf(decodeStrictly(GetRequest.decode, body)) };
   if (kind === 'increment') return decodeIncrement(body);
@@ -96,9 +95,12 @@ function decodeIncrement(body: Buffer): KeyRequest {
   checkLevel(base.level);
   const change = { kind: 'add', by: request.by ?? 1n, ttlMs: ttlFromWire(request.ttl) } as const;
   const identity = identityFromWire(request);
-  // Without its sum, what is repeated would be a delete.
+  // Retrying an attempt that has no sum would delete the key.
   if (identity.attempt !== undefined && identity.attempt.sum === undefined) {
-    throw QuorateError.invalid('attempt', 'attempt is of a put or delete, not of an increment');
+    throw QuorateError.invalid(
+      'attempt',
+      'attempt belongs to a put or delete, not to an increment',
+    );
   }
   return { kind: 'increment', ...base, change, ...identity };
 }
@@ -117,7 +119,7 @@ interface PlainParts {
   level: number;
 }
 
-/** A plain request; `undefined` for all others, and for any that may be wrong. */
+/** The fast path. Returns `undefined` if the request is not plain or may be invalid. */
 function readPlain(kind: PlainKind, reader: BinaryReader, stop: number): KeyRequest | undefined {
   const levelTag = varint(levelFields[kind]);
   const parts: PlainParts = { key: undefined, value: undefined, level: 0 };
@@ -134,7 +136,7 @@ function readPlain(kind: PlainKind, reader: BinaryReader, stop: number): KeyRequ
     }
     return reader.pos === stop ? plainRequest(kind, parts) : undefined;
   } catch {
-    // The generated code will say what is wrong.
+    // The generated decoder reports the error.
     return undefined;
   }
 }

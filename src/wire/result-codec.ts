@@ -1,7 +1,7 @@
 /**
- * Results in the bytes of GetResponse, PutResponse and DeleteResponse, the latter two being the same.
- * Values of text and bytes without expiry, and versions, are written without a generated object in
- * between; the rest goes through the generated code. A test holds both ways equal.
+ * Encodes single-key results; PutResponse and DeleteResponse share a layout. Versions, and text or
+ * binary values without a TTL, are written directly. Everything else uses the generated encoder. A
+ * test checks that both paths agree.
  */
 import type { BinaryWriter } from '@bufbuild/protobuf/wire';
 import {
@@ -33,13 +33,13 @@ export function writeResult(writer: BinaryWriter, result: KeyResult): void {
   } else PutResponse.encode(writeResultToWire(result), writer);
 }
 
-/** The answer to an increment. */
+/** Encodes an IncrementResponse. */
 export function encodeSum(result: ConditionalResult): Buffer {
   return encodeMessage((writer) => writeSum(writer, result));
 }
 
 export function writeSum(writer: BinaryWriter, result: ConditionalResult): void {
-  assert(result.isApplied, 'an addition has no condition');
+  assert(result.isApplied, 'an increment is always applied');
   const { record, explanation } = result;
   const sum = {
     value: BigInt(decodeText(record.value?.bytes ?? new Uint8Array()) ?? 0),
@@ -63,7 +63,7 @@ function writeRead(writer: BinaryWriter, result: ReadResult): void {
   if (record !== undefined) writeVersion(writer, record.version, 5);
 }
 
-/** Writes a version, and in the next field its time. */
+/** Writes a version to `field` and its timestamp to `field + 1`. */
 function writeVersion(writer: BinaryWriter, version: Version, field: number): void {
   writer.uint32(bytes(field)).string(formatVersion(version));
   const ms = clockToMs(version.clock);

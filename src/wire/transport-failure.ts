@@ -1,16 +1,16 @@
 /** Interprets statuses that grpc-js generates itself, which it tells apart only by their text. */
 
 /**
- * Whether a server has refused a stream before it looked at it, as it does while it stops (RFC 9113, 8.7).
- * gRPC says so only in the text of the status.
+ * Whether the server refused a stream without processing it, as during shutdown (RFC 9113, section
+ * 8.7).
  */
 export function isRefusedStream(details: string): boolean {
   return details === 'Stream refused by server';
 }
 
 /**
- * Why there is no connection, in a few words. gRPC wraps the error of the system in sentences of its
- * own: "No connection established. Last error: Error: connect ECONNREFUSED 127.0.0.1:9090".
+ * Extracts a short cause from a grpc-js message such as "No connection established. Last error:
+ * Error: connect ECONNREFUSED 127.0.0.1:9090".
  */
 export function connectionProblem(details: string): string {
   const [code = ''] = /\bE[A-Z]{4,}\b/.exec(details) ?? [];

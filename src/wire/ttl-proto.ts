@@ -6,7 +6,7 @@ const nanosPerSecond = 1_000_000_000;
 const nanosPerMs = 1_000_000;
 
 /**
- * A life in whole milliseconds, what is finer rounded up; `undefined` where none is given.
+ * Decodes an optional TTL, rounded up to whole milliseconds.
  *
  * @throws QuorateError INVALID_TTL naming the field.
  */
@@ -14,20 +14,19 @@ export function ttlFromWire(duration: Duration | undefined): number | undefined 
   if (duration === undefined) return undefined;
   const { seconds, nanos } = duration;
   if (nanos < 0 || nanos >= nanosPerSecond) {
-    throw invalidTtl(`ttl has ${nanos} nanos: 0 to 999999999 are a part of a second`);
+    throw invalidTtl(`ttl has ${nanos} nanos: expected 0 to 999999999`);
   }
   return checkTtl(Number(seconds) * 1_000 + Math.ceil(nanos / nanosPerMs));
 }
 
-/** A life in whole milliseconds, rounded up. @throws QuorateError INVALID_TTL */
+/** Validates a TTL and rounds it up to whole milliseconds. @throws QuorateError INVALID_TTL */
 export function wholeTtl(ttlMs: number): number {
   return checkTtl(Math.ceil(ttlMs));
 }
 
-/** The same life. @throws QuorateError INVALID_TTL */
 function checkTtl(ttlMs: number): number {
   if (ttlMs > 0 && ttlMs <= ttlMsMax) return ttlMs;
-  throw invalidTtl(`ttl is ${ttlMs} ms: it may be over 0 and up to 3,650 days`);
+  throw invalidTtl(`ttl is ${ttlMs} ms: it must be greater than 0 and at most 3,650 days`);
 }
 
 function invalidTtl(message: string): QuorateError {

@@ -6,18 +6,18 @@ import type { Value } from '../model/versioned-value.ts';
 import { checkEncodedJson, checkValueBytes, encodedJsonBytes } from './value-size.ts';
 
 /**
- * How deep JSON may be nested. The generated decoder stops at 100 messages, and an object within an
- * object takes three of them.
+ * Maximum JSON nesting. The generated decoder stops at 100 nested messages, and each level of
+ * objects uses three.
  */
 export const jsonDepthMax = 30;
 
-/** A value as the generated types have it; JSON is a plain JavaScript value. */
+/** The `value_form` oneof of the generated types; JSON is a plain JavaScript value. */
 export type ValueForm =
   | { $case: 'value'; value: string }
   | { $case: 'rawValue'; value: Buffer }
   | { $case: 'json'; value: unknown };
 
-/** The same in an Entry, which has to bring back JSON as it was written. */
+/** The oneof of an Entry, which must preserve JSON text byte for byte. */
 export type ExactValueForm = ValueForm | { $case: 'jsonText'; value: string };
 
 /** A value as users see it. */
@@ -27,7 +27,7 @@ export type PlainValue =
   | {
       readonly kind: 'json';
       readonly json: unknown;
-      /** Only of an entry: what was written, if `json` is not exactly that. */
+      /** Entries only: the original text, if serializing `json` would not reproduce it. */
       readonly text?: string;
     };
 
@@ -51,9 +51,9 @@ export function valueFromWire(form: ValueForm | undefined): Value {
 }
 
 /**
- * The value of JSON text, which is stored as it is.
+ * Validates JSON text, which is stored verbatim.
  *
- * @throws QuorateError INVALID_VALUE if it is no JSON, or none that gRPC can carry.
+ * @throws QuorateError INVALID_VALUE if it is malformed or cannot be represented in gRPC.
  */
 export function valueFromJsonText(bytes: Uint8Array): Value {
   checkedJsonText('value', parseJsonText(bytes));
@@ -72,7 +72,7 @@ function parseJsonText(bytes: Uint8Array): unknown {
   }
 }
 
-/** The form of a stored value. */
+/** Converts a stored value to the oneof. */
 export function valueToWire(value: Value): ValueForm {
   switch (value.kind) {
     case 'text':
@@ -109,7 +109,7 @@ export function plainFromResponse(
   return { kind: 'json', json: JSON.parse(valueForm.value) };
 }
 
-/** The form of a stored value that {@link exactFromWire} brings back to the byte. */
+/** Converts a stored value so that {@link exactFromWire} restores its exact bytes. */
 export function exactToWire(value: Value): ExactValueForm {
   const { valueForm: form } = valueToResponse(value);
   if (form !== undefined && value.kind !== 'json') return form;
@@ -132,9 +132,9 @@ export function exactFromWire(form: ExactValueForm | undefined): Value {
 }
 
 /**
- * The form of a user's value.
+ * Converts a user's value to the oneof.
  *
- * @throws QuorateError INVALID_VALUE for JSON that would arrive changed.
+ * @throws QuorateError INVALID_VALUE for JSON that protobuf would alter.
  */
 export function plainToWire(value: PlainValue): ValueForm {
   switch (value.kind) {
@@ -148,7 +148,7 @@ export function plainToWire(value: PlainValue): ValueForm {
   }
 }
 
-/** A value that can be sent: measured, and JSON encoded. */
+/** A validated value with its PutRequest field number. JSON is already encoded. */
 export type OutgoingValue =
   | { readonly field: 4; readonly text: string }
   | { readonly field: 5 | 6; readonly encoded: Uint8Array };
@@ -161,7 +161,7 @@ export type OutgoingValue =
 export function outgoingValue(value: PlainValue): OutgoingValue {
   switch (value.kind) {
     case 'text':
-      // A character takes three bytes at most.
+      // A UTF-16 code unit takes at most three bytes in UTF-8.
       if (value.text.length * 3 > valueBytesMax) {
         checkValueBytes('value', Buffer.byteLength(value.text));
       }
@@ -175,7 +175,7 @@ export function outgoingValue(value: PlainValue): OutgoingValue {
   }
 }
 
-/** A user's value, or `undefined` where there is none. */
+/** Converts the oneof to a user's value. */
 export function plainFromWire(form: ExactValueForm | undefined): PlainValue | undefined {
   switch (form?.$case) {
     case undefined:
@@ -202,8 +202,8 @@ function checkedJsonText(field: string, json: unknown): string {
 }
 
 /**
- * JSON has no NaN and no infinities, although protobuf's Value can hold them. The generated code would
- * take a member `__proto__` for the prototype and lose it, so it is refused.
+ * Rejects values that would not round-trip: NaN and infinities, which JSON lacks; lone surrogates;
+ * excessive nesting; and `__proto__` members, which the generated code drops.
  */
 function checkJson(value: unknown, depth: number): void {
   if (typeof value === 'number' && !Number.isFinite(value)) {

@@ -3,17 +3,17 @@ import type { Timestamp } from '../../generated/google/protobuf/timestamp.ts';
 import { clockToMs } from '../model/version.ts';
 import { madeAt, type VersionedValue } from '../model/versioned-value.ts';
 
-/** The moment at which a record was made, by the clock of its coordinator. */
+/** A record's write time, according to its coordinator's clock. */
 export function writeTimeToWire(record: VersionedValue | undefined): Timestamp | undefined {
   return record && splitMs(clockToMs(madeAt(record)));
 }
 
-/** The timestamp of milliseconds since 1970. */
+/** Converts Unix milliseconds to a Timestamp. */
 export function timestampToWire(ms: number | undefined): Timestamp | undefined {
   return ms === undefined ? undefined : splitMs(ms);
 }
 
-/** Milliseconds since 1970 of a timestamp. */
+/** Converts a Timestamp to Unix milliseconds. */
 export function timestampToMs(timestamp: Timestamp | undefined): number | undefined {
   return timestamp && joinMs(timestamp);
 }

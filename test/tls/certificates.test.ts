@@ -33,7 +33,7 @@ describe('a folder of certificates', () => {
   const newOnes = (held: ReturnType<typeof complete>) =>
     held.filter(({ isNew }) => isNew).map(({ name }) => name);
 
-  it('has one file for each node and user, which only its owner reads', () => {
+  it('has one owner-only file per node and user', () => {
     complete(['ada']);
     for (const file of ['authority.key', 'nodes/replica0.pem', 'users/ada.pem']) {
       assert.equal(statSync(path(file)).mode & 0o777, 0o600, file);
@@ -43,7 +43,7 @@ describe('a folder of certificates', () => {
     assert.equal(own.certificate.ca, false);
   });
 
-  it('satisfies the strictest check of openssl', { skip: !hasOpenssl }, () => {
+  it('passes strict openssl verification', { skip: !hasOpenssl }, () => {
     complete(['ada']);
     const files = [...nodes.map(({ name }) => `nodes/${name}.pem`), 'users/ada.pem'].map(path);
     const words = ['verify', '-x509_strict', '-CAfile', path('authority.crt'), ...files];
@@ -51,7 +51,7 @@ describe('a folder of certificates', () => {
     assert.equal(stdout, files.map((file) => `${file}: OK\n`).join(''), stderr);
   });
 
-  it('names the host of each node, for clients that compare it', () => {
+  it('includes the host of each node for host name verification', () => {
     complete();
     const certificates = nodes.map(({ name }) => {
       const file = path(`nodes/${name}.pem`);
@@ -63,7 +63,7 @@ describe('a folder of certificates', () => {
     assert.ok(certificates[2]?.checkIP('2001:db8::1:0:2'));
   });
 
-  it('stays as it is until a certificate has 60 days left, or its node has moved', () => {
+  it('renews a certificate only within 60 days of expiry or after a host change', () => {
     assert.equal(newOnes(complete(['ada'])).length, 5);
     assert.deepEqual(newOnes(complete([], 300)), []);
     const [first, ...others] = nodes;
@@ -73,14 +73,14 @@ describe('a folder of certificates', () => {
     assert.deepEqual(newOnes(complete([], 310)), ['replica0', 'replica1', 'replica2', 'ada']);
   });
 
-  it('shows how long they last while the key of the authority is kept elsewhere', () => {
+  it('reports expiry without the CA key', () => {
     complete(['ada']);
     rmSync(path('authority.key'));
     assert.deepEqual(newOnes(complete()), []);
     assert.throws(() => complete(['eve']), { message: /cannot read .*authority\.key/ });
   });
 
-  it('makes nothing with the key of another authority', () => {
+  it('refuses to issue with the key of another CA', () => {
     complete(['ada']);
     const key = readFileSync(path('authority.key'));
     rmSync(path('authority.crt'));
@@ -92,13 +92,13 @@ describe('a folder of certificates', () => {
     assert.equal(readFileSync(path('nodes/replica0.pem'), 'utf8'), kept);
   });
 
-  it('makes all anew for a new authority', () => {
+  it('reissues all certificates for a new CA', () => {
     complete(['ada']);
     rmSync(path('authority.crt'));
     assert.equal(newOnes(complete()).length, 5);
   });
 
-  it('says which file is wrong, and why', () => {
+  it('names an invalid file and the cause', () => {
     complete();
     const file = path('nodes/replica0.pem');
     const pem = readFileSync(file, 'utf8');

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { fileDescriptors } from '../../src/wire/descriptors.ts';
 
-describe('the contracts', () => {
-  it('say where Go puts them, which protoc-gen-go asks of every file that they import too', () => {
+describe('the .proto files', () => {
+  it('all set go_package, which protoc-gen-go also requires of imports', () => {
     const files = fileDescriptors().map((file) => file.toString('latin1'));
     const told = files.filter((file) => /\/[\w/]+;\w+/.test(file)).map(fileName);
     const wanted = files.map(fileName).filter((name) => /^(quorate\/v1|google\/rpc)\//.test(name));

@@ -6,7 +6,7 @@ import { Status } from '../../generated/google/rpc/status.ts';
 import { QuorateError, type QuorateErrorCode } from '../../src/base/quorate-error.ts';
 import { errorFromWire, errorToWire } from '../../src/wire/error-status.ts';
 
-/** The gRPC status of each code, by the contract. */
+/** The documented gRPC status of each error code. */
 const statuses = {
   NOT_ENOUGH_REPLICAS: 14,
   NODE_NOT_READY: 14,
@@ -43,12 +43,12 @@ function unpack(encoded: Uint8Array, type: string): Buffer | undefined {
   return details.find(({ typeUrl }) => typeUrl === `type.googleapis.com/google.rpc.${type}`)?.value;
 }
 
-/** What an overloaded node adds. */
+/** Extra details of an OVERLOADED error. */
 const waitOf = (code: string) => (code === 'OVERLOADED' ? { retryDelayMs: 50 } : {});
 
 describe('errors on the wire', () => {
   for (const code of codes) {
-    it(`bring ${code} back with its numbers and its sentence`, () => {
+    it(`round-trip ${code} with its details and message`, () => {
       const details = { required: 2, received: 1, mayHaveApplied: true, replicas: 'a=up b=down' };
       const error = new QuorateError(code, details);
       const wire = errorToWire(error);
@@ -60,7 +60,7 @@ describe('errors on the wire', () => {
     });
   }
 
-  it('keep uncertainty as it was, whatever the call', () => {
+  it('preserve mayHaveApplied for reads and writes', () => {
     const details = fc.record({ mayHaveApplied: fc.boolean(), failed: fc.nat() });
     fc.assert(
       fc.property(fc.constantFrom(...codes), details, fc.boolean(), (code, given, isWrite) => {
@@ -72,7 +72,7 @@ describe('errors on the wire', () => {
     );
   });
 
-  it('say when to try again if the node is overloaded', () => {
+  it('include a retry delay if the node is overloaded', () => {
     const packed = unpack(errorToWire(new QuorateError('OVERLOADED')).details, 'RetryInfo');
     assert.ok(packed);
     const { retryDelay } = RetryInfo.decode(packed);
@@ -82,7 +82,7 @@ describe('errors on the wire', () => {
     assert.equal(unpack(other.details, 'RetryInfo'), undefined);
   });
 
-  it('name the wrong field of a request', () => {
+  it('name the invalid field of a request', () => {
     const error = new QuorateError('INVALID_KEY', { field: 'text_key' }, 'text_key is empty');
     const packed = unpack(errorToWire(error).details, 'BadRequest');
     assert.ok(packed);
@@ -93,7 +93,7 @@ describe('errors on the wire', () => {
   });
 });
 
-describe('statuses of others', () => {
+describe('statuses without Quorate details', () => {
   for (const [status, isWrite, code, mayHaveApplied] of [
     [4, true, 'WRITE_TIMEOUT', true],
     [4, false, 'READ_TIMEOUT', false],
@@ -116,7 +116,7 @@ describe('statuses of others', () => {
     });
   }
 
-  it('count by their number if their details are not ours, or damaged', () => {
+  it('are classified by code if their details are foreign or malformed', () => {
     const foreign = Status.encode({ code: 14, message: '', details: [] }).finish();
     const unknown = errorToWire(new QuorateError('INTERNAL')).details;
     const renamed = Buffer.from(

@@ -14,7 +14,7 @@ import type { ReplicaReply, ReplicaRequest } from '../../src/server/protocol/rep
 import { arbitraryKey, arbitraryRecord, arbitraryVersion } from '../model/samples.ts';
 import { ringOf } from '../support/node-context.ts';
 
-/** Frames of every kind, at random. */
+/** Random generators for every kind of peer frame. */
 
 const uint32 = fc.nat({ max: 0xffff_ffff });
 const clockMs = fc.nat({ max: 2 ** 45 });
@@ -381,7 +381,7 @@ export const arbitraryResponseFrame: fc.Arbitrary<ResponseFrame> = fc.oneof(
     .map(([reason, message]) => ({ kind: 'refusal', refusal: { reason, message } }) as const),
 );
 
-/** The same with bytes as text, so that only what they hold is compared and not their class. */
+/** Converts bytes to text, so that Buffer and Uint8Array compare by content. */
 export function comparable(value: unknown): unknown {
   if (value instanceof Uint8Array) return `bytes ${formatHex(value)}`;
   if (Array.isArray(value)) return value.map(comparable);

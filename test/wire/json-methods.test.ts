@@ -1,4 +1,4 @@
-/** Requests and answers in JSON, by descriptors alone. */
+/** Tests descriptor-driven ProtoJSON conversion. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { GetResponse, PutRequest } from '../../generated/quorate/v1/key_value.ts';
@@ -11,7 +11,7 @@ function methodNamed(name: string) {
 }
 
 describe('a method in JSON', () => {
-  it('takes names as the contract has them, or in camel case', () => {
+  it('accepts field names in snake case or camel case', () => {
     const { requestSerialize } = methodNamed('Put');
     for (const request of [
       { text_key: 'a', json: { b: [null] }, ttl: '1.5s' },
@@ -24,7 +24,7 @@ describe('a method in JSON', () => {
     }
   });
 
-  it('answers with times as text and bytes as base64', () => {
+  it('encodes timestamps as text and bytes as base64', () => {
     const answer = GetResponse.fromPartial({
       found: true,
       valueForm: { $case: 'rawValue', value: Buffer.of(0, 255) },
@@ -36,7 +36,7 @@ describe('a method in JSON', () => {
     assert.deepEqual(json, { found: true, rawValue: 'AP8=', writeTime: '1970-01-01T00:00:01Z' });
   });
 
-  it('says what would have been right', () => {
+  it('lists the valid alternatives in errors', () => {
     const wrong: readonly (readonly [unknown, RegExp])[] = [
       [{ keey: 7 }, /"keey" is unknown; it takes key, text_key, /],
       [{ key: 'abc' }, /PutRequest\.key .*expected number/],

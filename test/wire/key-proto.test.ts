@@ -24,7 +24,7 @@ function refused(form: KeyForm | undefined, field: string): void {
 }
 
 describe('a key on the wire', () => {
-  it('is the same key in each of its spellings', () => {
+  it('is the same as a number, text or bytes', () => {
     const spellings: readonly KeyForm[] = [
       { $case: 'key', value: 42 },
       { $case: 'textKey', value: '42' },
@@ -40,7 +40,7 @@ describe('a key on the wire', () => {
     assert.deepEqual([...keyFromWire({ $case: 'textKey', value: 'é' })], [0xc3, 0xa9]);
   });
 
-  it('comes back from the form that it is shown in', () => {
+  it('round-trips', () => {
     fc.assert(
       fc.property(arbitraryKey, (key) => {
         assert.equal(compareBytes(keyFromWire(keyToWire(key)), key), 0);
@@ -50,7 +50,7 @@ describe('a key on the wire', () => {
     );
   });
 
-  it('is a number of any size that is exact, and is refused otherwise', () => {
+  it('may be a number only if it is a safe integer', () => {
     const numbers: readonly (readonly [number, string])[] = [
       [0, '0'],
       [-0, '0'],
@@ -62,8 +62,8 @@ describe('a key on the wire', () => {
     }
     for (const [number, reason] of [
       [2 ** 53, 'key is 9007199254740992, which is too large to be exact: write it as text'],
-      [0.5, 'key is 0.5, which is no whole number: write it as text'],
-      [Number.NaN, 'key is NaN, which is no whole number: write it as text'],
+      [0.5, 'key is 0.5, which is not an integer: write it as text'],
+      [Number.NaN, 'key is NaN, which is not an integer: write it as text'],
     ] as const) {
       const details = { field: 'key', mayHaveApplied: false };
       assert.throws(() => spellingToWire(number), {
@@ -74,14 +74,14 @@ describe('a key on the wire', () => {
     }
   });
 
-  it('is shown as text if it can be, else as bytes', () => {
+  it('is encoded as text if it is UTF-8, otherwise as bytes', () => {
     assert.deepEqual(keyToWire(Uint8Array.of(65)), { $case: 'textKey', value: 'A' });
     assert.deepEqual(keyToWire(encodeText('user:42')), { $case: 'textKey', value: 'user:42' });
     const raw = Buffer.of(0xff, 0xfe);
     assert.deepEqual(keyToWire(raw), { $case: 'rawKey', value: raw });
   });
 
-  it('is refused by its own field if it is absent, empty or too long', () => {
+  it('is rejected with its field name if absent, empty or too long', () => {
     refused(undefined, 'key_form');
     refused({ $case: 'textKey', value: '' }, 'text_key');
     refused({ $case: 'rawKey', value: Buffer.alloc(0) }, 'raw_key');
@@ -93,7 +93,7 @@ describe('a key on the wire', () => {
 });
 
 describe('a level on the wire', () => {
-  it('has the numbers of Cassandra, and QUORUM where it is left out', () => {
+  it('uses Cassandra numbering and defaults to QUORUM', () => {
     const numbers = { ONE: 1, TWO: 2, THREE: 3, QUORUM: 4, ALL: 5 } as const;
     for (const [name, number] of Object.entries(numbers)) {
       const level = levelFromWire(number);
@@ -103,7 +103,7 @@ describe('a level on the wire', () => {
     assert.equal(levelFromWire(0), 'QUORUM');
   });
 
-  it('is refused by its field if its number is unknown', () => {
+  it('is rejected with its field name if unknown', () => {
     for (const number of [6, 99, -1]) {
       assert.throws(
         () => levelFromWire(number),

@@ -22,8 +22,8 @@ const listed: fc.Arbitrary<PackedRecord> = fc
     return PackedRecord.of({ key, record: { ...record, value } });
   });
 
-describe('the keys of a list on the wire', () => {
-  it('are what the generated code writes', () => {
+describe('encoded list entries', () => {
+  it('match the generated encoder', () => {
     fc.assert(
       fc.property(fc.array(listed, { maxLength: 4 }), fc.boolean(), (entries, isKeysOnly) => {
         const wire = entries.map(({ key, record, expireTimeMs }) => ({

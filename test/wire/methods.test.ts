@@ -1,4 +1,4 @@
-/** The table of methods against the contracts, and what a call means whose answer never came. */
+/** Checks the method table against the descriptors, and the outcome of interrupted calls. */
 import assert from 'node:assert/strict';
 import { createServer } from 'node:http2';
 import type { AddressInfo } from 'node:net';
@@ -10,7 +10,7 @@ import { callDynamically, dynamicMethods } from '../../src/client/transport/dyna
 import { fileDescriptorSet } from '../../src/wire/descriptors.ts';
 import { methods } from '../../src/wire/methods.ts';
 
-/** Whoever adds a method says here once more whether it writes. */
+/** Deliberately duplicates the table, so that each new method is classified twice. */
 const writes = [
   'ChangeRing',
   'Delete',
@@ -21,7 +21,7 @@ const writes = [
   'Put',
 ];
 
-/** The paths of all methods that the contracts have for clients. */
+/** The paths of all public methods in the descriptors. */
 function publicPaths(): readonly string[] {
   const registry = createFileRegistry(fromBinary(FileDescriptorSetSchema, fileDescriptorSet()));
   return [...registry].flatMap((type) =>
@@ -31,21 +31,21 @@ function publicPaths(): readonly string[] {
   );
 }
 
-describe('the table of methods', () => {
+describe('the method table', () => {
   it('has every method of every public service, once', () => {
     const known = Object.values(methods).map(({ path }) => path);
     assert.deepEqual([...known].sort(), [...publicPaths()].sort());
   });
 
-  it('knows which of them write', () => {
+  it('marks the methods that write', () => {
     const marked = Object.values(methods).filter(({ isWrite }) => isWrite);
     assert.deepEqual(marked.map(({ path }) => path.replace(/.*\//, '')).sort(), writes);
   });
 });
 
-describe('a call whose answer never comes', () => {
+describe('a call that gets no response', () => {
   it('may have been applied if its method writes, and not otherwise', async () => {
-    // Takes each request and breaks the connection.
+    // Accepts each request, then drops the connection.
     const server = createServer();
     server.on('stream', (stream) => stream.session?.destroy());
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));

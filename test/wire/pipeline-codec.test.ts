@@ -1,4 +1,4 @@
-/** The short ways of the pipeline's codec against the generated code, which is the contract. */
+/** Compares the hand-written pipeline codecs with the generated ones. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { BinaryWriter } from '@bufbuild/protobuf/wire';
@@ -78,7 +78,7 @@ const body = fc.oneof(
   fc.record({ kind: fc.constantFrom(...kinds), encoded: fc.uint8Array() }),
 );
 
-/** What the generated code makes of these bytes, or why it refuses them. */
+/** The generated decoder's result or error. */
 function byContract(kind: KeyRequestKind, encoded: Uint8Array): unknown {
   return outcome(() => decodeByContract(kind, Buffer.from(encoded)));
 }
@@ -92,7 +92,7 @@ function outcome(act: () => unknown): unknown {
   }
 }
 
-/** Bytes in one form: some are of a Buffer, some of a plain array. */
+/** Normalizes Buffer and Uint8Array for comparison. */
 function plain(value: unknown): unknown {
   if (value instanceof Uint8Array) return Buffer.from(value).toString('hex');
   if (typeof value === 'bigint') return `${value}n`;
@@ -103,7 +103,7 @@ function plain(value: unknown): unknown {
 const kindFields = { get: 2, put: 3, delete: 4, increment: 6 } as const;
 
 describe('the calls of a pipeline', () => {
-  it('ask for what their unary siblings ask for, or are refused as those are', () => {
+  it('decode or fail like the equivalent unary calls', () => {
     const call = fc.record({ id: fc.nat(), timeoutMs: fc.nat(40_000), body });
     fc.assert(
       fc.property(fc.array(call, { maxLength: 5 }), (calls) => {
@@ -138,7 +138,7 @@ describe('the calls of a pipeline', () => {
     );
   });
 
-  it('are written as the generated code reads them', () => {
+  it('are readable by the generated decoder', () => {
     const call = fc.record({
       kind: fc.constantFrom('get' as const, 'put' as const, 'delete' as const),
       key: fc.oneof(text, buffer),
@@ -175,7 +175,7 @@ describe('the calls of a pipeline', () => {
     );
   });
 
-  it('that end outside their message are no message', () => {
+  it('are rejected if they extend past their message', () => {
     const bytes = Buffer.from(
       PipelineRequest.encode({
         calls: [
@@ -197,7 +197,7 @@ describe('the calls of a pipeline', () => {
     assert.throws(() => new PipelineCallReader(bytes).next());
   });
 
-  it('hold values that a node would take, and no others', () => {
+  it('accept exactly the values that a node accepts', () => {
     assert.throws(() => outgoingValue({ kind: 'text', text: 'é'.repeat(524_289) }), {
       code: 'INVALID_VALUE',
     });
@@ -215,7 +215,7 @@ describe('the calls of a pipeline', () => {
   });
 });
 
-describe('the answers of a pipeline', () => {
+describe('the responses of a pipeline', () => {
   const version = fc.record({
     clock: fc.bigInt(0n, (1n << 64n) - 1n),
     node: fc.constantFrom('a', 'replica0'),
@@ -248,7 +248,7 @@ describe('the answers of a pipeline', () => {
     fc.record({ id, kind: fc.constant('error' as const), error }),
   );
 
-  it('are what the generated code writes', () => {
+  it('match the generated encoder', () => {
     fc.assert(
       fc.property(fc.array(answer, { maxLength: 5 }), (answers) => {
         const decoded = PipelineResponse.decode(encodeResponses(answers)).answers;
@@ -288,7 +288,7 @@ describe('the answers of a pipeline', () => {
   });
 });
 
-it('an increment does not take the attempt of a put, which would delete the key', () => {
+it('an increment rejects the attempt of a put, which would delete the key', () => {
   const decode = (attempt: string) => {
     const keyed = { $case: 'textKey', value: 'a' } as const;
     const request = IncrementRequest.fromPartial({ keyForm: keyed, attempt });

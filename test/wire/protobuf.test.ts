@@ -1,4 +1,4 @@
-/** The memory in which messages are written. */
+/** Tests reuse of the message writer. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { encodeMessage } from '../../src/wire/protobuf.ts';
@@ -14,7 +14,7 @@ describe('a message', () => {
     }
   });
 
-  it('begins with nothing of one that could not be written', () => {
+  it('contains no bytes from an earlier failed encoding', () => {
     const broken = () =>
       encodeMessage((writer) => {
         writer.uint32(10).fork().raw(Buffer.from('half'));
@@ -25,7 +25,7 @@ describe('a message', () => {
     assert.equal(whole.toString(), 'whole');
   });
 
-  it('may be written while another is', () => {
+  it('can be encoded during the encoding of another', () => {
     const outer = encodeMessage((writer) => {
       writer.raw(Buffer.from('a'));
       const inner = encodeMessage((other) => other.raw(Buffer.from('b')));

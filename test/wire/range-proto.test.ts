@@ -10,21 +10,21 @@ function listed(request: Parameters<typeof ListRequest.fromPartial>[0]) {
   return decodeList(Buffer.from(ListRequest.encode(ListRequest.fromPartial(request)).finish()));
 }
 
-/** The first and the last key of a range, as text in which each byte is a character. */
+/** The bounds of a range as Latin-1 text. */
 function bounds({ range }: ReturnType<typeof listed>) {
   const text = (bytes: Uint8Array | undefined) => bytes && Buffer.from(bytes).toString('latin1');
   return [text(range.start), text(range.end)];
 }
 
-describe('what a request for many keys asks for', () => {
-  it('is a prefix up to the next text of its length', () => {
+describe('a requested key range', () => {
+  it('ends at the successor of its prefix', () => {
     assert.deepEqual(bounds(listed({ keys: { $case: 'prefix', value: 'user:' } })), [
       'user:',
       'user;',
     ]);
   });
 
-  it('has no end after a prefix of 255s', () => {
+  it('is unbounded for a prefix of 0xff bytes', () => {
     const value = Buffer.from([0x61, 0xff]);
     assert.deepEqual(bounds(listed({ keys: { $case: 'rawPrefix', value } })), ['a\xff', 'b']);
     const last = Buffer.from([0xff]);
@@ -34,7 +34,7 @@ describe('what a request for many keys asks for', () => {
     ]);
   });
 
-  it('goes on behind the last key in either direction, and never leaves the range', () => {
+  it('resumes after the last key in either direction, within its bounds', () => {
     const keys = { $case: 'prefix', value: 'b' } as const;
     const after = (value: string) => ({ $case: 'startAfter', value }) as const;
     assert.deepEqual(bounds(listed({ keys, startAfterForm: after('b7') })), ['b7\0', 'c']);
@@ -44,7 +44,7 @@ describe('what a request for many keys asks for', () => {
     assert.deepEqual(bounds(listed({ keys, reverse, startAfterForm: after('x') })), ['b', 'c']);
   });
 
-  it('is refused with the name of the field if a bound is longer than any key', () => {
+  it('is rejected with the field name if a bound is too long', () => {
     const value = 'x'.repeat(1_025);
     assert.throws(() => listed({ keys: { $case: 'prefix', value } }), { code: 'INVALID_KEY' });
     const request = WatchRequest.fromPartial({ keys: { $case: 'prefix', value } });
@@ -57,8 +57,8 @@ describe('what a request for many keys asks for', () => {
   });
 });
 
-describe('a list of keys only', () => {
-  it('looks at no value: JSON may be empty there', () => {
+describe('a keys-only list', () => {
+  it('does not parse JSON values, which may be omitted', () => {
     const value = { kind: 'json', bytes: new Uint8Array() } as const;
     const record = { version: { clock: 1n, node: 'replica0' }, value };
     const entry = PackedRecord.of({ key: Buffer.from('a'), record });

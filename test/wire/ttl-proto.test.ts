@@ -8,7 +8,7 @@ import { durationToWire } from '../../src/wire/version-proto.ts';
 const invalid = { code: 'INVALID_TTL', details: { field: 'ttl', mayHaveApplied: false } };
 
 describe('a time to live on the wire', () => {
-  it('comes back to the millisecond', () => {
+  it('round-trips to the millisecond', () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: ttlMsMax }), (ttlMs) =>
         assert.equal(ttlFromWire(durationToWire(wholeTtl(ttlMs))), ttlMs),
@@ -17,13 +17,13 @@ describe('a time to live on the wire', () => {
     assert.equal(ttlFromWire(undefined), undefined);
   });
 
-  it('is rounded up to a millisecond, so that none is too short to be one', () => {
+  it('is rounded up, so that it never becomes zero', () => {
     assert.equal(ttlFromWire({ seconds: 0n, nanos: 1 }), 1);
     assert.equal(ttlFromWire({ seconds: 2n, nanos: 1_000_001 }), 2_002);
     assert.equal(wholeTtl(0.2), 1);
   });
 
-  it('is refused by its field if it is nothing, negative, malformed or over 3,650 days', () => {
+  it('is rejected if zero, negative, malformed or over 3,650 days', () => {
     const daysMax = BigInt(3_650 * 86_400);
     assert.equal(ttlFromWire({ seconds: daysMax, nanos: 0 }), ttlMsMax);
     for (const [seconds, nanos] of [

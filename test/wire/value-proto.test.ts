@@ -37,7 +37,7 @@ function nested(depth: number): unknown {
 }
 
 describe('a value on the wire', () => {
-  it('comes back as it was written, of its own kind', () => {
+  it('round-trips with its kind', () => {
     const forms: fc.Arbitrary<ValueForm> = fc.oneof(
       fc.string({ unit: 'binary' }).map((value) => ({ $case: 'value' as const, value })),
       fc.uint8Array().map((bytes) => ({ $case: 'rawValue' as const, value: Buffer.from(bytes) })),
@@ -67,7 +67,7 @@ describe('a value on the wire', () => {
     assert.equal(plainFromWire(undefined), undefined);
   });
 
-  it('may have 1 MiB and no byte more, JSON as JSON text', () => {
+  it('is limited to 1 MiB, with JSON measured as text', () => {
     const bytes = Buffer.alloc(valueBytesMax);
     assert.equal(valueFromWire({ $case: 'rawValue', value: bytes }).bytes.length, valueBytesMax);
     refused({ $case: 'rawValue', value: Buffer.alloc(valueBytesMax + 1) }, 'raw_value');
@@ -85,7 +85,7 @@ describe('a value on the wire', () => {
     assert.deepEqual(JsonValue.unwrap(JsonValue.decode(encoded)), value);
   });
 
-  it('is refused if it is not JSON: no numbers without end, no nesting without end', () => {
+  it('is rejected for non-finite numbers or excessive nesting', () => {
     for (const value of [Number.NaN, Number.POSITIVE_INFINITY, { a: [Number.NEGATIVE_INFINITY] }]) {
       refused({ $case: 'json', value }, 'json');
     }
@@ -96,7 +96,7 @@ describe('a value on the wire', () => {
 });
 
 describe('times on the wire', () => {
-  it('come back to the millisecond', () => {
+  it('round-trip to the millisecond', () => {
     const timestamp = writeTimeToWire(textRecord(versionAt(123)));
     assert.deepEqual(timestamp, { seconds: 1_767_225_600n, nanos: 123_000_000 });
     assert.equal(timestampToMs(timestamp), 1_767_225_600_123);
@@ -105,14 +105,14 @@ describe('times on the wire', () => {
     assert.equal(durationToWire(undefined), undefined);
   });
 
-  it('refuse a JSON member that the generated code would lose', () => {
+  it('reject a JSON member that the generated code would drop', () => {
     const json: unknown = JSON.parse('[{"a": {"__proto__": 1}}]');
     const refusal = { code: 'INVALID_VALUE', message: /__proto__/ };
     assert.throws(() => plainToWire({ kind: 'json', json }), refusal);
     assert.throws(() => valueFromWire({ $case: 'json', value: json }), refusal);
   });
 
-  it('refuse JSON with half a surrogate pair, which would arrive as another character', () => {
+  it('reject JSON with a lone surrogate, which encoding would replace', () => {
     for (const json of ['\ud800', [{ a: '\udc00' }], { '\ud83d': 1 }]) {
       const refusal = { code: 'INVALID_VALUE', message: /half a surrogate pair/ };
       assert.throws(() => plainToWire({ kind: 'json', json }), refusal);

@@ -29,24 +29,27 @@ interface ApiServerComponents extends Omit<GrpcServerComponents, 'responseQuota'
   readonly memoryBytes?: number;
 }
 
-/** What listens to clients: gRPC and HTTP on one port. */
+/**
+ * A node's client API: gRPC and HTTP on one port. Every protocol calls the same chain of handlers
+ * (metrics, authorization, engine) and shares the same request and response memory quotas.
+ */
 export class ApiServer {
   readonly #metrics: Metrics;
   readonly #grpc: GrpcServer;
-  readonly #front: ClientListener;
-  readonly #doors: WorkerPool | undefined;
+  readonly #listener: ClientListener;
+  readonly #workers: WorkerPool | undefined;
 
   constructor(given: ApiServerComponents, { hosts, tls, users, processes = 0 }: ApiServerOptions) {
     const { transportClock: clock, logger, random } = given;
     const responseQuota = new ResponseQuota(clock, {
       bytesMax: memoryBudget(responseQuotaBytesMax, given.memoryBytes),
       cutOff: (peers) => {
-        logger.warn('clients were cut off that do not read their answers', {
+        logger.warn('clients were cut off because they stopped reading responses', {
           clients: peers.size,
           one: [...peers][0],
         });
-        this.#front.cutOff(peers);
-        this.#doors?.cutOff(peers);
+        this.#listener.cutOff(peers);
+        this.#workers?.cutOff(peers);
       },
     });
     const audit = new Audit({ clock, logger });
@@ -57,7 +60,7 @@ export class ApiServer {
     });
     const handlers = guard.guarded(given.engine.handlers);
     const metrics = new Metrics(given.clock, given.engine, handlers, () => ({
-      connections: this.#front.connections + (this.#doors?.connections ?? 0),
+      connections: this.#listener.connections + (this.#workers?.connections ?? 0),
       unreadBytes: responseQuota.bytes,
       refused: responseQuota.refused,
       certificateRenewalMs: tls && renewalDueOf(tls.identity.current),
@@ -68,10 +71,10 @@ export class ApiServer {
     this.#grpc = new GrpcServer(components);
     const { server, direct } = this.#grpc;
     const onTunnel: WorkerPoolComponents['onTunnel'] = (socket, client) =>
-      this.#front.takePassed(socket, client);
+      this.#listener.takePassed(socket, client);
     const parts = { clock, logger, random, tls, methods: direct.methods, onTunnel };
-    const doors = processes === 0 ? undefined : new WorkerPool(parts, processes);
-    this.#doors = doors;
+    const workers = processes === 0 ? undefined : new WorkerPool(parts, processes);
+    this.#workers = workers;
     const requestQuota = new RequestQuota();
     const onRequest = httpHandler({
       ...components,
@@ -80,8 +83,8 @@ export class ApiServer {
       hosts: new KnownHosts(hosts),
       routes: httpRoutes(components),
     });
-    const connectionsMax = openFilesMax() - filesOfEngine;
-    this.#front = new ClientListener({
+    const connectionsMax = openFilesMax() - reservedFiles;
+    this.#listener = new ClientListener({
       clock,
       logger,
       server,
@@ -90,20 +93,20 @@ export class ApiServer {
       requestQuota,
       connectionsMax,
       tls,
-      ...(doors && { handOn: (socket) => doors.take(socket) }),
+      ...(workers && { handOn: (socket) => workers.take(socket) }),
     });
   }
 
   /**
-   * Listens. @returns the port, which is a free one if 0 was asked for.
+   * Returns the bound port, which the system chooses if `port` is 0.
    *
-   * @throws QuorateError CONFIGURATION if the address cannot be listened on.
+   * @throws QuorateError CONFIGURATION if the address cannot be bound.
    */
   async listen(host: string, port: number): Promise<number> {
     this.#metrics.start();
-    await this.#doors?.start();
-    const bound = await this.#front.listen(host, port, 'choose another port');
-    await this.#doors?.begun();
+    await this.#workers?.start();
+    const bound = await this.#listener.listen(host, port, 'choose another port');
+    await this.#workers?.begun();
     return bound;
   }
 
@@ -112,51 +115,50 @@ export class ApiServer {
     this.#grpc.server.addService(...service);
   }
 
-  /** What the certificate of the TLS connection from `address:port` proves. */
+  /** The certificate verification result of the TLS connection from `address:port`. */
   proofOf(peer: string): Proof | undefined {
-    return this.#front.proofOf(peer) ?? this.#doors?.proofOf(peer);
+    return this.#listener.proofOf(peer) ?? this.#workers?.proofOf(peer);
   }
 
-  /** Stops listening and ends all connections, as the death of the process would. */
+  /** Closes the port and all connections immediately, as a crash would. */
   kill(): void {
     this.#metrics.stop();
-    this.#doors?.kill();
-    this.#front.kill();
+    this.#workers?.kill();
+    this.#listener.kill();
   }
 
-  /** Stops listening; open calls have a short grace, then they end. */
+  /** Stops listening and gives open calls a grace period to finish. */
   async stop(): Promise<void> {
     this.#metrics.stop();
     this.#grpc.stopPipelines();
-    await Promise.all([this.#front.stop(graceMs), this.#doors?.stop(graceMs)]);
+    await Promise.all([this.#listener.stop(graceMs), this.#workers?.stop(graceMs)]);
   }
 }
 
-/** How many files and connections are left to the disk and the other nodes. */
-const filesOfEngine = 96;
-/** How long open calls may go on after the door is told to stop. */
+/** File descriptors reserved for storage and peer connections. */
+const reservedFiles = 96;
+/** How long open calls may continue after `stop`. */
 const graceMs = 3_000;
 
 export interface ApiServerOptions {
-  /** The names by which clients reach the node, as {@link KnownHosts} explains. */
+  /** Accepted values of the `Host` header; see {@link KnownHosts}. */
   readonly hosts: readonly string[];
-  /** Without it, the door speaks no TLS. */
+  /** `undefined` disables TLS. */
   readonly tls: PortTls | undefined;
-  /** Without it, everybody may do everything. */
+  /** `undefined` disables authentication and authorization. */
   readonly users: UsersOptions | undefined;
-  /** How many processes speak with the clients; 0 by default: the engine's own does. */
+  /** Number of worker processes. With 0, the default, the main process serves clients. */
   readonly processes?: number | undefined;
 }
 
-/** Who may do what. */
 interface UsersOptions {
   /** The users file. */
   readonly path: string;
-  /** The name in the certificates of the users. */
+  /** The cluster name that user certificates must contain. */
   readonly clusterName: string;
 }
 
-/** @throws QuorateError CONFIGURATION if the file cannot be used. */
+/** Loads the users file and reloads it on change. @throws QuorateError CONFIGURATION */
 function followUsers(
   components: { readonly clock: Clock; readonly logger: Logger },
   { path, clusterName }: UsersOptions,

@@ -1,6 +1,6 @@
 /**
- * The process of one door, started by `WorkerProcess`. It ends with its engine, and ignores the signals by which people
- * and service managers stop a node: the engine decides when all is answered.
+ * Entry point of a worker process, started by `WorkerProcess`. A worker exits with the main
+ * process. It ignores SIGINT and SIGTERM, because the main process coordinates graceful shutdown.
  */
 import { Socket } from 'node:net';
 import { type Logger, silentLogger } from '../../runtime/logger.ts';
@@ -21,16 +21,16 @@ import {
   type WorkerStartup,
 } from './workers/worker-messages.ts';
 
-/** What the process needs for itself. */
-const filesOfDoor = 32;
+/** File descriptors reserved for the worker itself. */
+const reservedFiles = 32;
 
 const clock = new SystemClock();
-const tell = (message: FromWorker) => process.send?.(message);
-const warn: Logger['warn'] = (event, data) => tell({ kind: 'warning', event, data });
+const sendToEngine = (message: FromWorker) => process.send?.(message);
+const warn: Logger['warn'] = (event, data) => sendToEngine({ kind: 'warning', event, data });
 const logger: Logger = { ...silentLogger, warn, error: warn };
 
-/** The connections of clients, by their `address:port`. */
-const numbers = new Map<string, number>();
+/** Connection ids by client `address:port`. */
+const connectionIds = new Map<string, number>();
 const sockets = new Map<number, Socket>();
 
 const engine = new Socket({ fd: frameFile });
@@ -41,16 +41,16 @@ const frames = new FrameSocket(engine, clock, (kind, number, body) => {
 });
 const calls = new EngineCalls({
   ...{ clock, logger, frames },
-  connectionOf: (peer) => numbers.get(peer),
+  connectionOf: (peer) => connectionIds.get(peer),
 });
 const identity: { current: TlsIdentity | undefined } = { current: undefined };
-let front: ClientListener | undefined;
+let listener: ClientListener | undefined;
 
 process.on('message', (message: ToWorker, socket?: Socket) => {
-  if (message.kind === 'begin') front = begin(message);
+  if (message.kind === 'begin') listener = begin(message);
   else if (message.kind === 'identity') identity.current = decodeIdentity(message.pem);
   else if (message.kind === 'connection') take(message.number, socket);
-  else void front?.stop(message.graceMs).then(end);
+  else void listener?.stop(message.graceMs).then(end);
 });
 const end = () => process.exit();
 process.on('disconnect', end);
@@ -60,37 +60,41 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => un
 function begin({ paths, tunnel, tls }: WorkerStartup): ClientListener {
   if (tls !== undefined) identity.current = decodeIdentity(tls.pem);
   const tunnels = new Tunnels(tunnel, (peer) => {
-    return { connection: numbers.get(peer) ?? -1, proof: front?.proofOf(peer) };
+    return { connection: connectionIds.get(peer) ?? -1, proof: listener?.proofOf(peer) };
   });
   const opened = new ClientListener({
     ...{ clock, logger, server: createServer({}), tunnels, onRequest: () => undefined },
     direct: new DirectCalls(clock, calls.methodsAt(paths)),
-    // A client may need two: its own connection, and the one to the engine.
-    connectionsMax: (openFilesMax() - filesOfDoor) / 2,
+    // A client may need two descriptors: its connection and a tunnel.
+    connectionsMax: (openFilesMax() - reservedFiles) / 2,
     tls: tls && { identity: identity as { current: TlsIdentity }, isRequired: tls.isRequired },
     admits: (proof, peer) => {
-      frames.send(frameKinds.proof, numbers.get(peer) ?? -1, Buffer.from(JSON.stringify(proof)));
+      frames.send(
+        frameKinds.proof,
+        connectionIds.get(peer) ?? -1,
+        Buffer.from(JSON.stringify(proof)),
+      );
       return true;
     },
   });
   process.title = 'quorate door';
-  tell({ kind: 'ready' });
+  sendToEngine({ kind: 'ready' });
   return opened;
 }
 
 function take(number: number, socket: Socket | undefined): void {
-  // It may have ended on its way.
+  // The connection may have closed during the transfer.
   if (socket === undefined) return frames.send(frameKinds.closed, number);
   const peer = peerOf(socket);
-  numbers.set(peer, number);
+  connectionIds.set(peer, number);
   sockets.set(number, socket);
   socket.once('close', () => {
-    // Its port may be in use again.
-    if (numbers.get(peer) === number) numbers.delete(peer);
+    // A newer connection may have reused the client's port.
+    if (connectionIds.get(peer) === number) connectionIds.delete(peer);
     sockets.delete(number);
     frames.send(frameKinds.closed, number);
   });
-  // A client may say all it has to say before it reads the answer.
+  // A client may half-close before it reads the response.
   socket.allowHalfOpen = true;
-  front?.take(socket);
+  listener?.take(socket);
 }

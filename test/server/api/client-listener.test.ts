@@ -1,4 +1,4 @@
-/** Real connections to a front, in a time that the test turns. */
+/** Tests the client listener with real connections and a simulated clock. */
 import assert from 'node:assert/strict';
 import dns from 'node:dns/promises';
 import { once } from 'node:events';
@@ -32,23 +32,23 @@ const service = {
   watch: { path: '/test/Watch', requestStream: false, responseStream: true, ...codec },
 } as const;
 
-describe('a port whose doors are all down', () => {
+describe('a listener with no available workers', () => {
   it('serves its clients itself', async () => {
-    const front = new ClientListener({
+    const listener = new ClientListener({
       ...{ clock: new SystemClock(), server: createServer({}), logger: silentLogger },
       onRequest: (_request, response) => void response.end('served'),
       handOn: () => false,
     });
-    const port = await front.listen('127.0.0.1', 0, '');
+    const port = await listener.listen('127.0.0.1', 0, '');
     const answer = await fetch(`http://127.0.0.1:${port}`, { headers: { connection: 'close' } });
     assert.equal(await answer.text(), 'served');
-    front.kill();
+    listener.kill();
   });
 });
 
-describe('the one port', () => {
+describe('the client listener', () => {
   let time: SimulatedTime;
-  let front: ClientListener;
+  let listener: ClientListener;
   let port: number;
   let client: Client;
 
@@ -70,13 +70,13 @@ describe('the one port', () => {
   };
   beforeEach(async () => {
     time = new SimulatedTime();
-    front = open();
-    port = await front.listen('127.0.0.1', 0, '');
+    listener = open();
+    port = await listener.listen('127.0.0.1', 0, '');
     client = new Client(`127.0.0.1:${port}`, credentials.createInsecure());
   });
   afterEach(() => {
     client.close();
-    front.kill();
+    listener.kill();
   });
 
   const dial = async () => {
@@ -94,7 +94,7 @@ describe('the one port', () => {
         (error, bytes) => (error === null ? resolve(String(bytes)) : reject(error)),
       );
     });
-  /** Opens a stream that never ends by itself. @returns how it ended. */
+  /** Opens an endless stream. @returns its final status. */
   const watch = async () => {
     const call = client.makeServerStreamRequest(service.watch.path, asIs, asIs, Buffer.from('x'));
     const ended = new Promise<ServiceError>((resolve) => call.on('error', resolve));
@@ -109,14 +109,14 @@ describe('the one port', () => {
       asked.on('error', reject).end(body);
     });
 
-  it('answers gRPC, and HTTP/1.1 of every method', async () => {
+  it('serves gRPC and every HTTP/1.1 method', async () => {
     assert.equal(await echo('hello'), 'hello');
     for (const method of ['GET', 'PUT', 'POST', 'PATCH', 'DELETE']) {
       assert.equal(await ask(method, 'body'), `${method} /a body`);
     }
   });
 
-  it('answers requests that arrive byte by byte', async () => {
+  it('serves requests that arrive byte by byte', async () => {
     const socket = await dial();
     socket.setNoDelay();
     for (const character of 'PUT / HTTP/1.1\r\nhost: a\r\nconnection: close\r\n\r\n') {
@@ -125,7 +125,7 @@ describe('the one port', () => {
     assert.match(await text(socket), /^HTTP\/1\.1 200 OK\r\n.*PUT \/ /s);
   });
 
-  it('answers plain requests over HTTP/2 beside calls of gRPC', async () => {
+  it('serves plain HTTP/2 alongside gRPC', async () => {
     const session = connectHttp2(`http://127.0.0.1:${port}`);
     const stream = session.request({ ':path': '/b', ':method': 'POST' });
     stream.end('body');
@@ -133,7 +133,7 @@ describe('the one port', () => {
     session.close();
   });
 
-  it('takes deadlines that are further away than timers reach', async () => {
+  it('accepts deadlines beyond the timer range', async () => {
     const session = connectHttp2(`http://127.0.0.1:${port}`);
     const stream = session.request({
       ...{ ':path': service.watch.path, ':method': 'POST' },
@@ -170,24 +170,22 @@ describe('the one port', () => {
     session.destroy();
   };
 
-  it('gives up one of the calls whose requests are on their way if all are more than 64 MiB', () =>
-    givesUpOne(1));
+  it('aborts one call when incomplete requests exceed 64 MiB', () => givesUpOne(1));
 
-  it('does so too if their messages are whole, and only the word is missing that no more come', () =>
-    givesUpOne(0));
+  it('also counts complete messages whose streams have not ended', () => givesUpOne(0));
 
-  it('tells clients how long their headers may be', async () => {
+  it('advertises its header size limit', async () => {
     const session = connectHttp2(`http://127.0.0.1:${port}`);
     const [settings]: { maxHeaderListSize?: number }[] = await once(session, 'remoteSettings');
     assert.equal(settings?.maxHeaderListSize, 65_536);
     session.close();
   });
 
-  it('cuts off who says nothing for 10 s, or not enough to know the protocol', async () => {
+  it('closes a connection whose protocol is unknown after 10 s', async () => {
     const sockets = [await dial(), await dial()];
     sockets[1]?.write('P');
     const ends = sockets.map((socket: Socket) => once(socket.resume(), 'end'));
-    // Answered later than the sockets were accepted.
+    // This response proves that the earlier sockets were accepted.
     await ask('GET');
     await time.advance(9_000);
     assert.ok(sockets.every((socket) => !socket.readableEnded));
@@ -195,22 +193,22 @@ describe('the one port', () => {
     await Promise.all(ends);
   });
 
-  it('asks the system to find out when a client is gone without a word', async () => {
+  it('enables TCP keepalive', async () => {
     const socket = await dial();
     const hex = (number = 0) => number.toString(16).toUpperCase().padStart(4, '0');
     const ends = new RegExp(`:${hex(port)} \\w+:${hex(socket.localPort)} 01 \\S+ (\\w+):`);
-    // 02 is the timer for probes.
+    // 02 identifies the keepalive timer.
     assert.equal(ends.exec(await readFile('/proc/net/tcp', 'utf8'))?.[1], '02');
   });
 
-  it('closes the connection of a gRPC client that says goodbye', async () => {
+  it('closes a connection that a gRPC client half-closes', async () => {
     await echo('hello');
-    assert.equal(front.connections, 1);
+    assert.equal(listener.connections, 1);
     client.close();
-    await until('the connection is gone', () => front.connections === 0, 5_000);
+    await until('the connection is gone', () => listener.connections === 0, 5_000);
   });
 
-  it('takes only so many connections at a time', async () => {
+  it('limits concurrent connections', async () => {
     const sockets = await Promise.all(Array.from({ length: 10 }, dial));
     const last = await dial();
     await once(last.resume(), 'end');
@@ -218,7 +216,7 @@ describe('the one port', () => {
     await until('there is room again', async () => (await ask('GET').catch(() => '')) !== '');
   });
 
-  it('is on every address of a host that this machine has', async () => {
+  it('listens on every local address of a host', async () => {
     const addresses = ['127.0.0.1', '127.0.0.2'].map((address) => ({ address, family: 4 }));
     const elsewhere = { address: '192.0.2.1', family: 4 };
     const lookup = mock.method(dns, 'lookup', async () => [elsewhere, ...addresses, ...addresses]);
@@ -238,26 +236,26 @@ describe('the one port', () => {
     }
   });
 
-  it('that is killed ends open calls at once, as UNAVAILABLE', async () => {
+  it('fails open calls with UNAVAILABLE when killed', async () => {
     const watching = watch();
     await echo('so that the stream is open');
     const socket = await dial();
     const closed = once(socket.resume(), 'end');
-    front.kill();
+    listener.kill();
     assert.equal((await watching).code, 14);
     await closed;
   });
 
-  it('that stops lets a call go on for the time of grace, and no longer', async () => {
+  it('lets calls continue for only the grace period when stopped', async () => {
     client.close();
-    front.kill();
-    front = open(new SystemClock());
-    port = await front.listen('127.0.0.1', 0, '');
+    listener.kill();
+    listener = open(new SystemClock());
+    port = await listener.listen('127.0.0.1', 0, '');
     client = new Client(`127.0.0.1:${port}`, credentials.createInsecure());
     const watching = watch();
     await echo('so that the stream is open');
     const startMs = performance.now();
-    await front.stop(300);
+    await listener.stop(300);
     const tookMs = performance.now() - startMs;
     assert.ok(tookMs >= 290 && tookMs < 3_000, `${tookMs} ms`);
     assert.equal((await watching).code, 14);

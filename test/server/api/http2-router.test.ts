@@ -16,13 +16,13 @@ async function setUp(context: TestContext) {
     server: createServer({}),
     logger: silentLogger,
   };
-  const front = new ClientListener({
+  const listener = new ClientListener({
     ...components,
     onRequest: (_, response) => response.writeHead(204).end(),
   });
-  const port = await front.listen('127.0.0.1', 0, '');
+  const port = await listener.listen('127.0.0.1', 0, '');
   const session = connect(`http://127.0.0.1:${port}`).on('error', () => undefined);
-  context.after(() => front.kill());
+  context.after(() => listener.kill());
   const handlerOf = async (method: string, type: string) => {
     const stream = session.request(
       { ':method': method, 'content-type': type },

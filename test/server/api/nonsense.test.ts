@@ -1,12 +1,12 @@
-/** Requests put together at random from parts that are odd: each has an answer, and none is our fault. */
+/** Fuzzes the HTTP API with random combinations of unusual request parts. */
 import assert from 'node:assert/strict';
 import { after, before, it } from 'node:test';
 import fc from 'fast-check';
 import { HttpDoor } from '../../support/http-door.ts';
 
-const door = new HttpDoor();
-before(() => door.start());
-after(() => door.stop());
+const api = new HttpDoor();
+before(() => api.start());
+after(() => api.stop());
 
 const methods = ['GET', 'HEAD', 'PUT', 'POST', 'DELETE', 'OPTIONS', 'PATCH', 'TRACE', 'PROPFIND'];
 
@@ -65,7 +65,7 @@ const bodies = [
   '\u0010\u0007\u0010\u0007',
 ];
 
-it('every request has an answer that is no failure of the node', async () => {
+it('no request causes an internal error', async () => {
   const request = fc.record({
     method: fc.constantFrom(...methods),
     path: fc.constantFrom(...paths),
@@ -75,17 +75,17 @@ it('every request has an answer that is no failure of the node', async () => {
   const property = fc.asyncProperty(request, async ({ method, path, some, body }) => {
     const length = `Content-Length: ${Buffer.byteLength(body)}`;
     const head = ['Connection: close', 'Host: 127.0.0.1', length, ...some].join('\r\n');
-    const answer = await door.send(`${method} ${path} HTTP/1.1\r\n${head}\r\n\r\n${body}`);
-    assert.match(answer, /^HTTP\/1\.1 (100 Continue\r\n\r\nHTTP\/1\.1 )?(2..|4..|501) /);
-    // A stream says at its end that it failed.
-    assert.doesNotMatch(answer, /"internal"/);
+    const response = await api.send(`${method} ${path} HTTP/1.1\r\n${head}\r\n\r\n${body}`);
+    assert.match(response, /^HTTP\/1\.1 (100 Continue\r\n\r\nHTTP\/1\.1 )?(2..|4..|501) /);
+    // A stream reports errors in its last envelope.
+    assert.doesNotMatch(response, /"internal"/);
   });
   await fc.assert(property, { numRuns: 300 });
 });
 
-it('half a request keeps nobody else from being answered', async () => {
+it('an incomplete request does not block other clients', async () => {
   const beginnings = ['G', 'PUT /v1/keys/a HT', 'PUT /v1/keys/a HTTP/1.1\r\nHost: a\r\nContent-Le'];
-  const sockets = beginnings.flatMap((text) => Array.from({ length: 50 }, () => door.open(text)));
-  assert.equal((await door.fetch('/healthz')).status, 200);
+  const sockets = beginnings.flatMap((text) => Array.from({ length: 50 }, () => api.open(text)));
+  assert.equal((await api.fetch('/healthz')).status, 200);
   for (const socket of sockets) socket.destroy();
 });

@@ -2,23 +2,24 @@ import { RecentMap } from '../../../base/recent-map.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Logger } from '../../../runtime/logger.ts';
 
-/**
- * Log lines about who did what to the cluster, and who was refused. All have the event `audit`. They name
- * users, addresses and methods, and never a key, a value or a secret.
- */
+/** The subject of an audit entry. */
 export interface AuditedCall {
-  /** `undefined` for somebody unknown. */
+  /** `undefined` if the caller is not authenticated. */
   readonly user: string | undefined;
-  /** Its `address:port`. */
+  /** The caller's `address:port`. */
   readonly peer: string | undefined;
   readonly method: string;
 }
 
-/** Who is refused again in the same way is logged once in this time. */
+/** Identical denials are logged once per this interval. */
 const repeatMs = 60_000;
-/** How many different refusals are remembered at least. */
+/** At least this many recent denials are remembered for deduplication. */
 const refusalsMax = 1_000;
 
+/**
+ * Logs administrative calls and denied requests under the event `audit`. Entries contain users,
+ * addresses and methods, never keys, values or API tokens.
+ */
 export class Audit {
   readonly #clock: Clock;
   readonly #logger: Logger;
@@ -29,12 +30,12 @@ export class Audit {
     this.#logger = logger;
   }
 
-  /** Somebody manages the cluster. */
+  /** Records an authorized administrative call. */
   done(call: AuditedCall): void {
     this.#logger.info('audit', { outcome: 'allowed', ...call });
   }
 
-  /** Somebody was refused. */
+  /** Records a denied call. */
   refused(call: AuditedCall, reason: string): void {
     const nowMs = this.#clock.monotonicMs();
     const host = call.peer?.replace(/:\d+$/, '');
@@ -45,7 +46,7 @@ export class Audit {
     this.#logger.warn('audit', { outcome: 'refused', ...call, reason });
   }
 
-  /** The users file has changed. */
+  /** Records a reload of the users file. */
   usersChanged(change: {
     readonly added: string;
     readonly removed: string;

@@ -7,28 +7,28 @@ import { methods } from '../../../wire/methods.ts';
 import type { User } from '../../config/users-file.ts';
 import type { Handlers, StreamContext, StreamHandler } from '../request/engine.ts';
 import type { Audit } from './audit.ts';
-import { mayUse, missing, readableParts, requireKey } from './permissions.ts';
+import { mayUse, permissionDenied, readableParts, requireKey } from './permissions.ts';
 import type { Users } from './users.ts';
 
-/**
- * Decides who may do what. It stands in front of the handlers, through which every call passes, whatever
- * protocol it came by: so there is one check for all, and a new way in cannot go around it. A call of which
- * nobody says who makes it is refused.
- *
- * Users are looked up anew for each call and for each message of a stream. Whoever is taken out of the file
- * loses the streams that are open.
- */
+/** The authorizer's sources of identity, and its audit log. */
 export interface AuthorizerComponents {
-  /** The users as the file has them now; without them, everybody may do everything. */
+  /** The current users file. If `undefined`, every call is allowed. */
   readonly users: { readonly current: Users } | undefined;
   readonly audit: Audit;
-  /** What the certificate of a connection proves, by its `address:port`. */
+  /** The certificate verification result of the connection from `address:port`. */
   readonly proofOf: (peer: string) => Proof | undefined;
 }
 
 type Name = keyof Handlers;
 type AnyHandler = (request: never, context: StreamContext) => unknown;
 
+/**
+ * Authenticates and authorizes calls. It wraps the handlers that all protocols share, so a new
+ * protocol cannot bypass the check. A call without caller information is denied.
+ *
+ * The user is looked up for every call and every list or watch message, so removing a user from the
+ * file also terminates those streams.
+ */
 export class Authorizer {
   readonly #components: AuthorizerComponents;
 
@@ -36,53 +36,54 @@ export class Authorizer {
     this.#components = components;
   }
 
-  /** The user who calls; `undefined` where everybody may do everything. @throws QuorateError */
-  #userOf(caller: (() => Caller) | undefined): User | undefined {
+  /** Returns `undefined` if authentication is disabled. @throws QuorateError UNAUTHENTICATED */
+  #authenticate(caller: (() => Caller) | undefined): User | undefined {
     const { users, proofOf } = this.#components;
     if (users === undefined) return undefined;
-    const shown = caller?.();
-    if (shown === undefined) throw new QuorateError('UNAUTHENTICATED', { mayHaveApplied: false });
-    return users.current.find(shown, proofOf);
+    const credentials = caller?.();
+    if (credentials === undefined)
+      throw new QuorateError('UNAUTHENTICATED', { mayHaveApplied: false });
+    return users.current.find(credentials, proofOf);
   }
 
-  /** Refuses those whom nobody knows. @param method what they want, for the log. @throws QuorateError */
+  /** Authenticates the caller; `method` is for the audit log. @throws QuorateError */
   requireUser(method: string, context: Pick<CallContext, 'caller'>): User | undefined {
-    return this.#admit(method, context, () => undefined);
+    return this.#authorize(method, context, () => undefined);
   }
 
-  /** Handlers that do the same for those who may. */
+  /** Wraps each handler in its permission check. */
   guarded(handlers: Handlers): Handlers {
     const isOpen = this.#components.users === undefined;
     const guarded = Object.entries(handlers).map(([name, handler]) => {
-      const isFree = isOpen && methods[name as Name].verb !== 'admin';
-      return [name, isFree ? handler : this.#guardedOne(name as Name, handler as AnyHandler)];
+      const isUnchecked = isOpen && methods[name as Name].verb !== 'admin';
+      return [name, isUnchecked ? handler : this.#wrap(name as Name, handler as AnyHandler)];
     });
     const all = Object.fromEntries(guarded) as Handlers;
     if (isOpen) return all;
     return { ...all, list: this.#list(handlers.list), watch: this.#watch(handlers.watch) };
   }
 
-  #guardedOne(name: Name, handle: AnyHandler): AnyHandler {
+  #wrap(name: Name, handle: AnyHandler): AnyHandler {
     const { verb } = methods[name];
     return (request, context) => {
-      const user = this.#admit(nameOf(name), context, (known) => {
+      const user = this.#authorize(nameOf(name), context, (known) => {
         if (verb === 'read' || verb === 'write') requireRequest(known, request);
-        else if (verb === 'admin' && !known.isAdmin) throw missing(known, verb);
+        else if (verb === 'admin' && !known.isAdmin) throw permissionDenied(known, verb);
       });
       if (verb === 'admin') this.#components.audit.done(auditedCall(nameOf(name), context, user));
       return handle(request, context);
     };
   }
 
-  /** Finds the user and has them checked; refusals are on record. @throws QuorateError */
-  #admit(
+  /** Authenticates the caller and runs `check`, auditing any denial. @throws QuorateError */
+  #authorize(
     method: string,
     context: Pick<CallContext, 'caller'>,
     check: (user: User) => void,
   ): User | undefined {
     let user: User | undefined;
     try {
-      user = this.#userOf(context.caller);
+      user = this.#authenticate(context.caller);
       if (user !== undefined) check(user);
       return user;
     } catch (thrown: unknown) {
@@ -92,15 +93,20 @@ export class Authorizer {
     }
   }
 
-  /** Lists what the user may read, as if there were nothing else. */
+  /** Restricts a list to readable ranges, so that other keys do not count toward its limit. */
   #list(handle: StreamHandler<ListQuery, ListPart>): StreamHandler<ListQuery, ListPart> {
     return (query, context) => {
-      const parts = this.#partsFor('list', query.range, context);
-      return this.#listed(handle, query, query.isReverse ? [...parts].reverse() : parts, context);
+      const parts = this.#readableRanges('list', query.range, context);
+      return this.#listRanges(
+        handle,
+        query,
+        query.isReverse ? [...parts].reverse() : parts,
+        context,
+      );
     };
   }
 
-  async *#listed(
+  async *#listRanges(
     handle: StreamHandler<ListQuery, ListPart>,
     query: ListQuery,
     parts: readonly KeyRange[],
@@ -110,41 +116,41 @@ export class Authorizer {
     for (const range of parts) {
       for await (const part of handle({ ...query, range, limit }, context)) {
         if (limit !== undefined) limit -= part.entries.length;
-        yield { ...part, entries: part.entries.filter(this.#isSeenBy(context)) };
+        yield { ...part, entries: part.entries.filter(this.#readableBy(context)) };
       }
       if (limit === 0) return;
     }
   }
 
-  /** Tells of the changes that the user may read. */
+  /** Restricts a watch to readable keys. */
   #watch(handle: StreamHandler<WatchQuery, WatchEvents>): StreamHandler<WatchQuery, WatchEvents> {
     return (query, context) => {
-      this.#partsFor('watch', query.range, context);
-      return this.#watched(handle(query, context), context);
+      this.#readableRanges('watch', query.range, context);
+      return this.#filterEvents(handle(query, context), context);
     };
   }
 
-  async *#watched(
-    told: Iterable<WatchEvents> | AsyncIterable<WatchEvents>,
+  async *#filterEvents(
+    responses: Iterable<WatchEvents> | AsyncIterable<WatchEvents>,
     context: StreamContext,
   ): AsyncIterable<WatchEvents> {
-    for await (const news of told) {
-      yield { ...news, changes: news.changes.filter(this.#isSeenBy(context)) };
+    for await (const events of responses) {
+      yield { ...events, changes: events.changes.filter(this.#readableBy(context)) };
     }
   }
 
-  /** Tells the keys that somebody may read at this moment. @throws QuorateError */
-  readonly #isSeenBy = ({ caller }: StreamContext) => {
-    const user = this.#userOf(caller);
+  /** Returns a filter for the keys that the caller may currently read. @throws QuorateError */
+  readonly #readableBy = ({ caller }: StreamContext) => {
+    const user = this.#authenticate(caller);
     return ({ key }: { readonly key: Uint8Array }) =>
       user === undefined || mayUse(user, 'read', key);
   };
 
-  #partsFor(name: Name, range: KeyRange, context: StreamContext): readonly KeyRange[] {
+  #readableRanges(name: Name, range: KeyRange, context: StreamContext): readonly KeyRange[] {
     let parts: readonly KeyRange[] = [range];
-    this.#admit(nameOf(name), context, (user) => {
+    this.#authorize(nameOf(name), context, (user) => {
       parts = readableParts(user, range);
-      if (parts.length === 0) throw missing(user, 'read', range.start);
+      if (parts.length === 0) throw permissionDenied(user, 'read', range.start);
     });
     return parts;
   }
@@ -154,7 +160,7 @@ export class Authorizer {
 function requireRequest(user: User, request: KeyRequest): void {
   const { kind, key } = request;
   if (kind !== 'get') requireKey(user, 'write', key);
-  // Such a write tells what is there.
+  // A conditional write or increment reveals the current value.
   if (kind === 'get' || 'change' in request) requireKey(user, 'read', key);
 }
 

@@ -4,18 +4,17 @@ import { commonRange, type KeyRange, rangeOfPrefix } from '../../../model/key-ra
 import { formatKey } from '../../config/key-spelling.ts';
 import type { KeyVerb, User } from '../../config/users-file.ts';
 
-/** What a user may do with which keys. */
-
+/** Whether a user's prefix permissions allow `verb` on a key. */
 export function mayUse({ isAdmin, prefixes }: User, verb: KeyVerb, key: Uint8Array): boolean {
   return isAdmin || prefixes[verb].some((prefix) => startsWith(key, prefix));
 }
 
-/** @throws QuorateError PERMISSION_DENIED that names what is missing. */
+/** @throws QuorateError PERMISSION_DENIED naming the missing permission. */
 export function requireKey(user: User, verb: KeyVerb, key: Uint8Array): void {
-  if (!mayUse(user, verb, key)) throw missing(user, verb, key);
+  if (!mayUse(user, verb, key)) throw permissionDenied(user, verb, key);
 }
 
-/** The parts of a range that a user may read, in the order of their keys; none overlap. */
+/** The readable subranges of `range`, sorted and disjoint. */
 export function readableParts({ isAdmin, prefixes }: User, range: KeyRange): readonly KeyRange[] {
   if (isAdmin) return [range];
   const widest = prefixes.read.filter(
@@ -30,8 +29,8 @@ export function readableParts({ isAdmin, prefixes }: User, range: KeyRange): rea
     .flatMap((prefix) => commonRange(range, rangeOfPrefix(prefix)) ?? []);
 }
 
-/** The error for a user who lacks a verb, for keys that begin with a prefix. */
-export function missing({ name }: User, verb: string, prefix?: Uint8Array): QuorateError {
+/** The PERMISSION_DENIED error for a missing role, or a missing permission on `prefix`. */
+export function permissionDenied({ name }: User, verb: string, prefix?: Uint8Array): QuorateError {
   const details = { mayHaveApplied: false, user: name, verb };
   if (prefix === undefined) {
     return new QuorateError(

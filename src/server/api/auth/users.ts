@@ -6,12 +6,12 @@ import type { Proof } from '../../../tls/proof.ts';
 import { hashOf } from '../../../tls/secret.ts';
 import type { User } from '../../config/users-file.ts';
 
-/** The users of one version of the users file, found by what they show. */
+/** One version of the users file, indexed by credentials. */
 export class Users {
   readonly #cluster: string;
   readonly #byName: ReadonlyMap<string, User>;
   readonly #byHash: ReadonlyMap<string, User>;
-  /** Those who were found by a header. Wrong ones are not kept: guesses would fill the memory. */
+  /** Caches valid `Authorization` headers only, so that guesses cannot fill the cache. */
   readonly #byHeader = new RecentMap<User>(1_000);
 
   constructor(users: readonly User[], cluster: string) {
@@ -22,7 +22,7 @@ export class Users {
     );
   }
 
-  /** How this version of the file differs from an earlier one, by the names of the users. */
+  /** Comma-separated names of the users that differ from an earlier version of the file. */
   changesSince(before: Users): Record<'added' | 'removed' | 'changed', string> {
     const differs = (user: User) => !isDeepStrictEqual(user, before.#byName.get(user.name));
     const isKnown = ({ name }: User) => before.#byName.has(name);
@@ -36,48 +36,54 @@ export class Users {
   }
 
   /**
-   * Finds the user who calls. A secret counts before a certificate.
+   * Authenticates a caller. An API token takes precedence over a client certificate.
    *
-   * @param proofOf what the certificate of a connection proves, by its `address:port`.
+   * @param proofOf looks up a connection's certificate verification result by `address:port`.
    * @throws QuorateError UNAUTHENTICATED
    */
   find({ authorization, peer }: Caller, proofOf: (peer: string) => Proof | undefined): User {
-    if (authorization === undefined) return this.#certified(proofOf(peer));
-    const known = this.#byHeader.get(authorization) ?? this.#withSecret(authorization);
-    if (known === undefined) throw unknown('no user has this secret');
+    if (authorization === undefined) return this.#findByCertificate(proofOf(peer));
+    const known = this.#byHeader.get(authorization) ?? this.#findByToken(authorization);
+    if (known === undefined) throw unauthenticated('invalid API token (secret)');
     this.#byHeader.set(authorization, known);
     return known;
   }
 
-  #withSecret(authorization: string): User | undefined {
+  #findByToken(authorization: string): User | undefined {
     const [, scheme = '', credentials = ''] = /^(\w+) +(.*)$/.exec(authorization) ?? [];
     if (scheme.toLowerCase() === 'bearer') return this.#byHash.get(hashOf(credentials));
-    // Browsers ask for a name too.
+    // Basic authentication, used by browsers: the name must match the token's user.
     const [name, ...rest] = Buffer.from(credentials, 'base64').toString().split(':');
     const user = this.#byHash.get(hashOf(rest.join(':')));
     return scheme.toLowerCase() === 'basic' && user?.name === name ? user : undefined;
   }
 
-  #certified(proof: Proof | undefined): User {
+  #findByCertificate(proof: Proof | undefined): User {
     if (proof?.name === undefined) {
-      throw unknown('say who you are, with a secret or with the certificate of a user');
+      throw unauthenticated(
+        'authentication required: provide an API token (secret) or a user certificate',
+      );
     }
     const { kind, name, cluster } = proof.name;
     if (kind !== 'user')
-      throw unknown(`the certificate is that of the node ${name}, not of a user`);
+      throw unauthenticated(`the certificate identifies node ${name}, not a user`);
     if (cluster !== this.#cluster) {
-      throw unknown(`the certificate is for cluster ${cluster}, and this is ${this.#cluster}`);
+      throw unauthenticated(
+        `the certificate is for cluster ${cluster}, and this is ${this.#cluster}`,
+      );
     }
     if (proof.isOld) {
-      throw unknown(`the certificate of ${name} has run out: quorate certificates makes a new one`);
+      throw unauthenticated(
+        `the certificate of ${name} has expired: renew it with quorate certificates`,
+      );
     }
     const user = this.#byName.get(name);
     if (user === undefined)
-      throw unknown(`the users file has no ${name}: quorate user add ${name}`);
+      throw unauthenticated(`the users file has no ${name}: quorate user add ${name}`);
     return user;
   }
 }
 
-function unknown(why: string): QuorateError {
-  return new QuorateError('UNAUTHENTICATED', { mayHaveApplied: false }, why);
+function unauthenticated(message: string): QuorateError {
+  return new QuorateError('UNAUTHENTICATED', { mayHaveApplied: false }, message);
 }

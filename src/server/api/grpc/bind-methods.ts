@@ -20,14 +20,10 @@ import { Delivery } from '../request/response-quota.ts';
 import type { DirectMethod } from './direct-calls.ts';
 
 /**
- * Binds the table of methods to handlers, and wraps each: what a handler throws becomes a status with
- * details, whatever it is, and the process lives.
- */
-
-/**
- * Serves all methods of the table.
+ * Registers a handler for every public method. Anything that a handler throws becomes a gRPC status
+ * with error details.
  *
- * @returns the unary ones by their paths, for {@link DirectCalls}.
+ * @returns the unary methods by path, for {@link DirectCalls}.
  */
 export function bindMethods(
   server: Server,
@@ -45,11 +41,11 @@ export function bindMethods(
       continue;
     }
     const handler = handlers[name as keyof Handlers];
-    const decode = tolerantly<unknown>(method.requestDeserialize);
+    const decode = deferErrors<unknown>(method.requestDeserialize);
     service[name] = {
       ...method,
       requestDeserialize: decode,
-      // Handlers encode, for what waits to be sent is counted by its bytes.
+      // Handlers encode responses themselves, because the response quota needs their size.
       responseSerialize: (bytes: Buffer) => bytes,
     };
     const encode = method.responseSerialize as (response: unknown) => Buffer;
@@ -67,10 +63,10 @@ export function bindMethods(
 }
 
 /**
- * What comes in place of a request that is wrong. gRPC would answer with INTERNAL and no details; a
- * handler that gets this answers with the error.
+ * Carries a decoding error to the handler. If the decoder threw, grpc-js would respond with
+ * INTERNAL and no details.
  */
-class WrongRequest {
+class InvalidRequest {
   readonly error: QuorateError;
 
   constructor(error: QuorateError) {
@@ -78,22 +74,22 @@ class WrongRequest {
   }
 }
 
-function tolerantly<Request>(decode: (bytes: Buffer) => Request) {
-  return (bytes: Buffer): Request | WrongRequest => {
+function deferErrors<Request>(decode: (bytes: Buffer) => Request) {
+  return (bytes: Buffer): Request | InvalidRequest => {
     try {
       return decode(bytes);
     } catch (error: unknown) {
-      return new WrongRequest(QuorateError.from(error));
+      return new InvalidRequest(QuorateError.from(error));
     }
   };
 }
 
-function wellFormed<Request>(request: Request | WrongRequest): Request {
-  if (request instanceof WrongRequest) throw request.error;
+function requireValid<Request>(request: Request | InvalidRequest): Request {
+  if (request instanceof InvalidRequest) throw request.error;
   return request;
 }
 
-/** A gRPC handler of a unary call. */
+/** Adapts a unary handler to grpc-js and charges its response to the quota. */
 export function unary<Request, Response>(
   components: HandlerComponents,
   handle: UnaryHandler<Request, Response>,
@@ -106,7 +102,7 @@ export function unary<Request, Response>(
       try {
         const bytes = encode(response);
         responseQuota.requireCapacityFor(bytes.length);
-        // A client that is gone takes nothing, and the event for that has passed.
+        // The `cancelled` event has already fired, so nothing would release the quota.
         if (call.cancelled) return;
         const delivery = new Delivery(call);
         responseQuota.add(delivery, bytes.length);
@@ -118,7 +114,7 @@ export function unary<Request, Response>(
     };
     try {
       responseQuota.requireCapacity();
-      const response = handle(wellFormed(call.request), contextOf(call, components));
+      const response = handle(requireValid(call.request), contextOf(call, components));
       Promise.resolve(response).then(send, fail);
     } catch (thrown: unknown) {
       fail(thrown);
@@ -126,7 +122,7 @@ export function unary<Request, Response>(
   };
 }
 
-/** A gRPC handler of a call that streams its answer; at most one message waits to be sent. */
+/** Adapts a server-streaming handler to grpc-js, buffering at most one message. */
 function serverStream<Request, Response>(
   components: HandlerComponents,
   handle: StreamHandler<Request, Response>,
@@ -136,11 +132,11 @@ function serverStream<Request, Response>(
   return (call) => {
     const delivery = new Delivery(call);
     const run = async () => {
-      let goOn: () => void = () => undefined;
+      let resume: () => void = () => undefined;
       for (const event of ['cancelled', 'close']) {
         call.once(event, () => {
           responseQuota.close(delivery);
-          goOn();
+          resume();
         });
       }
       responseQuota.requireCapacity();
@@ -149,15 +145,15 @@ function serverStream<Request, Response>(
         onCancel: (callback: () => void) => call.once('cancelled', callback),
         caller: callerOf(call),
       };
-      for await (const response of handle(wellFormed(call.request), context)) {
+      for await (const response of handle(requireValid(call.request), context)) {
         if (call.cancelled || call.destroyed) return;
         const bytes = encode(response);
-        // Later messages take the room of the one before.
+        // Later messages reuse the capacity released by the previous one.
         if (isFirst) responseQuota.requireCapacityFor(bytes.length);
         isFirst = false;
         responseQuota.add(delivery, bytes.length);
         await new Promise<void>((resolve) => {
-          goOn = resolve;
+          resume = resolve;
           call.write(bytes, () => resolve());
         });
         responseQuota.taken(delivery, bytes.length);

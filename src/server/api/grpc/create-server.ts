@@ -6,7 +6,7 @@ import {
 } from '@grpc/grpc-js';
 import { messageBytesMax, streamsPerConnectionMax } from '../../../base/limits.ts';
 
-/** Options of clients and servers that bound their messages. */
+/** Message size limits for gRPC clients and servers. */
 export const messageLimits = {
   'grpc.max_receive_message_length': messageBytesMax,
   'grpc.max_send_message_length': messageBytesMax,
@@ -15,7 +15,7 @@ export const messageLimits = {
 const serverOptions = {
   ...messageLimits,
   'grpc.max_concurrent_streams': streamsPerConnectionMax,
-  // Nobody reads these statistics, and every call would pay for them.
+  // Channelz is unused and adds overhead to every call.
   'grpc.enable_channelz': 0,
 } as const;
 
@@ -41,7 +41,7 @@ const dropCancelledCalls: ServerInterceptor = (method, call) => {
   });
 };
 
-/** A gRPC server as every port of a node has it. */
+/** Creates a gRPC server with the options shared by the client and peer ports. */
 export function createServer(options: ServerOptions): Server {
   return new Server({ ...serverOptions, interceptors: [dropCancelledCalls], ...options });
 }

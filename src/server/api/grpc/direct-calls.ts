@@ -7,13 +7,7 @@ import { envelope, headBytes } from '../request/envelopes.ts';
 import { peerOf } from '../request/peer-of.ts';
 import { timeoutMsOf } from './grpc-timeout.ts';
 
-/**
- * Answers unary calls on their HTTP/2 streams, without the library, which would need as much time for a
- * get as the rest of the node. Clients cannot tell the difference: a test compares both.
- *
- * It takes plain calls only. One that is compressed, has no message, or comes in several pieces is left to
- * the library, with all that has been read of it.
- */
+/** A unary method that the fast path can serve. */
 export interface DirectMethod {
   readonly decode: (bytes: Buffer) => unknown;
   readonly handle: (call: UnaryCall<unknown>, callback: sendUnaryData<Buffer>) => void;
@@ -28,18 +22,25 @@ const responseHeaders = {
 const { ':status': status, 'content-type': contentType } = responseHeaders;
 const ok = { 'grpc-status': 0, 'grpc-message': 'OK' } as const;
 /**
- * Without `endStream` Node.js 20 makes a new hidden class for each answer. No client of gRPC needs a date, and making
- * it takes a twentieth of the call.
+ * Without an explicit `endStream`, Node.js 20 creates a hidden class per response. gRPC clients do
+ * not need the date header, which costs 5% of a call.
  */
 const responseOptions = { endStream: false, waitForTrailers: true, sendDate: false } as const;
 const deadlineExceeded = { 'grpc-status': 4, 'grpc-message': 'Deadline%20exceeded' } as const;
 
-/** A session shows its socket through a proxy: asking that in each call costs some 3 µs. */
+/** Cached because `session.socket` is a proxy, which costs about 3 µs per call. */
 const peers = new Memo<Http2Session, string>();
 
+/**
+ * The fast path for unary calls: serves them directly on their HTTP/2 streams, because grpc-js
+ * takes as long per get as the rest of the node. A test checks that both paths respond identically.
+ *
+ * A request that is compressed, has no message or arrives in several chunks falls back to grpc-js,
+ * together with the bytes already read.
+ */
 export class DirectCalls {
   readonly #clock: Clock;
-  /** By their paths. */
+  /** Methods by path. */
   readonly methods: ReadonlyMap<string, DirectMethod>;
 
   constructor(clock: Clock, methods: ReadonlyMap<string, DirectMethod>) {
@@ -47,44 +48,44 @@ export class DirectCalls {
     this.methods = methods;
   }
 
-  /** @param leave hands the call to the library. */
-  serve(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, leave: () => void): void {
+  /** @param fallBack passes the stream to grpc-js. */
+  serve(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, fallBack: () => void): void {
     const method = this.methods.get(String(headers[':path']));
     const timeoutMs = timeoutMsOf(headers['grpc-timeout']);
     const isPlain = (headers['grpc-encoding'] ?? 'identity') === 'identity';
     if (method === undefined || timeoutMs === undefined || !isPlain || stream.endAfterHeaders) {
-      return leave();
+      return fallBack();
     }
     let message: Buffer | undefined;
     const call = new DirectCall(stream, headers, this.#clock, timeoutMs);
-    const giveBack = () => {
-      call.leave();
+    const detach = () => {
+      call.detach();
       stream.off('data', onData).off('end', onEnd);
     };
     const onData = (chunk: Buffer) => {
-      if (message === undefined && isWhole(chunk)) {
+      if (message === undefined && isCompleteMessage(chunk)) {
         message = chunk;
         return;
       }
       // The deadline has passed. The library would start a new one and run the handler.
       if (stream.headersSent) return;
-      giveBack();
+      detach();
       stream.pause();
       stream.unshift(message === undefined ? chunk : Buffer.concat([message, chunk]));
-      leave();
+      fallBack();
     };
     const onEnd = () => {
       if (message !== undefined) return call.run(method, message.subarray(headBytes));
       if (stream.headersSent) return;
-      giveBack();
-      leave();
+      detach();
+      fallBack();
       stream.emit('end');
     };
     stream.on('data', onData).on('end', onEnd);
   }
 }
 
-/** What handlers see of a call, and its answer. */
+/** Implements the part of grpc-js's call interface that handlers use. */
 class DirectCall implements UnaryCall<unknown> {
   readonly #stream: ServerHttp2Stream;
   readonly #headers: IncomingHttpHeaders;
@@ -104,7 +105,7 @@ class DirectCall implements UnaryCall<unknown> {
     this.#headers = headers;
     this.#deadlineMs = clock.realtimeMs() + timeoutMs;
     if (Number.isFinite(timeoutMs)) {
-      this.#timer = clock.schedule(timeoutMs, () => this.#refuse(deadlineExceeded));
+      this.#timer = clock.schedule(timeoutMs, () => this.#fail(deadlineExceeded));
     }
     // Each error is followed by a close.
     stream.on('error', ignore).on('close', this.#onClose);
@@ -128,38 +129,38 @@ class DirectCall implements UnaryCall<unknown> {
   }
 
   run({ decode, handle }: DirectMethod, message: Buffer): void {
-    if (this.#isOver()) return;
+    if (this.#isFinished()) return;
     this.request = decode(message);
     handle(this, (error, bytes) => {
       if (error !== null) {
         const { code = 2, details = '', metadata } = error;
         const status = { 'grpc-status': code, 'grpc-message': encodeURI(details) };
-        this.#refuse({ ...status, ...metadata?.toHttp2Headers() });
-      } else if (bytes) this.#answer(bytes);
+        this.#fail({ ...status, ...metadata?.toHttp2Headers() });
+      } else if (bytes) this.#respond(bytes);
     });
   }
 
-  /** The library has it now. */
-  leave(): void {
+  /** Releases the stream before grpc-js takes it over. */
+  detach(): void {
     this.#timer?.cancel();
     this.#stream.off('close', this.#onClose);
   }
 
-  #answer(bytes: Buffer): void {
+  #respond(bytes: Buffer): void {
     const stream = this.#stream;
-    if (this.#isOver()) return;
+    if (this.#isFinished()) return;
     stream.respond(responseHeaders, responseOptions);
     stream.on('wantTrailers', sendOk);
     stream.end(envelope(bytes));
   }
 
-  #refuse(trailers: Readonly<Record<string, unknown>>): void {
-    if (this.#isOver()) return;
+  #fail(trailers: Readonly<Record<string, unknown>>): void {
+    if (this.#isFinished()) return;
     const headers = { ':status': status, 'content-type': contentType, ...trailers };
     this.#stream.respond(headers as never, { endStream: true });
   }
 
-  #isOver(): boolean {
+  #isFinished(): boolean {
     const { closed, destroyed, headersSent } = this.#stream;
     return closed || destroyed || headersSent;
   }
@@ -177,7 +178,7 @@ function sendOk(this: ServerHttp2Stream): void {
 
 function ignore(): void {}
 
-function isWhole(chunk: Buffer): boolean {
+function isCompleteMessage(chunk: Buffer): boolean {
   return (
     chunk.length >= headBytes &&
     chunk[0] === 0 &&

@@ -10,17 +10,18 @@ import { DirectCalls } from './direct-calls.ts';
 import { Pipelines } from './pipeline-handlers.ts';
 import { addReflection } from './reflection.ts';
 
-/** The health service that says whether the node takes requests. */
+/** Health check name for readiness. */
 const readyService = 'quorate.v1.KeyValueService';
-/** The health service that says whether membership is up to date. */
+/** Health check name for up-to-date membership. */
 const membershipService = 'quorate.v1.Membership';
 
-/** What a node offers its clients over gRPC: the methods of the contract, health and reflection. */
+/** Dependencies of the client-facing gRPC server. */
 export interface GrpcServerComponents extends HandlerComponents {
   readonly clock: Clock;
   readonly engine: EngineService;
 }
 
+/** Serves the public gRPC services, health checks and reflection. */
 export class GrpcServer {
   readonly #pipelines: Pipelines;
   readonly #health = new HealthImplementation({
@@ -41,16 +42,16 @@ export class GrpcServer {
     this.direct = new DirectCalls(components.transportClock, unary);
     this.#health.addToServer(this.server);
     addReflection(this.server);
-    this.#tellHealth(engine.health);
-    engine.onHealth((health) => this.#tellHealth(health));
+    this.#publishHealth(engine.health);
+    engine.onHealth((health) => this.#publishHealth(health));
   }
 
-  /** Ends each pipeline once the calls taken from it are answered; new ones end at once. */
+  /** Ends each pipeline after its accepted calls complete. New pipelines end immediately. */
   stopPipelines(): void {
     this.#pipelines.stop();
   }
 
-  #tellHealth({ isReady, isMembershipCurrent }: EngineHealth): void {
+  #publishHealth({ isReady, isMembershipCurrent }: EngineHealth): void {
     this.#health.setStatus(readyService, servingIf(isReady));
     this.#health.setStatus(membershipService, servingIf(isMembershipCurrent));
   }

@@ -1,4 +1,4 @@
-/** What clients of gRPC say in `grpc-timeout`: up to eight digits and a unit. */
+/** Parses the `grpc-timeout` header: up to eight digits and a unit. */
 import { timerMsMax } from '../../../base/limits.ts';
 
 const unitMs: Readonly<Record<string, number>> = {
@@ -12,7 +12,7 @@ const unitMs: Readonly<Record<string, number>> = {
 
 const timeoutLongest = '500H';
 
-/** @returns `undefined` for a timeout that gRPC does not know, and infinity without one. */
+/** @returns infinity if the header is absent, `undefined` if it is malformed. */
 export function timeoutMsOf(header: string | string[] | undefined): number | undefined {
   if (header === undefined) return Number.POSITIVE_INFINITY;
   const [, digits, unit = ''] = /^(\d{1,8})([HMSmun])$/.exec(String(header)) ?? [];

@@ -2,8 +2,7 @@ import type { ServerDuplexStream, UntypedHandleCall } from '@grpc/grpc-js';
 import { callerOf, statusOf } from '../request/call-context.ts';
 import { type PipelineComponents, PipelineSession } from './pipeline-session.ts';
 
-/** Pipelines over gRPC: one session for each stream, and their end when the node stops. */
-
+/** Runs one {@link PipelineSession} per gRPC stream and drains them all on shutdown. */
 export class Pipelines {
   readonly #components: PipelineComponents;
   readonly #sessions = new Set<PipelineSession>();
@@ -13,7 +12,7 @@ export class Pipelines {
     this.#components = components;
   }
 
-  /** Takes a stream that a client opened. */
+  /** The gRPC handler of the Pipeline method. */
   readonly accept: UntypedHandleCall = (call: ServerDuplexStream<Buffer, Buffer>) => {
     const client = { getPeer: () => call.getPeer(), caller: callerOf(call) };
     const session = new PipelineSession(this.#components, client, {
@@ -35,7 +34,7 @@ export class Pipelines {
     if (this.#isStopped) session.stop();
   };
 
-  /** Ends each stream once the calls taken from it are answered; new streams end at once. */
+  /** Ends each stream after its accepted calls complete. New streams end immediately. */
   stop(): void {
     this.#isStopped = true;
     for (const session of this.#sessions) session.stop();

@@ -14,22 +14,16 @@ import type { Handlers } from '../request/engine.ts';
 import { type Client, Delivery, type ResponseQuota } from '../request/response-quota.ts';
 import { PipelineWindow } from './pipeline-window.ts';
 
-/**
- * One pipeline: takes calls out of messages while there is room, hands each to the coordinator, and
- * puts the answers of one turn of the event loop into one message.
- *
- * While there is no room, in the pipeline or in the whole node, it stops reading, so that the flow
- * control of HTTP/2 slows the client down; answers that the client does not read take up room too. It
- * ends with OK only after all calls that it took are answered, so the client knows that the others were
- * never looked at.
- */
+/** The transport of a pipeline session. */
 export interface ServerPipelineStream {
-  /** Sends a message. @param onTaken called once the client has taken it, unless it is gone. */
-  write(message: Buffer, onTaken: () => void): void;
-  /** Stops reading until `resume`; messages that are on their way still arrive. */
+  /**
+   * @param onSent called when the transport has sent the message, unless the client disconnects.
+   */
+  write(message: Buffer, onSent: () => void): void;
+  /** Stops reading until `resume`. Messages already in flight still arrive. */
   pause(): void;
   resume(): void;
-  /** Ends the stream with OK after what was sent. */
+  /** Ends the stream with OK after pending writes. */
   end(): void;
   /** Ends the stream with an error. */
   fail(error: QuorateError): void;
@@ -42,40 +36,49 @@ export interface PipelineComponents {
   readonly responseQuota: ResponseQuota;
 }
 
-/** Who has opened the stream. Each of its calls is looked at by itself. */
+/** The client that opened the stream. Each call is authorized separately. */
 type PipelineClient = Client & Pick<CallContext, 'caller'>;
 
-/** The largest message of answers, unless a single answer is longer; and how much is sent ahead. */
+/** Limits a response batch (a single response may exceed it) and the bytes written ahead. */
 const pipelineMessageBytes = 256 * 1024;
-/** How soon a pipeline looks for room again that other clients have taken. */
-const fullCheckMs = 100;
+/** Polling interval while the node's response quota is exhausted. */
+const quotaPollMs = 100;
 
-/** A message with calls that were not taken yet. */
+/** A received message with calls that have not been started. */
 interface WaitingMessage {
   readonly calls: PipelineCallReader;
   readonly arrivedAtMs: number;
 }
 
+/**
+ * Serves one pipeline stream: starts the calls in each message and batches the responses of one
+ * event-loop turn into one message.
+ *
+ * When the pipeline's window or the node's response quota is full, the session stops reading, so
+ * HTTP/2 flow control applies backpressure. Unread responses count toward both limits. The stream
+ * ends with OK only after every started call has a response, which tells the client that the
+ * remaining calls were never executed.
+ */
 export class PipelineSession {
   readonly #components: PipelineComponents;
   readonly #stream: ServerPipelineStream;
   readonly #window = new PipelineWindow();
   #waiting: WaitingMessage[] = [];
-  /** The calls without an answer, with a callback that cancels it for each read. */
+  /** Calls in progress by id, with a cancellation callback for reads. */
   readonly #open = new Map<number, (() => void) | undefined>();
-  #answers: PipelineAnswer[] = [];
-  /** How many bytes each of the answers takes. */
-  #answerBytes: number[] = [];
+  #responses: PipelineAnswer[] = [];
+  /** Estimated size of each queued response. */
+  #responseSizes: number[] = [];
   readonly #delivery: Delivery;
   readonly #caller: CallContext['caller'];
-  /** How many bytes were sent that the client has not taken. */
+  /** Bytes written to the stream whose write has not completed. */
   #sentBytes = 0;
   #isFlushing = false;
-  #isLooking = false;
+  #isPolling = false;
   #isPaused = false;
   #isHalfClosed = false;
   #isEnding = false;
-  #isOver = false;
+  #isClosed = false;
 
   constructor(
     components: PipelineComponents,
@@ -89,37 +92,37 @@ export class PipelineSession {
   }
 
   onMessage(message: Buffer): void {
-    if (this.#isEnding || this.#isOver) return;
+    if (this.#isEnding || this.#isClosed) return;
     const calls = new PipelineCallReader(message);
     this.#waiting.push({ calls, arrivedAtMs: this.#components.clock.monotonicMs() });
-    this.#work();
+    this.#startWaiting();
   }
 
-  /** The client sends no more. */
+  /** The client has finished sending. */
   onHalfClose(): void {
     if (this.#waiting.length === 0) this.stop();
     else this.#isHalfClosed = true;
   }
 
-  /** Takes no more calls, answers those that were taken, and ends the stream. */
+  /** Discards unstarted calls and ends the stream after the others complete. */
   stop(): void {
     this.#isEnding = true;
     this.#waiting = [];
     this.#endIfDone();
   }
 
-  /** The stream is over; nobody waits for answers. */
+  /** Releases the quota and cancels open reads after the stream has closed. */
   onClosed(): void {
     this.#components.responseQuota.close(this.#delivery);
-    if (this.#isOver) return;
-    this.#isOver = true;
+    if (this.#isClosed) return;
+    this.#isClosed = true;
     this.#waiting = [];
     for (const cancel of this.#open.values()) cancel?.();
     this.#open.clear();
   }
 
-  /** Takes calls while there is room for them. */
-  #work(): void {
+  /** Starts waiting calls while there is capacity, then pauses or resumes the stream. */
+  #startWaiting(): void {
     for (let message = this.#waiting[0]; message !== undefined; message = this.#waiting[0]) {
       if (!this.#hasCapacity()) break;
       let call: PipelineCall | undefined;
@@ -129,7 +132,7 @@ export class PipelineSession {
         return this.#fail(error);
       }
       if (call === undefined) this.#waiting.shift();
-      else this.#take(call, message.arrivedAtMs);
+      else this.#accept(call, message.arrivedAtMs);
     }
     const isFull = this.#waiting.length > 0;
     if (!isFull && this.#isHalfClosed) return this.stop();
@@ -142,22 +145,22 @@ export class PipelineSession {
   #hasCapacity(): boolean {
     if (!this.#window.hasCapacity) return false;
     if (this.#components.responseQuota.hasCapacityFor(this.#window.nextBytes)) return true;
-    if (this.#isLooking) return false;
-    this.#isLooking = true;
-    this.#components.clock.schedule(fullCheckMs, () => {
-      this.#isLooking = false;
-      if (!this.#isOver) this.#work();
+    if (this.#isPolling) return false;
+    this.#isPolling = true;
+    this.#components.clock.schedule(quotaPollMs, () => {
+      this.#isPolling = false;
+      if (!this.#isClosed) this.#startWaiting();
     });
     return false;
   }
 
-  #take(call: PipelineCall, arrivedAtMs: number): void {
+  #accept(call: PipelineCall, arrivedAtMs: number): void {
     const { id } = call;
     const reserved = this.#window.take(call.bytes);
     if (this.#open.has(id)) {
-      const message = `the call ${id} of this stream has no answer yet: take another id`;
+      const message = `call id ${id} is already in use on this stream`;
       const error = QuorateError.invalid('id', message);
-      return this.#answer(reserved, { id, kind: 'error', error });
+      return this.#enqueue(reserved, { id, kind: 'error', error });
     }
     this.#open.set(id, undefined);
     const waitedMs = this.#components.clock.monotonicMs() - arrivedAtMs;
@@ -174,44 +177,44 @@ export class PipelineSession {
       this.#open.set(id, cancel);
     };
     const { kind } = request;
-    const answer = this.#components.handlers[kind](request, {
+    const response = this.#components.handlers[kind](request, {
       timeoutMs,
       onCancel,
       caller: this.#caller,
     });
-    Promise.resolve(answer).then(
-      (result) => this.#close(id, reserved, { id, kind, result }),
+    Promise.resolve(response).then(
+      (result) => this.#complete(id, reserved, { id, kind, result }),
       (error: unknown) => this.#onError(id, reserved, error),
     );
   }
 
   #onError(id: number, reserved: number, thrown: unknown): void {
     const error = narrowed(thrown, this.#components.logger);
-    this.#close(id, reserved, { id, kind: 'error', error });
+    this.#complete(id, reserved, { id, kind: 'error', error });
   }
 
-  #close(id: number, reserved: number, answer: PipelineAnswer): void {
-    if (this.#isOver) return;
+  #complete(id: number, reserved: number, response: PipelineAnswer): void {
+    if (this.#isClosed) return;
     this.#open.delete(id);
-    const bytes = answerBytes(answer);
+    const bytes = answerBytes(response);
     try {
       this.#components.responseQuota.requireCapacityFor(bytes);
-      this.#answer(reserved, answer, bytes);
+      this.#enqueue(reserved, response, bytes);
     } catch (thrown: unknown) {
-      // The window learns how large answers are here.
+      // Record the real size, so that the window admits fewer calls.
       this.#window.answered(reserved, bytes);
-      this.#answer(bytes, { id, kind: 'error', error: QuorateError.from(thrown) });
+      this.#enqueue(bytes, { id, kind: 'error', error: QuorateError.from(thrown) });
     }
   }
 
-  #answer(reserved: number, answer: PipelineAnswer, bytes = answerBytes(answer)): void {
+  #enqueue(reserved: number, response: PipelineAnswer, bytes = answerBytes(response)): void {
     this.#window.answered(reserved, bytes);
     this.#components.responseQuota.add(this.#delivery, bytes);
-    this.#answers.push(answer);
-    this.#answerBytes.push(bytes);
+    this.#responses.push(response);
+    this.#responseSizes.push(bytes);
     if (this.#isFlushing) return;
     this.#isFlushing = true;
-    // Other answers of this turn go with it.
+    // Batch the responses of this event-loop turn.
     this.#components.clock.schedule(0, () => {
       this.#isFlushing = false;
       this.#flush();
@@ -220,31 +223,35 @@ export class PipelineSession {
 
   #flush(): void {
     let from = 0;
-    while (from < this.#answers.length && this.#sentBytes < pipelineMessageBytes && !this.#isOver) {
-      // A long answer goes alone: it fits, since its value fitted when it was written.
-      let bytes = this.#answerBytes[from] ?? 0;
+    while (
+      from < this.#responses.length &&
+      this.#sentBytes < pipelineMessageBytes &&
+      !this.#isClosed
+    ) {
+      // An oversized response is sent alone. It fits, because its value fitted in a request.
+      let bytes = this.#responseSizes[from] ?? 0;
       let to = from + 1;
-      while (to < this.#answers.length) {
-        const next = this.#answerBytes[to] ?? 0;
+      while (to < this.#responses.length) {
+        const next = this.#responseSizes[to] ?? 0;
         if (bytes + next > pipelineMessageBytes) break;
         bytes += next;
         to++;
       }
       const calls = to - from;
       this.#sentBytes += bytes;
-      const message = encodeResponses(this.#answers.slice(from, to));
-      this.#stream.write(message, () => this.#onTaken(calls, bytes));
+      const message = encodeResponses(this.#responses.slice(from, to));
+      this.#stream.write(message, () => this.#onSent(calls, bytes));
       from = to;
     }
-    this.#answers = this.#answers.slice(from);
-    this.#answerBytes = this.#answerBytes.slice(from);
-    if (this.#isOver) return;
+    this.#responses = this.#responses.slice(from);
+    this.#responseSizes = this.#responseSizes.slice(from);
+    if (this.#isClosed) return;
     if (this.#isEnding) this.#endIfDone();
-    else this.#work();
+    else this.#startWaiting();
   }
 
-  #onTaken(calls: number, bytes: number): void {
-    if (this.#isOver) return;
+  #onSent(calls: number, bytes: number): void {
+    if (this.#isClosed) return;
     this.#sentBytes -= bytes;
     this.#window.release(calls, bytes);
     this.#components.responseQuota.taken(this.#delivery, bytes);
@@ -252,15 +259,15 @@ export class PipelineSession {
   }
 
   #endIfDone(): void {
-    if (this.#isOver || this.#open.size > 0 || this.#answers.length > 0) return;
-    this.#isOver = true;
+    if (this.#isClosed || this.#open.size > 0 || this.#responses.length > 0) return;
+    this.#isClosed = true;
     this.#stream.end();
   }
 
   #fail(thrown: unknown): void {
     const reason = thrown instanceof Error ? thrown.message : String(thrown);
     this.onClosed();
-    // Calls before it in the stream may have been taken, writes among them.
+    // Earlier calls, including writes, may have run, so do not set `mayHaveApplied: false`.
     this.#stream.fail(new QuorateError('INVALID_ARGUMENT', { reason }));
   }
 }

@@ -1,28 +1,27 @@
 import { pipelineBytesMax, pipelineCallsMax } from '../../../base/limits.ts';
 
 /**
- * How many calls and bytes of one pipeline a node holds, from reading a call until the client has taken
- * its answer. The
- * size of an answer is known only once it is there, so an expected one counts as the largest of late:
- * otherwise a client that asks for thousands of large values without reading them would fill the
- * memory.
+ * Limits the calls and bytes that one pipeline holds, from reading a call until its response is
+ * sent. A response's size is unknown in advance, so each call reserves a decaying maximum of recent
+ * sizes. Otherwise a client could exhaust memory by requesting thousands of large values without
+ * reading them.
  */
 export class PipelineWindow {
   #calls = 0;
   #bytes = 0;
   #expectedBytes = firstExpectedBytes;
 
-  /** Whether one more call may be taken. */
+  /** Whether another call may start. */
   get hasCapacity(): boolean {
     return this.#calls < pipelineCallsMax && this.#bytes < pipelineBytesMax;
   }
 
-  /** How many bytes it holds once it has taken one more call. */
+  /** Bytes held after reserving for one more response. */
   get nextBytes(): number {
     return this.#bytes + this.#expectedBytes;
   }
 
-  /** A call is taken. */
+  /** Admits a call and returns the bytes reserved for it. */
   take(callBytes: number): number {
     const bytes = callBytes + this.#expectedBytes;
     this.#calls++;
@@ -30,20 +29,20 @@ export class PipelineWindow {
     return bytes;
   }
 
-  /** The answer to a call is there. @param reserved what {@link take} returned. */
+  /** Replaces the reservation from {@link take} with the actual response size. */
   answered(reserved: number, bytes: number): void {
     this.#bytes += bytes - reserved;
-    const forgotten = this.#expectedBytes * forgetting;
-    this.#expectedBytes = Math.max(bytes, Math.floor(forgotten));
+    const decayed = this.#expectedBytes * decayFactor;
+    this.#expectedBytes = Math.max(bytes, Math.floor(decayed));
   }
 
-  /** The client has taken answers. */
+  /** Releases responses that have been sent. */
   release(calls: number, bytes: number): void {
     this.#calls -= calls;
     this.#bytes -= bytes;
   }
 }
 
-/** Until the first answers show their size. */
+/** Assumed response size until real sizes are known. */
 const firstExpectedBytes = 256 * 1024;
-const forgetting = 0.95;
+const decayFactor = 0.95;

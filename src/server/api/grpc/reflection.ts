@@ -13,30 +13,33 @@ export function reflectionService(): ReflectionService {
   return service;
 }
 
-/** Offers reflection over gRPC. Left alone, the library answers without end whoever reads nothing. */
+/** Adds gRPC reflection with backpressure; the library alone buffers responses without limit. */
 export function addReflection(server: Pick<Server, 'addService'>): void {
   reflectionService().addToServer({
     addService: (service, handlers: UntypedServiceImplementation) => {
-      const patient = Object.entries(handlers).map(([name, handle]) => [name, onceRead(handle)]);
-      server.addService(service, Object.fromEntries(patient) as UntypedServiceImplementation);
+      const throttled = Object.entries(handlers).map(([name, handle]) => [
+        name,
+        withBackpressure(handle),
+      ]);
+      server.addService(service, Object.fromEntries(throttled) as UntypedServiceImplementation);
     },
   });
 }
 
-/** Has the next question of a stream wait until the client has taken the answer to the last one. */
-function onceRead(handle: UntypedServiceImplementation[string]) {
+/** Pauses the request stream until the previous response is sent. */
+function withBackpressure(handle: UntypedServiceImplementation[string]) {
   return (call: ServerDuplexStream<unknown, unknown>) => {
-    const write = call.write.bind(call) as (answer: unknown, onTaken: () => void) => boolean;
-    call.write = (answer: unknown) => {
+    const write = call.write.bind(call) as (response: unknown, onSent: () => void) => boolean;
+    call.write = (response: unknown) => {
       call.pause();
-      return write(answer, () => call.resume());
+      return write(response, () => call.resume());
     };
     (handle as (stream: typeof call) => void)(call);
   };
 }
 
 function createService(): ReflectionService {
-  // The service reads nothing of a package definition but these bytes.
+  // The service reads only these bytes from a package definition.
   const type = { format: 'proto', type: {}, fileDescriptorProtos: [...fileDescriptors()] };
   const definition: unknown = { quorate: type };
   return new ReflectionService(definition as ConstructorParameters<typeof ReflectionService>[0], {

@@ -5,42 +5,41 @@ import type { Activity } from '../../protocol/activity.ts';
 import type { EngineService } from '../request/engine.ts';
 import type { CallCounts } from './call-counts.ts';
 
-/** What clients asked of the cluster in one second, as far as this node knows. */
+/** One second of cluster-wide client traffic, as known to this node. */
 export interface ActivitySample {
-  /** When the second began, in milliseconds since 1970. */
+  /** Start of the second, in Unix milliseconds. */
   readonly timeMs: number;
-  /** How many reads ended. */
+  /** Completed reads. */
   readonly reads: number;
-  /** How many writes ended. */
+  /** Completed writes. */
   readonly writes: number;
-  /** How many of both failed through no fault of their callers. */
+  /** Reads and writes that failed with a server-side error. */
   readonly failed: number;
-  /** Within how many milliseconds half of the reads ended; `undefined` if there were none. */
+  /** Median read latency; `undefined` if there were no reads. */
   readonly readMsP50: number | undefined;
   readonly readMsP99: number | undefined;
   readonly writeMsP50: number | undefined;
   readonly writeMsP99: number | undefined;
 }
 
-/** How many seconds are remembered. */
 const secondsMax = 15 * 60;
-/** How many of the last seconds the peers are told each time, in case a message comes late. */
-const toldSeconds = 3;
+/** Each report to peers repeats this many seconds, in case a message is delayed. */
+const reportedSeconds = 3;
 
 /**
- * The last 15 minutes of the whole cluster, one sample for each second. Nodes tell each other how many
- * calls fell into which bucket, since percentiles of several nodes cannot be added up. A sample is
- * there one second after its second has ended, when all have told, and does not change any more.
+ * The last 15 minutes of cluster-wide traffic, one sample per second. Nodes exchange histogram
+ * buckets, because percentiles cannot be merged. A sample is finalized one second late to leave
+ * time for the peers' reports, and never changes afterwards.
  */
 export class ActivityHistory {
   readonly #clock: Clock;
   readonly #calls: CallCounts;
   readonly #engine: Pick<EngineService, 'exchangeActivity'>;
   readonly #samples: ActivitySample[] = [];
-  /** The seconds of which more may be told, by their number. */
+  /** Counts that may still receive reports, by Unix second. */
   readonly #open = new Map<number, OpenSecond>();
-  /** The last second that each node has told of. */
-  readonly #told = new Map<string, number>();
+  /** The latest second reported by each node. */
+  readonly #lastReported = new Map<string, number>();
   #counted = noCalls;
   #recent: readonly Activity[] = [];
   #timer: Timer | undefined;
@@ -63,15 +62,15 @@ export class ActivityHistory {
     });
   }
 
-  /** Ends it for good. */
+  /** Stops sampling permanently. */
   stop(): void {
     this.#isStopped = true;
     this.#timer?.cancel();
   }
 
   /**
-   * The samples of all seconds that began after a moment, the oldest first. If it is still to come, the
-   * clock was set back since somebody saw it, and all samples are new to them.
+   * Returns the samples newer than `timeMs`, oldest first. A time beyond the newest sample means
+   * that the clock was set back since the caller's last poll, so all samples are returned.
    */
   samplesAfter(timeMs: number): readonly ActivitySample[] {
     if (timeMs > (this.#samples.at(-1)?.timeMs ?? 0)) return [...this.#samples];
@@ -80,7 +79,7 @@ export class ActivityHistory {
   }
 
   #endSecond(second: number): void {
-    const now = callsOfClients(this.#calls);
+    const now = keyCallTotals(this.#calls);
     const before = this.#counted;
     this.#counted = now;
     const own = {
@@ -89,30 +88,31 @@ export class ActivityHistory {
       reads: difference(now.reads, before.reads),
       writes: difference(now.writes, before.writes),
     };
-    this.#enter(own);
+    this.#add(own);
     const hadCalls = own.reads.length + own.writes.length > 0;
-    const isRecent = (told: Activity) => told.second > second - toldSeconds && told.second < second;
+    const isRecent = (activity: Activity) =>
+      activity.second > second - reportedSeconds && activity.second < second;
     this.#recent = [...this.#recent.filter(isRecent), ...(hadCalls ? [own] : [])];
     for (const { node, recent } of this.#engine.exchangeActivity(this.#recent)) {
-      this.#hear(node, recent, second);
+      this.#mergeReport(node, recent, second);
     }
-    this.#close(second - 1);
+    this.#finalize(second - 1);
   }
 
-  /** Enters what another node tells, which says each second several times. */
-  #hear(node: string, recent: readonly Activity[], now: number): void {
+  /** Merges a peer's report, skipping seconds that are already counted. */
+  #mergeReport(node: string, recent: readonly Activity[], now: number): void {
     for (const activity of recent) {
       const { second } = activity;
-      const last = this.#told.get(node) ?? 0;
+      const last = this.#lastReported.get(node) ?? 0;
       // All clocks may have been set back.
-      const isNew = second > last || last > now + toldSeconds;
-      if (!isNew || Math.abs(second - now) > toldSeconds) continue;
-      this.#told.set(node, second);
-      this.#enter(activity);
+      const isNew = second > last || last > now + reportedSeconds;
+      if (!isNew || Math.abs(second - now) > reportedSeconds) continue;
+      this.#lastReported.set(node, second);
+      this.#add(activity);
     }
   }
 
-  #enter({ second, failed, reads, writes }: Activity): void {
+  #add({ second, failed, reads, writes }: Activity): void {
     const open = this.#open.get(second) ?? { ...noCalls, reads: buckets(), writes: buckets() };
     this.#open.set(second, open);
     open.failed += failed;
@@ -120,8 +120,7 @@ export class ActivityHistory {
     addPairs(open.writes, writes);
   }
 
-  /** Makes the sample of a second. */
-  #close(second: number): void {
+  #finalize(second: number): void {
     const { reads, writes, failed } = this.#open.get(second) ?? noCalls;
     for (const other of this.#open.keys()) if (other <= second) this.#open.delete(other);
     const timeMs = second * 1_000;
@@ -150,8 +149,8 @@ interface OpenSecond {
 const buckets = () => new Float64Array(bucketCount);
 const noCalls: Readonly<OpenSecond> = { reads: buckets(), writes: buckets(), failed: 0 };
 
-/** All calls for single keys since the node started. What people ask of the cluster is not among them. */
-function callsOfClients({ methods: counted }: CallCounts): OpenSecond {
+/** Totals of single-key calls since startup, excluding streams and cluster administration. */
+function keyCallTotals({ methods: counted }: CallCounts): OpenSecond {
   const total = { reads: buckets(), writes: buckets(), failed: 0 };
   for (const { method, levels } of counted) {
     const { path, responseStream, isWrite } = methods[method];
@@ -174,7 +173,7 @@ function difference(now: Float64Array, before: Float64Array): readonly number[] 
   return pairs;
 }
 
-/** A node of another version may have other buckets: what does not fit is left out. */
+/** Adds (bucket, count) pairs. Out-of-range buckets from other releases are ignored. */
 function addPairs(counts: Float64Array, pairs: readonly number[]): void {
   for (let at = 0; at < pairs.length; at += 2) {
     const bucket = pairs[at] ?? 0;

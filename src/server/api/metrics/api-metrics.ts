@@ -1,35 +1,39 @@
 import type { PrometheusText } from './prometheus-text.ts';
 
-/** What the door knows of its clients. */
+/** Statistics of the API server. */
 export interface ApiStats {
   readonly connections: number;
-  /** Answers that clients have not taken yet. */
+  /** Response quota in use. */
   readonly unreadBytes: number;
-  /** Calls that were refused since there was no room for their answers. */
+  /** Calls rejected because the response quota was exhausted. */
   readonly refused: number;
-  /** When the certificate of the node runs out; `undefined` if it has none. */
+  /** Expiry of the node's certificate chain; `undefined` without TLS. */
   readonly certificateEndMs: number | undefined;
   readonly certificateRenewalMs: number | undefined;
 }
 
-/** The clients that are connected, and those that do not read. */
-export function writeDoor(text: PrometheusText, numbers: ApiStats): void {
-  text.gauge('quorate_connections', 'Connections of clients.', [[numbers.connections]]);
-  text.gauge('quorate_unread_answer_bytes', 'Answers that clients have not taken yet.', [
-    [numbers.unreadBytes],
-  ]);
+/** Writes the connection, response quota and certificate metrics. */
+export function writeDoor(text: PrometheusText, stats: ApiStats): void {
+  text.gauge('quorate_connections', 'Open client connections.', [[stats.connections]]);
+  text.gauge(
+    'quorate_unread_answer_bytes',
+    'Memory held by responses that clients have not read.',
+    [[stats.unreadBytes]],
+  );
   text.counter(
     'quorate_refused_answers_total',
-    'Calls that were refused, because answers that clients do not read took up the room.',
-    [[numbers.refused]],
+    'Calls rejected because unread responses exhausted the response memory quota.',
+    [[stats.refused]],
   );
-  const { certificateEndMs, certificateRenewalMs } = numbers;
+  const { certificateEndMs, certificateRenewalMs } = stats;
   text.gauge(
     'quorate_certificate_renewal_timestamp_seconds',
     'When renewal of the certificate or its CA becomes overdue.',
     [[certificateRenewalMs && certificateRenewalMs / 1_000]],
   );
-  text.gauge('quorate_certificate_end_timestamp_seconds', 'When the certificate runs out.', [
-    [certificateEndMs && certificateEndMs / 1_000],
-  ]);
+  text.gauge(
+    'quorate_certificate_end_timestamp_seconds',
+    'When the certificate or its CA expires.',
+    [[certificateEndMs && certificateEndMs / 1_000]],
+  );
 }

@@ -5,17 +5,17 @@ import type { Clock } from '../../../runtime/clock.ts';
 import { methods } from '../../../wire/methods.ts';
 import type { Handlers, StreamHandler, UnaryHandler } from '../request/engine.ts';
 
-/** The calls of one method at one level; those that name no level are together. */
+/** Calls of one method at one consistency level, or without a level. */
 interface LevelCalls {
   readonly level: ConsistencyLevel | undefined;
-  /** How long all of them took, the failed ones included. */
+  /** Includes failed calls. */
   readonly latencies: Latencies;
   readonly failures: Map<QuorateErrorCode, number>;
-  /** How many failed through no fault of their callers. */
+  /** Calls that failed with a server-side error. */
   failed: number;
 }
 
-/** All calls of one method, whichever way they came. */
+/** Calls of one method over all protocols. */
 export interface MethodCalls {
   readonly method: keyof Handlers;
   started: number;
@@ -23,9 +23,8 @@ export interface MethodCalls {
 }
 
 /**
- * Counts the calls of clients. It stands in front of the handlers, through which every call passes
- * once, so calls of a pipeline and over HTTP count like single ones. The time is that of the handler:
- * what clients wait for a slow network or in a long queue of their own is not in it.
+ * Counts client calls by wrapping the handlers, so unary, pipelined and HTTP calls each count once.
+ * Latency covers only the handler, not the network or client-side queues.
  */
 export class CallCounts {
   readonly #clock: Clock;
@@ -35,7 +34,7 @@ export class CallCounts {
     this.#clock = clock;
   }
 
-  /** Handlers that do the same and are counted. */
+  /** Returns instrumented handlers. */
   counted(handlers: Handlers): Handlers {
     const entries = Object.entries(handlers).map(([name, handler]) => {
       const method = name as keyof Handlers;
@@ -59,11 +58,11 @@ export class CallCounts {
     return (request, context) => {
       const end = this.#start(calls, request);
       try {
-        const answer = handle(request, context);
-        // The caller gets the same promise: one more in its way would delay each answer.
-        if (answer instanceof Promise) answer.then(() => end(), end);
+        const response = handle(request, context);
+        // Return the original promise: chaining would delay every response by a microtask.
+        if (response instanceof Promise) response.then(() => end(), end);
         else end();
-        return answer;
+        return response;
       } catch (thrown: unknown) {
         end(thrown);
         throw thrown;
@@ -78,13 +77,13 @@ export class CallCounts {
     const start = (request: Request) => this.#start(calls, request);
     const counted = async function* (
       request: Request,
-      answers: Iterable<Response> | AsyncIterable<Response>,
+      responses: Iterable<Response> | AsyncIterable<Response>,
     ) {
       const end = start(request);
-      // Nobody tells a stream that its caller is gone: it is just not asked for more.
+      // When the caller disconnects, the generator is closed without an error.
       let outcome: unknown = new QuorateError('CANCELLED');
       try {
-        yield* answers;
+        yield* responses;
         outcome = undefined;
       } catch (thrown: unknown) {
         outcome = thrown;
@@ -103,7 +102,7 @@ export class CallCounts {
     };
   }
 
-  /** @returns what to call at the end, with the error if there was one. */
+  /** @returns a function to call on completion, with the error if any. */
   #start(calls: MethodCalls, request: unknown): (thrown?: unknown) => void {
     const startMs = this.#clock.monotonicMs();
     calls.started++;
@@ -114,7 +113,7 @@ export class CallCounts {
       if (thrown === undefined) return;
       const { code, retryable } = QuorateError.from(thrown);
       ended.failures.set(code, (ended.failures.get(code) ?? 0) + 1);
-      // What another node or a second try could have answered is not the caller's mistake.
+      // Retryable and internal errors count as server-side failures.
       if (retryable || code === 'INTERNAL') ended.failed++;
     };
   }

@@ -5,37 +5,37 @@ import type { CallCounts, MethodCalls } from './call-counts.ts';
 import type { Labels, PrometheusText, Sample } from './prometheus-text.ts';
 
 /**
- * The calls of clients: once under the names that gRPC servers have everywhere, so that boards and
- * alerts for these work, and once with what only Quorate can tell, the level and the exact reason.
+ * Writes call metrics twice: under the standard `grpc_server_*` names for existing dashboards and
+ * alerts, and under `quorate_*` names with the consistency level and error code.
  */
 export function writeCalls(text: PrometheusText, { methods: counted }: CallCounts): void {
-  const whichever = 'whether they came over gRPC, in a pipeline or over HTTP';
+  const scope = 'including pipelined and HTTP calls';
   text.counter(
     'grpc_server_started_total',
-    `Calls that began, ${whichever}.`,
+    `Calls started, ${scope}.`,
     counted.map((calls) => [calls.started, grpcLabels(calls)]),
   );
   text.counter(
     'grpc_server_handled_total',
-    `Calls that ended, ${whichever}.`,
+    `Calls completed, ${scope}.`,
     counted.flatMap(grpcOutcomes),
   );
   text.histogram(
     'grpc_server_handling_seconds',
-    'How long calls took, from their arrival to their answer.',
-    // Most methods are for people, and each series has 20 lines.
+    'Call latency, from arrival to response.',
+    // Skip unused methods: most are administrative, and each histogram takes 20 lines.
     counted
       .filter(({ started }) => started > 0)
       .map((calls) => [latenciesOf(calls), grpcLabels(calls)]),
   );
   text.counter(
     'quorate_requests_total',
-    'Calls that ended, by consistency level and outcome: OK or the reason of the error.',
+    'Calls completed, by consistency level and outcome (OK or the error code).',
     counted.flatMap(outcomes),
   );
   text.counter(
     'quorate_failed_requests_total',
-    'Calls that failed through no fault of their callers.',
+    'Calls that failed with a retryable or internal error.',
     counted.map((calls) => {
       const failed = [...calls.levels.values()].reduce((total, level) => total + level.failed, 0);
       return [failed, { method: nameOf(calls) }];
@@ -43,7 +43,7 @@ export function writeCalls(text: PrometheusText, { methods: counted }: CallCount
   );
   text.histogram(
     'quorate_request_duration_seconds',
-    'How long calls took that name a consistency level.',
+    'Call latency by consistency level.',
     counted.flatMap((calls) =>
       [...calls.levels.values()].flatMap(({ level, latencies }) =>
         level === undefined ? [] : [[latencies, { method: nameOf(calls), level }] as const],
@@ -52,7 +52,7 @@ export function writeCalls(text: PrometheusText, { methods: counted }: CallCount
   );
 }
 
-/** `Get`. */
+/** The method name without its service, such as `Get`. */
 function nameOf({ method }: MethodCalls): string {
   return methods[method].path.split('/')[2] ?? '';
 }
@@ -84,9 +84,9 @@ function grpcOutcomes(calls: MethodCalls): readonly Sample[] {
 }
 
 function outcomes(calls: MethodCalls): readonly Sample[] {
-  return [...calls.levels.values()].flatMap((calledAt) => {
-    const { level = '', failures } = calledAt;
-    const all = [['OK', succeeded(calledAt)] as const, ...failures];
+  return [...calls.levels.values()].flatMap((levelCalls) => {
+    const { level = '', failures } = levelCalls;
+    const all = [['OK', succeeded(levelCalls)] as const, ...failures];
     return all.map(([outcome, count]): Sample => {
       return [count, { method: nameOf(calls), level, outcome }];
     });

@@ -7,29 +7,29 @@ import type { Logger } from '../../../runtime/logger.ts';
 import { errorToWire, statusDetailsKey } from '../../../wire/error-status.ts';
 import type { ResponseQuota } from './response-quota.ts';
 
-/** What gRPC and the handlers tell each other: how much time there is, and what went wrong. */
+/** Converts gRPC calls to handler contexts, and handler errors to gRPC statuses. */
 
 /**
- * A node answers a little before the caller's deadline: this share of the time that is left, within
- * limits. An answer after the deadline would be lost, and with it what is known of the outcome.
+ * A handler times out before the caller's deadline by this fraction of the remaining time, within
+ * the bounds below. A later response would be lost, along with its information about the outcome.
  */
-const answerEarlyPart = 0.05;
-const answerEarlyMsMin = 5;
-const answerEarlyMsMax = 50;
+const marginFraction = 0.05;
+const marginMsMin = 5;
+const marginMsMax = 50;
 
-/** What every handler needs. */
+/** Dependencies shared by the gRPC handlers. */
 export interface HandlerComponents {
-  /** The clock that gRPC's deadlines are in: the machine's, without any offset. */
+  /** The clock of gRPC deadlines: the system clock, without any configured offset. */
   readonly transportClock: Clock;
   readonly logger: Logger;
   readonly responseQuota: ResponseQuota;
 }
 
-/** As much of a unary call as the door needs, whoever has read it. */
+/** A unary call from grpc-js, the fast path or a worker process. */
 export interface UnaryCall<Request>
   extends Pick<ServerUnaryCall<Request, Buffer>, 'request' | 'cancelled' | 'getDeadline'>,
     CallerSource {
-  /** Despite its name, the event comes after every call: once the socket has taken the answer. */
+  /** Despite its name, this event also fires after a response has been written to the socket. */
   on(event: 'cancelled', callback: () => void): unknown;
 }
 
@@ -38,7 +38,6 @@ interface CallerSource {
   getPeer(): string;
 }
 
-/** What a handler learns of its call. */
 export function contextOf(
   call: UnaryCall<unknown>,
   { transportClock }: Pick<HandlerComponents, 'transportClock'>,
@@ -50,7 +49,7 @@ export function contextOf(
   };
 }
 
-/** Tells what a call of gRPC shows of its caller. Most nodes never ask. */
+/** Reads the caller's address and credentials lazily, since most nodes never need them. */
 export function callerOf(call: CallerSource): () => Caller {
   return () => ({
     peer: call.getPeer(),
@@ -63,13 +62,13 @@ function timeoutOf(deadline: number | { getTime(): number }, nowMs: number): num
   return Number.isFinite(atMs) ? answerWithinMs(atMs - nowMs) : timeoutMsDefault;
 }
 
-/** How long a node may take for an answer if its caller waits this long. */
+/** The handler timeout for a caller whose deadline is `leftMs` away. */
 export function answerWithinMs(leftMs: number): number {
-  const early = Math.min(answerEarlyMsMax, Math.max(answerEarlyMsMin, leftMs * answerEarlyPart));
-  return Math.min(timeoutMsMax, Math.max(0, leftMs - early));
+  const marginMs = Math.min(marginMsMax, Math.max(marginMsMin, leftMs * marginFraction));
+  return Math.min(timeoutMsMax, Math.max(0, leftMs - marginMs));
 }
 
-/** The error that a handler threw. One that callers can do nothing about is logged. */
+/** Converts anything that a handler threw to a QuorateError, logging internal errors. */
 export function narrowed(thrown: unknown, logger: Logger): QuorateError {
   const error = QuorateError.from(thrown);
   if (error.code === 'INTERNAL') {
@@ -79,7 +78,7 @@ export function narrowed(thrown: unknown, logger: Logger): QuorateError {
   return error;
 }
 
-/** The status of what a handler threw. */
+/** Converts anything that a handler threw to a gRPC status with details. */
 export function statusOf(thrown: unknown, logger: Logger) {
   const error = narrowed(thrown, logger);
   const { code, message, details } = errorToWire(error);

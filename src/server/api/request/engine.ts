@@ -6,9 +6,9 @@ import type { Activity } from '../../protocol/activity.ts';
 import type { DiskStats } from '../../protocol/disk-stats.ts';
 
 /**
- * All that the door sees of the engine: one handler for each method of the contract, and whether it
- * takes requests. Every protocol goes through the same handlers. Requests and answers are plain data
- * with a codec in `wire/`, so that the door can run in a process of its own.
+ * The API server's interface to the engine: one handler per public method, shared by all protocols,
+ * plus health and statistics. Requests and responses are plain data with codecs in `wire/`, so
+ * connections can be served by other processes.
  */
 export interface EngineService {
   /** The name of the node. */
@@ -17,20 +17,16 @@ export interface EngineService {
   readonly health: EngineHealth;
   /** Why some requests at a level cannot succeed through this node; `undefined` if all can. */
   unavailability(level: ConsistencyLevel): QuorateError | undefined;
-  /** What the engine counts and measures, apart from what its handlers tell. */
+  /** Statistics that no handler exposes. */
   numbers(): Promise<EngineStats>;
-  /**
-   * Has the other nodes told what clients asked of this one in the last seconds.
-   *
-   * @returns what the others have told of theirs.
-   */
+  /** Publishes this node's recent traffic to its peers and returns their latest reports. */
   exchangeActivity(recent: readonly Activity[]): readonly PeerActivity[];
-  /** Calls back after each change of the health. */
+  /** Subscribes to health changes. */
   onHealth(listener: (health: EngineHealth) => void): void;
 }
 
 export interface EngineHealth {
-  /** Whether the node takes requests. */
+  /** Whether the node accepts requests. */
   readonly isReady: boolean;
   /** Whether membership is up to date; requests do not depend on it. */
   readonly isMembershipCurrent: boolean;
@@ -41,18 +37,18 @@ export interface PeerActivity {
   readonly recent: readonly Activity[];
 }
 
-/** Counts are those since the start of the node. */
+/** Counters are cumulative since startup. */
 export interface EngineStats {
   readonly requestsInFlight: number;
-  /** How many clients watch keys now. */
+  /** Active client watches. */
   readonly watches: number;
-  /** Records that reads have written back to replicas before they answered. */
+  /** Records that reads wrote back to replicas before responding. */
   readonly writeBacks: number;
-  /** Records that were sent to replicas that were behind, after a read. */
+  /** Records sent to stale replicas after a read. */
   readonly readRepairs: number;
-  /** Whether the replica takes writes: not while its disk is full. */
+  /** False while the disk is full. */
   readonly takesWrites: boolean;
-  /** `undefined` for a node in memory. */
+  /** `undefined` with in-memory storage. */
   readonly disk: DiskStats | undefined;
 }
 
@@ -63,7 +59,7 @@ export type UnaryHandler<Request, Response> = (
   context: CallContext,
 ) => Promise<Response> | Response;
 
-/** What a handler with many answers learns of its call. */
+/** The context of a server-streaming call, which has no timeout. */
 export type StreamContext = Pick<CallContext, 'onCancel' | 'caller'>;
 
 export type StreamHandler<Request, Response> = (
@@ -82,8 +78,8 @@ type HandlerOf<Method> = Method extends {
   : never;
 
 /**
- * A handler for each method of a service, of the kind that the contract says. A pipeline has none:
- * the door takes it apart into single calls.
+ * One unary or streaming handler per method of a service. Pipeline has none, because the API server
+ * splits it into individual calls.
  */
 export type Handlers<Service extends string = string> = {
   readonly [Name in keyof Methods as Methods[Name]['requestStream'] extends true

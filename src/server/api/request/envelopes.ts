@@ -1,6 +1,6 @@
 /**
- * The messages of a stream in the Connect protocol: each has a byte of flags and four for its length
- * before it, as in gRPC. The last one says how the stream ended.
+ * Message framing shared by gRPC and Connect streams: one flags byte, a four-byte length, then the
+ * message. In Connect, the last envelope carries the stream's status.
  */
 import { QuorateError } from '../../../base/quorate-error.ts';
 
@@ -15,45 +15,45 @@ export function envelope(message: Uint8Array, flags = 0): Buffer {
   return framed;
 }
 
-/** What ends a stream. @param error the reason, if it failed. */
+/** The final envelope of a Connect stream, with `error` if the stream failed. */
 export function endOfStream(error?: unknown): Uint8Array {
   return envelope(Buffer.from(JSON.stringify({ error })), endFlag);
 }
 
 /**
- * The messages in a body, as they come.
+ * Yields the messages of a body as they arrive.
  *
- * @throws QuorateError INVALID_ARGUMENT for what is no such message, and for one that is too long.
+ * @throws QuorateError INVALID_ARGUMENT for a compressed, oversized or truncated message.
  */
 export async function* messagesIn(
   body: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
   bytesMax: number,
 ): AsyncIterable<Buffer> {
-  let rest = Buffer.alloc(0);
+  let buffered = Buffer.alloc(0);
   for await (const chunk of body) {
-    rest = Buffer.concat([rest, chunk]);
-    while (rest.length >= headBytes) {
-      const end = headBytes + rest.readUInt32BE(1);
-      if (rest[0] !== 0) throw wrong('its messages must be uncompressed');
-      if (end > bytesMax) throw wrong(`its messages may have ${bytesMax} bytes at most`);
-      if (rest.length < end) break;
-      yield rest.subarray(headBytes, end);
-      rest = rest.subarray(end);
+    buffered = Buffer.concat([buffered, chunk]);
+    while (buffered.length >= headBytes) {
+      const end = headBytes + buffered.readUInt32BE(1);
+      if (buffered[0] !== 0) throw invalidStream('its messages must be uncompressed');
+      if (end > bytesMax) throw invalidStream(`its messages may have ${bytesMax} bytes at most`);
+      if (buffered.length < end) break;
+      yield buffered.subarray(headBytes, end);
+      buffered = buffered.subarray(end);
     }
   }
-  if (rest.length > 0) throw wrong('it ends within a message');
+  if (buffered.length > 0) throw invalidStream('it ends within a message');
 }
 
-/** The message of a request that has one. @throws QuorateError INVALID_ARGUMENT */
+/** Returns the only message of a body. @throws QuorateError INVALID_ARGUMENT */
 export async function messageIn(body: Buffer): Promise<Buffer> {
   const messages: Buffer[] = [];
   for await (const message of messagesIn([body], body.length)) messages.push(message);
   const [message, ...others] = messages;
   if (message !== undefined && others.length === 0) return message;
-  throw wrong(`it has ${messages.length} messages, and this method takes one`);
+  throw invalidStream(`it has ${messages.length} messages, and this method takes one`);
 }
 
-function wrong(reason: string): QuorateError {
-  const message = `the body is no stream of the Connect protocol: ${reason}`;
+function invalidStream(reason: string): QuorateError {
+  const message = `the body is not a valid Connect stream: ${reason}`;
   return new QuorateError('INVALID_ARGUMENT', { mayHaveApplied: false }, message);
 }

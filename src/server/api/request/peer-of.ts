@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 
-/** Who is at the other end of a connection, as `address:port`: as gRPC names its clients. */
+/** The remote `address:port` of a socket, in the format of gRPC's `getPeer`. */
 export function peerOf(socket: Pick<Socket, 'remoteAddress' | 'remotePort'> | undefined): string {
   return `${socket?.remoteAddress}:${socket?.remotePort}`;
 }

@@ -1,23 +1,24 @@
 import type { ServerHttp2Stream } from 'node:http2';
 import { requestBytesInFlightMax } from '../../../base/limits.ts';
 
-/**
- * Requests of which a part has arrived, over every protocol, within one budget: otherwise those who send
- * all but the end would take the memory that the data needs. If there are too many, the one that has been
- * on its way for the longest is given up: who sends at a usual pace is done long before.
- */
+/** A partly received request. */
 export interface Upload {
-  /** How much of it is here. */
+  /** Bytes received so far. */
   bytes: number;
   readonly giveUp: () => void;
 }
 
+/**
+ * Limits the memory held by partly received requests over all protocols, so that clients cannot
+ * exhaust it by withholding their last bytes. Over the limit, the oldest upload is aborted, because
+ * uploads at normal speed finish long before they become the oldest.
+ */
 export class RequestQuota {
-  /** The first has been on its way for the longest. */
+  /** Oldest first. */
   readonly #uploads = new Set<Upload>();
   #bytes = 0;
 
-  /** More of a request has arrived. */
+  /** Charges newly received bytes. */
   add(upload: Upload, bytes: number): void {
     this.#uploads.add(upload);
     upload.bytes += bytes;
@@ -28,7 +29,7 @@ export class RequestQuota {
     oldest.giveUp();
   }
 
-  /** All of it is here, or nobody waits for the rest. */
+  /** Releases a completed or abandoned upload. */
   close(upload: Upload): void {
     this.#bytes -= upload.bytes;
     upload.bytes = 0;
@@ -36,9 +37,10 @@ export class RequestQuota {
   }
 
   /**
-   * Counts what has arrived of the messages of a gRPC call.
+   * Charges the incomplete messages of a gRPC call.
    *
-   * @param isStreamed whether each message is served at once; a single one waits for the end of the request.
+   * @param isStreamed whether each message is handled on arrival. A unary message is held until the
+   * request ends.
    */
   watch(stream: ServerHttp2Stream, isStreamed: boolean, giveUp: () => void): void {
     let upload: Upload | undefined;

@@ -2,32 +2,25 @@ import { responseQuotaBytesMax } from '../../../base/limits.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import type { Clock, Timer } from '../../../runtime/clock.ts';
 
-/**
- * All answers that clients have not taken yet, over every protocol, within one budget: otherwise those
- * who ask for much and read nothing would take the memory that the data needs.
- *
- * A large answer needs eight times its size free. So large ones stop long before the budget is used up,
- * and clients with small ones go on as if nothing had happened. (Switches share their buffers between
- * ports in this way: Choudhury and Hahne, "Dynamic queue length thresholds", 1998.)
- */
+/** The recipient of a response. */
 export interface Client {
-  /** Its `address:port`. */
+  /** The client's `address:port`. */
   getPeer(): string;
 }
 
-/** Answers up to this size count as small. */
+/** Responses up to this size are admitted while any quota is free. */
 const smallBytesMax = 64 * 1024;
 const freeFactor = 8;
-/** How long a client may take nothing of an answer. */
+/** A client that reads nothing for this long is disconnected. */
 const stallMsMax = 30_000;
-/** How long if others have no room at all. */
+/** The shorter limit that applies while the quota is exhausted. */
 const stallMsMin = 2_000;
-const lookEveryMs = 1_000;
+const stallCheckMs = 1_000;
 
-/** What a call needs besides its answer until the client has taken it. */
+/** Per-call memory overhead until the response is sent. */
 const callBytes = 8 * 1024;
 
-/** The answers of one call. Those that wait are in a ring, the longest first. */
+/** The unsent responses of one call: a node in a circular list, longest stalled first. */
 export class Delivery {
   readonly client: Client;
   bytes = 0;
@@ -43,19 +36,27 @@ export class Delivery {
 
 export interface ResponseQuotaOptions {
   readonly bytesMax?: number;
-  /** Ends the connections of these clients, by their `address:port`. */
+  /** Disconnects the clients with the given `address:port`. */
   readonly cutOff: (peers: ReadonlySet<string>) => void;
 }
 
+/**
+ * Limits the memory held by unsent responses over all protocols, so that clients cannot exhaust it
+ * by sending requests without reading.
+ *
+ * A large response is admitted only if eight times its size is free. Large responses are therefore
+ * rejected well before the quota runs out, and small ones are unaffected. Network switches share
+ * buffers in the same way: Choudhury and Hahne, "Dynamic queue length thresholds", 1998.
+ */
 export class ResponseQuota {
   readonly #clock: Clock;
   readonly #bytesMax: number;
   readonly #cutOff: ResponseQuotaOptions['cutOff'];
-  /** The ring is empty if this one follows itself. */
-  readonly #end = new Delivery({ getPeer: () => '' });
+  /** The list is empty when the sentinel points to itself. */
+  readonly #sentinel = new Delivery({ getPeer: () => '' });
   #bytes = 0;
   #refused = 0;
-  #look: Timer | undefined;
+  #stallTimer: Timer | undefined;
 
   constructor(clock: Clock, { bytesMax = responseQuotaBytesMax, cutOff }: ResponseQuotaOptions) {
     this.#clock = clock;
@@ -63,35 +64,35 @@ export class ResponseQuota {
     this.#cutOff = cutOff;
   }
 
-  /** How much waits. */
+  /** Quota in use. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** How many calls found no room for their answers. */
+  /** Number of calls rejected so far. */
   get refused(): number {
     return this.#refused;
   }
 
   /**
-   * Asks before an answer is made, so that one without room costs no memory.
+   * Checks the quota before a handler runs, so that a rejected call allocates no response.
    *
    * @throws QuorateError OVERLOADED
    */
   requireCapacity(): void {
     if (this.hasCapacityFor(0)) return;
-    this.#makeRoom();
-    if (!this.hasCapacityFor(0)) throw this.#noRoom();
+    this.#evictOldest();
+    if (!this.hasCapacityFor(0)) throw this.#reject();
   }
 
   /**
-   * Asks once the size of an answer is known. What reads hold until then has a limit of its own.
+   * Checks the quota once the response size is known. Reads in progress have a separate limit.
    *
    * @throws QuorateError OVERLOADED
    */
   requireCapacityFor(bytes: number): void {
-    // A write that was done must be told, and that is always short.
-    if (bytes > smallBytesMax && !this.hasCapacityFor(bytes)) throw this.#noRoom();
+    // An applied write must be acknowledged, and acknowledgements are always small.
+    if (bytes > smallBytesMax && !this.hasCapacityFor(bytes)) throw this.#reject();
   }
 
   hasCapacityFor(bytes: number): boolean {
@@ -99,32 +100,32 @@ export class ResponseQuota {
     return bytes <= smallBytesMax ? freeBytes > 0 : freeBytes >= bytes * freeFactor;
   }
 
-  /** An answer waits from now on. */
+  /** Charges a response that is about to be written. */
   add(delivery: Delivery, bytes: number): void {
     if (delivery.isOver) return;
     const added = delivery.bytes === 0 ? bytes + callBytes : bytes;
     if (delivery.bytes === 0) this.#append(delivery);
     delivery.bytes += added;
     this.#bytes += added;
-    this.#lookSoon();
+    this.#scheduleStallCheck();
   }
 
-  /** The client has taken some of it. */
+  /** Releases bytes that were sent and restarts the stall timeout. */
   taken(delivery: Delivery, bytes: number): void {
     const left = delivery.bytes - callBytes - bytes;
     this.#remove(delivery);
     if (left > 0) this.add(delivery, left);
   }
 
-  /** The client has taken all, or is gone. */
+  /** Releases everything after the call has completed or the client has disconnected. */
   close(delivery: Delivery): void {
     this.#remove(delivery);
     delivery.isOver = true;
   }
 
-  #noRoom(): QuorateError {
+  #reject(): QuorateError {
     this.#refused++;
-    return QuorateError.overloaded({}, noRoomSentence);
+    return QuorateError.overloaded({}, exhaustedMessage);
   }
 
   #remove(delivery: Delivery): void {
@@ -137,42 +138,42 @@ export class ResponseQuota {
   }
 
   #append(delivery: Delivery): void {
-    const last = this.#end.before;
+    const last = this.#sentinel.before;
     delivery.sinceMs = this.#clock.monotonicMs();
     delivery.before = last;
-    delivery.after = this.#end;
+    delivery.after = this.#sentinel;
     last.after = delivery;
-    this.#end.before = delivery;
+    this.#sentinel.before = delivery;
   }
 
-  #lookSoon(): void {
-    this.#look ??= this.#clock.schedule(lookEveryMs, () => {
-      this.#look = undefined;
-      this.#cutOffAfter(stallMsMax);
-      if (this.#end.after !== this.#end) this.#lookSoon();
+  #scheduleStallCheck(): void {
+    this.#stallTimer ??= this.#clock.schedule(stallCheckMs, () => {
+      this.#stallTimer = undefined;
+      this.#disconnectStalled(stallMsMax);
+      if (this.#sentinel.after !== this.#sentinel) this.#scheduleStallCheck();
     });
   }
 
-  /** Gives up the call that has waited for the longest. */
-  #makeRoom(): void {
-    const { after: oldest } = this.#end;
+  /** Disconnects the longest-stalled client if it has stalled for at least `stallMsMin`. */
+  #evictOldest(): void {
+    const { after: oldest } = this.#sentinel;
     if (this.#clock.monotonicMs() - oldest.sinceMs < stallMsMin) return;
     this.close(oldest);
     this.#cutOff(new Set([oldest.client.getPeer()]));
   }
 
-  #cutOffAfter(stallMs: number): void {
+  #disconnectStalled(stallMs: number): void {
     const peers = new Set<string>();
     const untilMs = this.#clock.monotonicMs() - stallMs;
-    for (let each = this.#end.after; each !== this.#end && each.sinceMs <= untilMs; ) {
+    for (let each = this.#sentinel.after; each !== this.#sentinel && each.sinceMs <= untilMs; ) {
       peers.add(each.client.getPeer());
       // Release the quota now: a connection that is already gone reports no further close.
       this.close(each);
-      each = this.#end.after;
+      each = this.#sentinel.after;
     }
     if (peers.size > 0) this.#cutOff(peers);
   }
 }
 
-const noRoomSentence =
-  'Answers that clients have not read yet take up all the room for them: try again, or another node';
+const exhaustedMessage =
+  'Unread responses have exhausted the response memory quota: retry, or use another node';

@@ -6,20 +6,19 @@ import { type Proof, proofOf } from '../../../tls/proof.ts';
 import { type TlsIdentity, tlsOptions } from '../../../tls/tls-identity.ts';
 import { peerOf } from './peer-of.ts';
 
-/** How a port speaks TLS. */
+/** The TLS settings of a port. */
 export interface PortTls {
   /** The node's certificate, read again when it changes. */
   readonly identity: { readonly current: TlsIdentity };
-  /** Whether those are sent away who come without TLS. */
+  /** Whether plaintext clients are rejected. */
   readonly isRequired: boolean;
 }
 
-/** How long a client may take for its part of the handshake. */
 const handshakeMsMax = 10_000;
 
 /**
- * The TLS of one port. Certificates are looked at once for each connection: asking gRPC for them would cost
- * 17 µs in every call.
+ * Terminates TLS for one port. The client certificate is verified once per connection, because
+ * fetching it through gRPC costs 17 µs per call.
  */
 export class TlsSockets {
   readonly #tls: PortTls;
@@ -27,7 +26,7 @@ export class TlsSockets {
   readonly #proofs = new Map<string, Proof>();
   #identity: TlsIdentity;
 
-  /** @param onSecure takes each connection that has been secured, unless it was destroyed. */
+  /** @param onSecure receives each connection that completes the handshake. */
   constructor(tls: PortTls, onSecure: (socket: TLSSocket, proof: Proof) => void) {
     this.#tls = tls;
     this.#identity = tls.identity.current;
@@ -35,7 +34,7 @@ export class TlsSockets {
       ...tlsOptions(this.#identity),
       ALPNProtocols: ['h2', 'http/1.1'],
       handshakeTimeout: handshakeMsMax,
-      // Who comes without a certificate may have a secret.
+      // A client without a certificate may still authenticate with an API token.
       requestCert: true,
       rejectUnauthorized: false,
     };
@@ -49,7 +48,7 @@ export class TlsSockets {
     this.#server.on('tlsClientError', (_error, socket) => socket.destroy());
   }
 
-  /** Answers the handshake of a new connection, with the newest certificate. */
+  /** Starts the handshake on a new connection, using the latest certificate. */
   take(socket: Socket): void {
     const identity = this.#tls.identity.current;
     if (identity !== this.#identity) {
@@ -59,32 +58,32 @@ export class TlsSockets {
     this.#server.emit('connection', socket);
   }
 
-  /** Who is at the other end, by its `address:port`; `undefined` if it does not speak TLS. */
+  /** The verification result for `address:port`; `undefined` for a plaintext connection. */
   proofOf(peer: string): Proof | undefined {
     return this.#proofs.get(peer);
   }
 }
 
-const sentence =
+const tlsRequiredMessage =
   'this node speaks only TLS: connect with --certificate, or in a program with the option certificate';
 
-/** Sends a request to the same place with TLS. */
+/** Redirects a plaintext request to HTTPS. */
 export function answerWithoutTls(request: IncomingMessage, response: ServerResponse): void {
-  // A client that goes away is no error. Without these listeners it would end the process.
+  // A client disconnect emits errors that would otherwise crash the process.
   for (const stream of [request, response]) stream.on('error', () => undefined);
   const { headers, url = '' } = request;
   const location = `https://${headers[':authority'] ?? headers.host}${url}`;
-  // Not everything that arrives may be sent back in a header.
-  const isPlain = /^[!-~]+$/.test(location);
-  response.writeHead(308, { 'content-type': 'text/plain', ...(isPlain && { location }) });
-  response.end(`${sentence}\n`);
+  // The request may contain characters that are invalid in a response header.
+  const isHeaderSafe = /^[!-~]+$/.test(location);
+  response.writeHead(308, { 'content-type': 'text/plain', ...(isHeaderSafe && { location }) });
+  response.end(`${tlsRequiredMessage}\n`);
 }
 
-/** Refuses a call of gRPC with UNAUTHENTICATED. */
+/** Rejects a plaintext gRPC call with UNAUTHENTICATED. */
 export function refuseWithoutTls(stream: ServerHttp2Stream): void {
   stream.on('error', () => undefined);
-  // The client may have taken its call back before anybody looked at it.
+  // The client may already have cancelled the call.
   if (stream.destroyed) return;
-  const status = { 'grpc-status': '16', 'grpc-message': sentence };
+  const status = { 'grpc-status': '16', 'grpc-message': tlsRequiredMessage };
   stream.respond({ 'content-type': 'application/grpc', ...status }, { endStream: true });
 }

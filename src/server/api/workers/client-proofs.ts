@@ -1,13 +1,14 @@
 import type { Proof } from '../../../tls/proof.ts';
 
 /**
- * What the certificates of clients prove. The engine asks by `address:port`, which another program may have by the
- * time a door says that its client is gone. So only the newest connection counts, at whichever door it is.
+ * Certificate verification results of all workers' clients, by `address:port`. Another program may
+ * reuse a port before a worker reports the old connection closed. Only the newest connection from
+ * an address counts, so the new client cannot inherit the old one's identity.
  */
 export class ClientProofs {
   readonly #newest = new Map<string, Connected>();
 
-  /** A client has connected, and has proven nothing yet. */
+  /** Registers a new, unauthenticated connection. */
   begin(peer: string, connection: number): void {
     this.#newest.set(peer, { connection, proof: undefined });
   }

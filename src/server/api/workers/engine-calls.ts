@@ -11,17 +11,17 @@ import { type FrameSocket, frameKinds } from './frame-socket.ts';
 
 type Callback = Parameters<DirectMethod['handle']>[1];
 
-/** A door's end of plain unary calls: their bytes go to the engine as they came. */
+/** The worker's side of unary calls: forwards requests to the engine without decoding them. */
 export class EngineCalls {
   readonly #components: EngineCallsComponents;
   readonly #open = new SequenceMap<Callback>();
-  #calls = 0;
+  #nextCallId = 0;
 
   constructor(components: EngineCallsComponents) {
     this.#components = components;
   }
 
-  /** What {@link DirectCalls} is to do with the methods at these paths. */
+  /** Forwarding handlers for {@link DirectCalls}. A path's index identifies its method. */
   methodsAt(paths: readonly string[]): ReadonlyMap<string, DirectMethod> {
     const decode = (bytes: Buffer) => bytes;
     return new Map(
@@ -33,12 +33,12 @@ export class EngineCalls {
     );
   }
 
-  /** The engine has answered a call. */
+  /** Completes a call with the engine's response. */
   answer(number: number, message: Buffer): void {
     this.#open.get(number)?.(null, message);
   }
 
-  /** The engine has refused a call. */
+  /** Completes a call with the engine's error status. */
   fail(number: number, body: Buffer): void {
     const { code, details, headers }: ForwardedFailure = JSON.parse(body.toString());
     const metadata = headers && { toHttp2Headers: () => headers };
@@ -48,12 +48,14 @@ export class EngineCalls {
   #forward(method: number, call: UnaryCall<Buffer>, callback: Callback): void {
     const { clock, logger, frames, connectionOf } = this.#components;
     const connection = connectionOf(call.getPeer());
-    // It has just ended.
+    // The connection has just closed.
     if (connection === undefined) return;
     if (frames.unreadBytes > requestBytesInFlightMax) {
-      return callback(statusOf(QuorateError.overloaded({}, 'too much waits for the node'), logger));
+      return callback(
+        statusOf(QuorateError.overloaded({}, 'too many requests are queued for this node'), logger),
+      );
     }
-    const number = this.#calls++;
+    const number = this.#nextCallId++;
     this.#open.set(number, callback);
     call.on('cancelled', () => {
       this.#open.delete(number);
@@ -71,10 +73,10 @@ export class EngineCalls {
 }
 
 interface EngineCallsComponents {
-  /** The machine's clock. */
+  /** The system clock, without any configured offset. */
   readonly clock: Clock;
   readonly logger: Logger;
   readonly frames: FrameSocket;
-  /** The number of a client's connection, by its `address:port`. */
+  /** Looks up a connection id by `address:port`. */
   readonly connectionOf: (peer: string) => number | undefined;
 }

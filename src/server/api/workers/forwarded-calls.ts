@@ -5,7 +5,7 @@ import type { UnaryCall } from '../request/call-context.ts';
 import { decodeCall, type ForwardedRequest } from './forwarded-request.ts';
 import { type FrameSocket, frameKinds } from './frame-socket.ts';
 
-/** The engine's end of the unary calls that one door forwards: hands them to the same handlers as the others. */
+/** The engine's side of one worker's unary calls: runs them through the usual handlers. */
 export class ForwardedCalls {
   readonly #components: ForwardedCallsComponents;
   readonly #open = new SequenceMap<ForwardedCall>();
@@ -14,13 +14,13 @@ export class ForwardedCalls {
     this.#components = components;
   }
 
-  /** A call has come. */
+  /** Decodes and starts a call. */
   take(number: number, body: Buffer): void {
     const { clock, frames, methods, peerOf } = this.#components;
     const forwarded = decodeCall(body);
     const method = methods[forwarded.method];
     const peer = peerOf(forwarded.connection);
-    // The door has said already that the connection has ended.
+    // The worker has already reported the connection closed.
     if (method === undefined || peer === undefined) return;
     const request = method.decode(forwarded.message);
     const call = new ForwardedCall(forwarded, { request, peer, nowMs: clock.realtimeMs() });
@@ -34,29 +34,29 @@ export class ForwardedCalls {
     });
   }
 
-  /** The client has its answer, or is gone. */
+  /** Releases a call after its response was sent or its client disconnected. */
   end(number: number): void {
     this.#open.get(number)?.end();
     this.#open.delete(number);
   }
 
-  /** The door is gone. */
+  /** Cancels all calls after the worker has exited. */
   endAll(): void {
     for (const [number] of this.#open.entries()) this.end(number);
   }
 }
 
 interface ForwardedCallsComponents {
-  /** The machine's clock. */
+  /** The system clock, without any configured offset. */
   readonly clock: Clock;
   readonly frames: FrameSocket;
-  /** In the order in which doors know them. */
+  /** In the order of the paths sent to the worker at startup. */
   readonly methods: readonly DirectMethod[];
-  /** The `address:port` of a connection; `undefined` once it has ended. */
+  /** The `address:port` of a connection; `undefined` once it has closed. */
   readonly peerOf: (connection: number) => string | undefined;
 }
 
-/** The status of a call that failed, as the door passes it on. */
+/** The gRPC status of a failed call, which the worker relays. */
 export interface ForwardedFailure {
   readonly code: number | undefined;
   readonly details: string | undefined;
@@ -69,7 +69,7 @@ interface Arrival {
   readonly nowMs: number;
 }
 
-/** What handlers see of such a call. */
+/** Implements the part of grpc-js's call interface that handlers use. */
 class ForwardedCall implements UnaryCall<unknown> {
   readonly request: unknown;
   cancelled = false;

@@ -1,26 +1,21 @@
 import type { Socket } from 'node:net';
 import type { Clock } from '../../../runtime/clock.ts';
 
-/**
- * The socket between the engine and one of its doors. It carries frames: the length of what follows in four
- * bytes, the kind in one, the number of a call or connection in eight, and a body. All frames of one turn of
- * the event loop leave in a single write. Only a long answer leaves by itself, once the one before is through: so
- * short ones never wait for more than one of them.
- */
+/** The frame types exchanged between the engine and a worker. */
 export const frameKinds = {
   /** To the engine: a call, as {@link encodeCall} writes it. */
   call: 0,
-  /** To the engine: the client has taken its answer, or has gone. */
+  /** To the engine: the response was sent, or the client disconnected. */
   done: 1,
-  /** To the engine: what the certificate of a connection proves, as JSON. */
+  /** To the engine: a connection's certificate verification result, as JSON. */
   proof: 2,
-  /** To the engine: a connection has ended. */
+  /** To the engine: a connection has closed. */
   closed: 3,
-  /** To the door: the message that answers a call. */
+  /** To the worker: a response message. */
   answer: 4,
-  /** To the door: the status of a call that failed, as JSON. */
+  /** To the worker: the status of a failed call, as JSON. */
   failure: 5,
-  /** To the door: end this connection. */
+  /** To the worker: close this connection. */
   cutOff: 6,
 } as const;
 
@@ -28,23 +23,30 @@ export type FrameKind = (typeof frameKinds)[keyof typeof frameKinds];
 
 const lengthBytes = 4;
 const headBytes = 13;
-const longBytesMin = 64 * 1_024;
+const largeBytesMin = 64 * 1_024;
 
-/** How much room there is at least for the next frames of a turn. */
+/** Minimum headroom when the outgoing buffer grows. */
 const spareBytesMin = 2_048;
 
-const nothing = Buffer.alloc(0);
+const emptyBuffer = Buffer.alloc(0);
 
+/**
+ * Frames messages between the engine and a worker: the length of the remainder (4 bytes), the kind
+ * (1), a call or connection id (8) and the body.
+ *
+ * The frames of one event-loop turn are sent in one write. Large responses are written separately,
+ * one at a time, so a small frame never waits behind more than one of them.
+ */
 export class FrameSocket {
   readonly #socket: Socket;
   readonly #clock: Clock;
   readonly #onFrame: (kind: number, number: number, body: Buffer) => void;
-  /** Begins with the frames that are to be written at the end of this turn. */
-  #outgoing: Buffer = nothing;
+  /** Its first `#outgoingBytes` bytes are written at the end of this turn. */
+  #outgoing: Buffer = emptyBuffer;
   #outgoingBytes = 0;
-  readonly #longAnswers: (readonly [head: Buffer, body: Uint8Array])[] = [];
-  #isSendingLong = false;
-  /** What has come of a frame that is not whole yet, and how much that has to be. */
+  readonly #largeResponses: (readonly [head: Buffer, body: Uint8Array])[] = [];
+  #isSendingLarge = false;
+  /** Chunks of an incomplete frame, which is parsed once `#neededBytes` have arrived. */
   #incoming: Buffer[] = [];
   #incomingBytes = 0;
   #neededBytes = lengthBytes;
@@ -60,17 +62,17 @@ export class FrameSocket {
     socket.on('data', (chunk: Buffer) => this.#read(chunk));
   }
 
-  /** How much the other end has not taken yet, without the frames of this turn. */
+  /** Bytes queued in the socket, excluding this turn's frames. */
   get unreadBytes(): number {
     return this.#socket.writableLength;
   }
 
-  send(kind: FrameKind, number: number, body: Uint8Array = nothing): void {
-    if (kind === frameKinds.answer && body.length >= longBytesMin) {
+  send(kind: FrameKind, number: number, body: Uint8Array = emptyBuffer): void {
+    if (kind === frameKinds.answer && body.length >= largeBytesMin) {
       const head = Buffer.allocUnsafe(headBytes);
       writeHead(head, 0, kind, number, body);
-      this.#longAnswers.push([head, body]);
-      return this.#sendLong();
+      this.#largeResponses.push([head, body]);
+      return this.#sendLarge();
     }
     if (this.#outgoingBytes === 0) this.#clock.schedule(0, () => this.#flush());
     const start = this.#outgoingBytes;
@@ -87,22 +89,22 @@ export class FrameSocket {
 
   #flush(): void {
     const frames = this.#outgoing.subarray(0, this.#outgoingBytes);
-    this.#outgoing = nothing;
+    this.#outgoing = emptyBuffer;
     this.#outgoingBytes = 0;
     if (this.#socket.writable) this.#socket.write(frames);
   }
 
-  #sendLong(): void {
-    if (this.#isSendingLong || !this.#socket.writable) return;
-    const next = this.#longAnswers.shift();
+  #sendLarge(): void {
+    if (this.#isSendingLarge || !this.#socket.writable) return;
+    const next = this.#largeResponses.shift();
     if (next === undefined) return;
     const [head, body] = next;
-    this.#isSendingLong = true;
+    this.#isSendingLarge = true;
     this.#socket.cork();
     this.#socket.write(head);
     this.#socket.write(body, () => {
-      this.#isSendingLong = false;
-      this.#sendLong();
+      this.#isSendingLarge = false;
+      this.#sendLarge();
     });
     this.#socket.uncork();
   }
@@ -140,6 +142,6 @@ function writeHead(
 ): void {
   target.writeUInt32LE(headBytes - lengthBytes + body.length, start);
   target[start + lengthBytes] = kind;
-  // Four bytes would be used up after some days, and a late answer must never reach another call.
+  // A 32-bit id would wrap within days, and a late response must never match another call.
   target.writeDoubleLE(number, start + lengthBytes + 1);
 }

@@ -4,21 +4,21 @@ import { drawId, type Random } from '../../../runtime/random.ts';
 import type { TunnelAddress, TunnelHeader } from './worker-messages.ts';
 
 /**
- * A port on the loopback interface by which doors pass on whatever is not a plain unary call: requests over HTTP,
- * streams, long messages. The engine serves such a connection as if the client had made it. Whoever does
- * not know the secret is sent away.
+ * The loopback port through which workers tunnel everything outside the unary fast path: HTTP
+ * requests, streams and large messages. The engine serves a tunnel like a direct client connection.
+ * Connections that do not present the shared secret are closed.
  */
 export class TunnelPort {
   readonly #clock: Clock;
   readonly #secret: string;
-  readonly #onTunnel: (socket: Socket, head: TunnelHeader) => void;
+  readonly #onTunnel: (socket: Socket, header: TunnelHeader) => void;
   readonly #server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) =>
     this.#read(socket),
   );
 
   constructor(
     { clock, random }: { readonly clock: Clock; readonly random: Random },
-    onTunnel: (socket: Socket, head: TunnelHeader) => void,
+    onTunnel: (socket: Socket, header: TunnelHeader) => void,
   ) {
     this.#clock = clock;
     this.#secret = drawId(random);
@@ -40,29 +40,29 @@ export class TunnelPort {
 
   #read(socket: Socket): void {
     let line = Buffer.alloc(0);
-    const giveUp = () => socket.destroy();
-    const limit = this.#clock.schedule(silenceMsMax, giveUp);
+    const destroy = () => socket.destroy();
+    const timer = this.#clock.schedule(silenceMsMax, destroy);
     const read = () => {
       const chunk: Buffer | null = socket.read();
       if (chunk === null) return;
       line = Buffer.concat([line, chunk]);
       const end = line.indexOf('\n');
       if (end < 0 && line.length < lineBytesMax) return;
-      limit.cancel();
-      socket.off('readable', read).off('error', giveUp).off('end', giveUp);
-      const head = headIn(line.toString('utf8', 0, end));
-      if (head?.secret !== this.#secret) return void giveUp();
+      timer.cancel();
+      socket.off('readable', read).off('error', destroy).off('end', destroy);
+      const header = parseHeader(line.toString('utf8', 0, end));
+      if (header?.secret !== this.#secret) return void destroy();
       socket.unshift(line.subarray(end + 1));
-      this.#onTunnel(socket, head);
+      this.#onTunnel(socket, header);
     };
-    socket.on('readable', read).on('error', giveUp).on('end', giveUp);
+    socket.on('readable', read).on('error', destroy).on('end', destroy);
   }
 }
 
 const silenceMsMax = 10_000;
 const lineBytesMax = 4 * 1_024;
 
-function headIn(line: string): TunnelHeader | undefined {
+function parseHeader(line: string): TunnelHeader | undefined {
   try {
     return JSON.parse(line);
   } catch {

@@ -12,8 +12,8 @@ import { peerOf } from '../request/peer-of.ts';
 import type { TunnelAddress, TunnelHeader } from './worker-messages.ts';
 
 /**
- * A door's way to pass on what it does not answer itself. Each client has a connection of its own to the engine,
- * which then sees as many clients as there are, with their limits and certificates.
+ * Proxies to the engine the traffic that a worker does not handle itself. Each client connection
+ * gets its own tunnel, so the engine applies limits and certificates per client.
  */
 export class Tunnels {
   readonly #address: TunnelAddress;
@@ -25,7 +25,7 @@ export class Tunnels {
     this.#clientOf = clientOf;
   }
 
-  /** Passes on all that a client says over HTTP/1.1. */
+  /** Proxies a whole HTTP/1.1 connection. */
   takeSocket(socket: Socket): void {
     const tunnel = this.#open(peerOf(socket), 'http1');
     for (const [from, to] of [
@@ -37,18 +37,18 @@ export class Tunnels {
     }
   }
 
-  /** Passes on one stream of HTTP/2. */
+  /** Proxies one HTTP/2 stream. */
   takeStream(stream: ServerHttp2Stream, headers: IncomingHttpHeaders): void {
     stream.on('error', ignore);
     const { session } = stream;
     if (session === undefined || stream.destroyed) return;
     try {
-      const passed = this.#sessionFor(session).request(headers, {
+      const upstream = this.#sessionFor(session).request(headers, {
         endStream: stream.endAfterHeaders,
       });
-      join(stream, passed);
+      relay(stream, upstream);
     } catch {
-      // The engine is stopping, or no client of HTTP/2 may send such headers.
+      // The engine is stopping, or Node's HTTP/2 client rejects these headers.
       stream.close(constants.NGHTTP2_REFUSED_STREAM);
     }
   }
@@ -72,37 +72,37 @@ export class Tunnels {
       noDelay: true,
       allowHalfOpen: protocol === 'http1',
     });
-    const head: TunnelHeader = { secret, protocol, ...this.#clientOf(peer) };
-    socket.write(`${JSON.stringify(head)}\n`);
+    const header: TunnelHeader = { secret, protocol, ...this.#clientOf(peer) };
+    socket.write(`${JSON.stringify(header)}\n`);
     return socket;
   }
 }
 
-/** Finds out whose connection it is, by its `address:port`. */
+/** Identifies a client connection by `address:port`. */
 type ClientOf = (peer: string) => Pick<TunnelHeader, 'connection' | 'proof'>;
 
 function ignore(): void {}
 
-/** Has the engine answer a client's stream by another one. */
-function join(stream: ServerHttp2Stream, passed: ClientHttp2Stream): void {
+/** Relays headers, data, trailers and resets between a client's stream and the engine's. */
+function relay(stream: ServerHttp2Stream, upstream: ClientHttp2Stream): void {
   let trailers = {};
-  passed.on('error', ignore);
-  passed.on('continue', () => {
+  upstream.on('error', ignore);
+  upstream.on('continue', () => {
     if (!stream.closed && !stream.destroyed) stream.additionalHeaders({ ':status': 100 });
   });
-  passed.on('response', (headers, flags) => {
+  upstream.on('response', (headers, flags) => {
     if (stream.closed || stream.destroyed) return;
     const endStream = (flags & constants.NGHTTP2_FLAG_END_STREAM) !== 0;
     stream.respond(headers, { endStream, waitForTrailers: !endStream });
-    if (!endStream) passed.pipe(stream);
+    if (!endStream) upstream.pipe(stream);
   });
-  passed.on('trailers', (headers) => {
+  upstream.on('trailers', (headers) => {
     trailers = headers;
   });
   stream.on('wantTrailers', () => stream.sendTrailers(trailers));
-  passed.on('close', () => {
-    if (passed.rstCode !== 0) stream.close(passed.rstCode);
+  upstream.on('close', () => {
+    if (upstream.rstCode !== 0) stream.close(upstream.rstCode);
   });
-  stream.on('close', () => passed.close(stream.rstCode));
-  stream.pipe(passed);
+  stream.on('close', () => upstream.close(stream.rstCode));
+  stream.pipe(upstream);
 }

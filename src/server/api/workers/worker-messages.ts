@@ -1,45 +1,45 @@
 import type { LogData } from '../../../runtime/logger.ts';
 import type { Proof } from '../../../tls/proof.ts';
 
-/** What an engine and its doors say to each other besides calls, over the channel between the processes. */
+/** Control messages on the IPC channel from the engine to a worker. */
 export type ToWorker =
   | ({ readonly kind: 'begin' } & WorkerStartup)
-  /** A newer certificate of the node, with its key and authority. */
+  /** The node's renewed certificate, with its key and CA. */
   | { readonly kind: 'identity'; readonly pem: string }
-  /** Comes with the socket of a new client. */
+  /** Accompanies the socket handle of a new client. */
   | { readonly kind: 'connection'; readonly number: number }
-  /** Finish the open calls within this time, and end. */
+  /** Finish open calls within `graceMs`, then exit. */
   | { readonly kind: 'stop'; readonly graceMs: number };
 
 export type FromWorker =
   | { readonly kind: 'ready' }
   | { readonly kind: 'warning'; readonly event: string; readonly data: LogData | undefined };
 
-/** Where a door reaches the engine with whole connections. */
+/** The engine's tunnel port. */
 export interface TunnelAddress {
   readonly port: number;
-  /** Only the doors know it. */
+  /** Shared only with workers. */
   readonly secret: string;
 }
 
-/** The line of JSON with which a door begins such a connection. */
+/** The JSON line that opens a tunnel. */
 export interface TunnelHeader {
   readonly secret: string;
-  /** The number of the client's connection. */
+  /** The id of the client connection. */
   readonly connection: number;
   readonly protocol: 'http1' | 'http2';
-  /** What the client's certificate proves; `undefined` without TLS. */
+  /** The client's certificate verification result; `undefined` without TLS. */
   readonly proof: Proof | undefined;
 }
 
-/** What a door is told first. */
+/** The configuration in the first message to a worker. */
 export interface WorkerStartup {
-  /** The paths of the unary methods, whose calls it forwards. */
+  /** Paths of the unary methods to forward. */
   readonly paths: readonly string[];
   readonly tunnel: TunnelAddress;
-  /** How it speaks TLS, if it does; the certificate with its key and authority. */
+  /** `pem` holds the certificate, key and CA. `undefined` disables TLS. */
   readonly tls: { readonly pem: string; readonly isRequired: boolean } | undefined;
 }
 
-/** The file by which a door finds the socket for calls: behind the standard streams and the channel. */
+/** The worker's file descriptor for the frame socket, after stdio and the IPC channel. */
 export const frameFile = 4;

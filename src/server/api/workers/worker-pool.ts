@@ -9,30 +9,32 @@ import { TunnelPort } from './tunnel-port.ts';
 import type { TunnelAddress, TunnelHeader } from './worker-messages.ts';
 import { WorkerProcess, type WorkerProcessComponents } from './worker-process.ts';
 
-/**
- * The doors of a node: processes that speak TLS and HTTP/2 with clients, so that the engine's thread is free for
- * the data. The engine accepts each connection and hands its socket to the door with the fewest. So the port
- * is open whatever happens to the doors, and while none of them runs the engine serves clients itself.
- *
- * Plain unary calls come as frames, many in one read; all else comes through a {@link TunnelPort}, as if the client had
- * connected to the engine. Both end in the same handlers, so users, limits and numbers are in one place.
- */
+/** Dependencies of the worker pool. */
 export interface WorkerPoolComponents extends Omit<WorkerProcessComponents, 'proofs'> {
   readonly random: Random;
   readonly tls: PortTls | undefined;
-  /** Serves a connection that a door passes on. */
+  /** Serves a tunnel opened by a worker. */
   readonly onTunnel: (socket: Socket, client: PassingClient) => void;
 }
 
-/** Whose connection it is. */
+/** The client behind a tunnel. */
 export interface PassingClient extends Pick<TunnelHeader, 'protocol' | 'proof'> {
-  /** Its `address:port`. */
+  /** The client's `address:port`. */
   readonly peer: string;
 }
 
-/** How long after a door that never was ready the next one is started. */
+/** Restart delay after a worker exits before becoming ready. */
 const restartMs = 1_000;
 
+/**
+ * Worker processes that offload TLS and HTTP/2 from the engine's thread. The engine accepts each
+ * connection and passes the socket to the worker with the fewest. The port therefore stays open
+ * when workers crash, and the engine serves clients itself while none is running.
+ *
+ * Workers forward simple unary calls in batched frames, and everything else through a {@link
+ * TunnelPort}. Both paths reach the same handlers, which keeps authorization, limits and metrics in
+ * one process.
+ */
 export class WorkerPool {
   readonly #components: WorkerPoolComponents;
   readonly #count: number;
@@ -40,114 +42,113 @@ export class WorkerPool {
   readonly #running = new Set<WorkerProcess>();
   readonly #proofs = new ClientProofs();
   #address: TunnelAddress | undefined;
-  #connections = 0;
-  #isOver = false;
-  /** Whether the last door that ended had never been ready. */
+  #nextConnectionId = 0;
+  #isStopped = false;
+  /** Whether the last worker to exit never became ready. */
   #isFailing = false;
   #identity: TlsIdentity | undefined;
   #pem = '';
-  #onEnd: () => void = () => undefined;
+  #onAllExited: () => void = () => undefined;
 
   constructor(components: WorkerPoolComponents, count: number) {
     this.#components = components;
     this.#count = count;
-    this.#tunnels = new TunnelPort(components, (socket, head) => this.#pass(socket, head));
+    this.#tunnels = new TunnelPort(components, (socket, head) => this.#acceptTunnel(socket, head));
   }
 
-  /** Starts them. Connections wait until they are ready. */
+  /** Spawns the workers. Connections queue until they are ready. */
   async start(): Promise<void> {
     this.#address = await this.#tunnels.listen();
-    for (let index = 0; index < this.#count; index++) this.#open();
+    for (let index = 0; index < this.#count; index++) this.#spawn();
   }
 
-  /** Settles when all are ready, unless some cannot start. */
+  /** Resolves when every worker is ready or has exited. */
   async begun(): Promise<void> {
     await Promise.all([...this.#running].map(({ begun }) => begun));
   }
 
-  /** How many clients are connected to them. */
+  /** Client connections across all workers. */
   get connections(): number {
-    return [...this.#running].reduce((sum, door) => sum + door.connections, 0);
+    return [...this.#running].reduce((sum, worker) => sum + worker.connections, 0);
   }
 
-  /** Hands on a connection of which nothing has been read. @returns whether there is a door for it. */
+  /** Passes an unread socket to a worker. Returns false if none is available. */
   take(socket: Socket): boolean {
-    // The others wait in the channel of a door that is about to be ready.
-    const open = [...this.#running].filter(
+    // A starting worker queues sockets in its IPC channel. Skip it if startups are failing.
+    const available = [...this.#running].filter(
       ({ isConnected, isReady }) => isConnected && (isReady || !this.#isFailing),
     );
-    const [door] = open.sort((one, other) => one.connections - other.connections);
-    if (door === undefined || this.#isOver) return false;
-    door.take(socket, this.#connections++, this.#newestPem());
+    const [worker] = available.sort((one, other) => one.connections - other.connections);
+    if (worker === undefined || this.#isStopped) return false;
+    worker.take(socket, this.#nextConnectionId++, this.#newestPem());
     return true;
   }
 
-  /** What the certificate of a client proves, by its `address:port`. */
+  /** The certificate verification result of the connection from `address:port`. */
   proofOf(peer: string): Proof | undefined {
     return this.#proofs.of(peer);
   }
 
   cutOff(peers: ReadonlySet<string>): void {
-    for (const door of this.#running) door.cutOff(peers);
+    for (const worker of this.#running) worker.cutOff(peers);
   }
 
-  /** Settles when all calls are answered, or cut off after `graceMs`, and the doors have ended. */
+  /** Waits for the workers to exit. They abort calls that are still open after `graceMs`. */
   async stop(graceMs: number): Promise<void> {
-    this.#isOver = true;
+    this.#isStopped = true;
     const ended = new Promise<void>((resolve) => {
-      this.#onEnd = resolve;
+      this.#onAllExited = resolve;
     });
-    for (const door of this.#running) door.send({ kind: 'stop', graceMs });
-    const limit = this.#components.clock.schedule(graceMs + endMsMax, () => this.kill());
+    for (const worker of this.#running) worker.send({ kind: 'stop', graceMs });
+    const limit = this.#components.clock.schedule(graceMs + exitMsMax, () => this.kill());
     if (this.#running.size > 0) await ended;
     limit.cancel();
     this.#tunnels.close();
   }
 
-  /** Ends them at once. */
   kill(): void {
-    this.#isOver = true;
+    this.#isStopped = true;
     this.#tunnels.close();
-    for (const door of this.#running) door.kill();
+    for (const worker of this.#running) worker.kill();
   }
 
-  #open(): void {
+  #spawn(): void {
     const { logger, clock, tls, methods } = this.#components;
     const tunnel = this.#address;
-    if (this.#isOver || tunnel === undefined) return;
+    if (this.#isStopped || tunnel === undefined) return;
     const pem = this.#newestPem();
-    const begin = {
+    const startup = {
       paths: [...methods.keys()],
       tunnel,
       tls: tls && { pem, isRequired: tls.isRequired },
     };
     const components = { ...this.#components, proofs: this.#proofs };
-    const door = new WorkerProcess(components, begin, (how) => {
-      this.#running.delete(door);
-      if (this.#isOver) {
-        if (this.#running.size === 0) this.#onEnd();
+    const worker = new WorkerProcess(components, startup, (how) => {
+      this.#running.delete(worker);
+      if (this.#isStopped) {
+        if (this.#running.size === 0) this.#onAllExited();
         return;
       }
-      logger.warn('a door has ended, and another takes its place', { how });
-      this.#isFailing = !door.isReady;
-      if (door.isReady) this.#open();
-      else void sleep(clock, restartMs).then(() => this.#open());
+      logger.warn('worker process exited; starting a replacement', { how });
+      this.#isFailing = !worker.isReady;
+      if (worker.isReady) this.#spawn();
+      else void sleep(clock, restartMs).then(() => this.#spawn());
     });
-    this.#running.add(door);
+    this.#running.add(worker);
   }
 
-  #pass(socket: Socket, { connection, protocol, proof }: TunnelHeader): void {
-    for (const door of this.#running) {
-      const peer = door.peerOf(connection);
+  #acceptTunnel(socket: Socket, { connection, protocol, proof }: TunnelHeader): void {
+    for (const worker of this.#running) {
+      const peer = worker.peerOf(connection);
       if (peer === undefined) continue;
-      // The frame that says so may come later.
-      if (proof !== undefined) door.prove(connection, proof);
+      // The tunnel may arrive before the proof frame.
+      if (proof !== undefined) worker.prove(connection, proof);
       return this.#components.onTunnel(socket, { peer, protocol, proof });
     }
     socket.destroy();
   }
 
-  /** The node's certificate as text; nothing if it has none. */
+  /** The node's current TLS identity as PEM; empty without TLS. */
   #newestPem(): string {
     const identity = this.#components.tls?.identity.current;
     if (identity !== undefined && identity !== this.#identity) {
@@ -158,5 +159,5 @@ export class WorkerPool {
   }
 }
 
-/** How long doors may take to end once their grace is over. */
-const endMsMax = 500;
+/** Workers are killed this long after the grace period. */
+const exitMsMax = 500;

@@ -18,41 +18,42 @@ import {
 
 const mainPath = fileURLToPath(new URL('../worker-main.js', import.meta.url));
 
-/**
- * One door as its engine sees it: a child process, its clients, and the calls that it has forwarded. When it dies,
- * its calls end as if their clients had gone.
- */
+/** Dependencies of a worker's handle. */
 export interface WorkerProcessComponents {
-  /** The machine's clock. */
+  /** The system clock, without any configured offset. */
   readonly clock: Clock;
   readonly logger: Logger;
-  /** The unary methods, by their paths. */
+  /** The unary methods by path. */
   readonly methods: ReadonlyMap<string, DirectMethod>;
-  /** Those of all doors. */
+  /** Shared by all workers. */
   readonly proofs: ClientProofs;
 }
 
+/**
+ * The engine's handle on one worker: the child process, its connections and its forwarded calls. If
+ * the worker exits, its calls are cancelled as if their clients had disconnected.
+ */
 export class WorkerProcess {
   readonly #child: ChildProcess;
   readonly #frames: FrameSocket;
   readonly #calls: ForwardedCalls;
-  /** The `address:port` of its clients, by the numbers of their connections. */
+  /** Client `address:port` by connection id. */
   readonly #peers = new Map<number, string>();
   readonly #proofs: ClientProofs;
-  /** Connections that it may not have yet. */
-  readonly #handed = new Set<Socket>();
-  /** The newest certificate that it knows. */
+  /** Sockets that the worker may not have received yet. */
+  readonly #inTransfer = new Set<Socket>();
+  /** The TLS identity last sent to the worker. */
   #pem: string;
-  /** Whether it takes connections; before that, they wait for it. */
+  /** Until the worker is ready, its connections queue in the IPC channel. */
   isReady = false;
-  /** Settles when it is ready, or has ended. */
+  /** Resolves when the worker is ready or has exited. */
   readonly begun: Promise<void>;
 
-  /** @param onExit called once it has ended, however that came. */
+  /** @param onExit called once when the worker exits or fails to spawn. */
   constructor(
     { clock, logger, methods, proofs }: WorkerProcessComponents,
     begin: WorkerStartup,
-    onExit: (how: string) => void,
+    onExit: (cause: string) => void,
   ) {
     this.#proofs = proofs;
     this.#child = fork(mainPath, {
@@ -60,7 +61,7 @@ export class WorkerProcess {
       stdio: ['ignore', 'ignore', 'inherit', 'ipc', 'pipe'],
     });
     const socket = this.#child.stdio[frameFile] as Socket;
-    // It breaks when the door dies, and that is dealt with below.
+    // The socket fails when the worker dies, which the exit handler covers.
     socket.on('error', () => undefined);
     this.#frames = new FrameSocket(socket, clock, (kind, number, body) =>
       this.#onFrame(kind, number, body),
@@ -79,19 +80,19 @@ export class WorkerProcess {
         settle();
       } else logger.warn(message.event, message.data);
     });
-    let isOver = false;
-    const end = (how: string) => {
-      if (isOver) return;
-      isOver = true;
+    let hasExited = false;
+    const end = (cause: string) => {
+      if (hasExited) return;
+      hasExited = true;
       settle();
       socket.destroy();
       this.#calls.endAll();
-      for (const connection of [...this.#peers.keys()]) this.#forget(connection);
-      for (const each of this.#handed) each.destroy();
-      onExit(how);
+      for (const connection of [...this.#peers.keys()]) this.#removeConnection(connection);
+      for (const each of this.#inTransfer) each.destroy();
+      onExit(cause);
     };
     this.#child.on('error', ({ message }) => {
-      // Also what could not be sent to a door that has just ended.
+      // Failed sends also emit `error`. Only a failed spawn leaves `pid` undefined.
       if (this.#child.pid === undefined) end(message);
     });
     this.#pem = begin.tls?.pem ?? '';
@@ -103,7 +104,7 @@ export class WorkerProcess {
     return this.#peers.size;
   }
 
-  /** Whether it can be told anything: not once it has died, which is known a little before its exit. */
+  /** Whether the IPC channel is open. It closes shortly before the exit event. */
   get isConnected(): boolean {
     return this.#child.connected;
   }
@@ -112,32 +113,32 @@ export class WorkerProcess {
     if (this.#child.connected) this.#child.send(message);
   }
 
-  /** @param pem the node's certificate at this moment. */
+  /** Transfers a socket, preceded by the node's TLS identity `pem` if that has changed. */
   take(socket: Socket, number: number, pem: string): void {
     if (pem !== this.#pem) this.send({ kind: 'identity', pem });
     this.#pem = pem;
     const peer = peerOf(socket);
     this.#peers.set(number, peer);
     this.#proofs.begin(peer, number);
-    this.#handed.add(socket);
+    this.#inTransfer.add(socket);
     this.#child.send({ kind: 'connection', number } satisfies ToWorker, socket, {}, (error) => {
-      this.#handed.delete(socket);
+      this.#inTransfer.delete(socket);
       if (error !== null) socket.destroy();
     });
   }
 
-  /** The `address:port` of a client, by the number of its connection. */
+  /** Looks up a client's `address:port` by connection id. */
   peerOf(connection: number): string | undefined {
     return this.#peers.get(connection);
   }
 
-  /** @param proof what the certificate of a client proves. */
+  /** Records a connection's certificate verification result. */
   prove(connection: number, proof: Proof): void {
     const peer = this.#peers.get(connection);
     if (peer !== undefined) this.#proofs.prove(peer, connection, proof);
   }
 
-  /** Ends the connections of these clients. */
+  /** Disconnects the clients with the given `address:port`. */
   cutOff(peers: ReadonlySet<string>): void {
     for (const [connection, peer] of this.#peers) {
       if (peers.has(peer)) this.#frames.send(frameKinds.cutOff, connection);
@@ -152,11 +153,10 @@ export class WorkerProcess {
     if (kind === frameKinds.call) return this.#calls.take(number, body);
     if (kind === frameKinds.done) return this.#calls.end(number);
     if (kind === frameKinds.proof) return this.prove(number, JSON.parse(body.toString()));
-    this.#forget(number);
+    this.#removeConnection(number);
   }
 
-  /** The client is gone. */
-  #forget(connection: number): void {
+  #removeConnection(connection: number): void {
     this.#proofs.end(this.#peers.get(connection) ?? '', connection);
     this.#peers.delete(connection);
   }

@@ -5,7 +5,7 @@ import { rangeOfPrefix } from '../../../../src/model/key-range.ts';
 import { readableParts } from '../../../../src/server/api/auth/permissions.ts';
 import { parseUsers } from '../../../../src/server/config/users-file.ts';
 
-describe('what a user may read of a range', () => {
+describe('readable subranges', () => {
   const partsOf = (prefixes: readonly string[], range: string) => {
     const roles = prefixes.map((prefix) => `role some read ${prefix}`).join('\n');
     const [user] = parseUsers(`${roles}\nuser ada some`, 'users.txt');
@@ -15,14 +15,14 @@ describe('what a user may read of a range', () => {
     );
   };
 
-  it('is in order, and has no key twice', () => {
+  it('are sorted and disjoint', () => {
     assert.deepEqual(partsOf(['price:', 'cart:', 'cart:7', 'cart:'], ''), [
       'cart:–cart;',
       'price:–price;',
     ]);
   });
 
-  it('is no more than was asked for', () => {
+  it('stay within the requested range', () => {
     assert.deepEqual(partsOf(['cart:', 'price:'], 'cart:7'), ['cart:7–cart:8']);
     assert.deepEqual(partsOf(['cart:7'], 'cart:'), ['cart:7–cart:8']);
     assert.deepEqual(partsOf(['cart:'], 'price:'), []);

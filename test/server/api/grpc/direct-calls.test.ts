@@ -1,7 +1,4 @@
-/**
- * The same bytes to a port with direct calls, to one without, and to one behind a door process: nobody can
- * tell the answers apart.
- */
+/** Sends identical bytes to the fast path, grpc-js and a worker, and compares the responses. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type ClientHttp2Session, connect, type OutgoingHttpHeaders } from 'node:http2';
@@ -33,7 +30,7 @@ const putOf = (text: string) => {
 const put = putOf('hello');
 const get = envelope(GetRequest.encode(GetRequest.fromPartial({ keyForm })).finish());
 
-/** What is sent, one piece after the other, and the status that says what came of it. */
+/** The request chunks and the expected status of each case. */
 interface Sent {
   readonly path?: string;
   readonly headers?: OutgoingHttpHeaders;
@@ -77,12 +74,12 @@ const calls: Readonly<Record<string, Sent>> = {
   'a method that does not exist': { path: `${service}/Steal`, pieces: [get], status: '12' },
 };
 
-describe('a call that is answered directly', () => {
+describe('a call on the unary fast path', () => {
   const engines = [new OneCopyEngine(), new OneCopyEngine(), new OneCopyEngine()];
   const responseQuota = new ResponseQuota(clock, { cutOff: () => undefined });
-  const fronts: ClientListener[] = [];
+  const listeners: ClientListener[] = [];
   const sessions: ClientHttp2Session[] = [];
-  let doors: WorkerPool | undefined;
+  let workers: WorkerPool | undefined;
   before(async () => {
     for (const [index, engine] of engines.entries()) {
       const components = {
@@ -93,25 +90,25 @@ describe('a call that is answered directly', () => {
         engine,
       };
       const { server, direct } = new GrpcServer(components);
-      const front: ClientListener = new ClientListener({
+      const listener: ClientListener = new ClientListener({
         ...{ clock, server, logger: silentLogger, onRequest: () => undefined },
         ...(index === 0 && { direct }),
-        ...(index === 2 && { handOn: (socket) => doors?.take(socket) ?? assert.fail() }),
+        ...(index === 2 && { handOn: (socket) => workers?.take(socket) ?? assert.fail() }),
       });
       if (index === 2) {
         const parts = { clock, logger: silentLogger, random: new SystemRandom(), tls: undefined };
-        const onTunnel = front.takePassed.bind(front);
-        doors = new WorkerPool({ ...parts, methods: direct.methods, onTunnel }, 1);
-        await doors.start();
+        const onTunnel = listener.takePassed.bind(listener);
+        workers = new WorkerPool({ ...parts, methods: direct.methods, onTunnel }, 1);
+        await workers.start();
       }
-      fronts.push(front);
-      sessions.push(connect(`http://127.0.0.1:${await front.listen('127.0.0.1', 0, '')}`));
+      listeners.push(listener);
+      sessions.push(connect(`http://127.0.0.1:${await listener.listen('127.0.0.1', 0, '')}`));
     }
   });
   after(() => {
     for (const session of sessions) session.destroy();
-    for (const front of fronts) front.kill();
-    doors?.kill();
+    for (const listener of listeners) listener.kill();
+    workers?.kill();
   });
 
   const open = (session: ClientHttp2Session | undefined, { path, headers }: Partial<Sent>) =>
@@ -143,11 +140,11 @@ describe('a call that is answered directly', () => {
   };
 
   for (const [name, sent] of Object.entries(calls)) {
-    it(`has the same answer as by the library: ${name}`, async () => {
+    it(`gets the same response as from grpc-js: ${name}`, async () => {
       const slowly = () => sleep(100).then(() => Promise.reject(new Error('too late')));
-      const sentence = 'down: 100 %, “naïve”\n';
+      const errorMessage = 'down: 100 %, “naïve”\n';
       const fail = () =>
-        Promise.reject(new QuorateError('NOT_ENOUGH_REPLICAS', { required: 2 }, sentence));
+        Promise.reject(new QuorateError('NOT_ENOUGH_REPLICAS', { required: 2 }, errorMessage));
       const instead = { 'no time': slowly, 'an error with signs of all kinds': fail }[name];
       for (const engine of engines) engine.instead = instead;
       const answers = await Promise.all(sessions.map((session) => answerTo(session, sent)));
@@ -182,7 +179,7 @@ describe('a call that is answered directly', () => {
     await until('the quota is released', () => responseQuota.bytes === 0);
   });
 
-  it('tells its handler when the client is gone', async () => {
+  it('notifies its handler when the client disconnects', async () => {
     for (const [index, engine] of engines.entries()) {
       let isGone = false;
       engine.instead = ({ onCancel }) => {

@@ -1,4 +1,4 @@
-/** One pipeline over a stream and a coordinator that do as they are told. */
+/** Tests a pipeline session with a fake stream and coordinator. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { Status } from '../../../../generated/google/rpc/status.ts';
@@ -54,7 +54,7 @@ const put = (id: number, value: string): Call => ({
   },
 });
 
-/** A pipeline; calls are answered when the test says so. */
+/** A pipeline whose calls the test completes manually. */
 class ToldPipeline {
   readonly time = new SimulatedTime();
   readonly messages: PipelineAnswer[][] = [];
@@ -67,7 +67,7 @@ class ToldPipeline {
   readonly writes: { request: WriteRequest; resolve: () => void; reject: (e: unknown) => void }[] =
     [];
   isReading = true;
-  /** To call when the client reads again. */
+  /** Write callbacks to run when the client resumes reading. */
   readonly untaken: (() => void)[] = [];
   readonly responseQuota = new ResponseQuota(new SimulatedHost(this.time), {
     cutOff: () => undefined,
@@ -129,7 +129,7 @@ class ToldPipeline {
 }
 
 describe('a pipeline', () => {
-  it('answers in the order of the answers, those of a turn in one message', async () => {
+  it('responds in completion order, batching each event-loop turn', async () => {
     const pipeline = new ToldPipeline();
     pipeline.send(get(1), put(2, 'x'), get(3));
     pipeline.writes[0]?.resolve();
@@ -142,14 +142,14 @@ describe('a pipeline', () => {
     assert.equal(pipeline.messages[0]?.[0]?.answer?.$case, 'put');
   });
 
-  it('gives each call its own time, less what the answer needs for its way', () => {
+  it('gives each call its own timeout, minus the response margin', () => {
     const pipeline = new ToldPipeline();
     pipeline.send(get(1, '7', 0), get(2, '7', 1_000), get(3, '7', 4_000_000));
     const times = pipeline.reads.map(({ request }) => request.timeoutMs);
     assert.deepEqual(times, [1_950, 950, 30_000]);
   });
 
-  it('answers a bad call alone, as a unary call is answered', async () => {
+  it('fails an invalid call individually, like a unary call', async () => {
     const pipeline = new ToldPipeline();
     pipeline.send(get(1), get(2, ''), { id: 3, timeoutMs: 0, request: undefined });
     pipeline.reads[0]?.resolve(absent);
@@ -160,7 +160,7 @@ describe('a pipeline', () => {
     assert.equal(pipeline.error(3).details['field'], 'request');
   });
 
-  it('refuses a repeated id while the first has no answer, and not after', async () => {
+  it('rejects a duplicate id only while the first call is open', async () => {
     const pipeline = new ToldPipeline();
     pipeline.send(get(1), get(1));
     await pipeline.time.advance(0);
@@ -174,7 +174,7 @@ describe('a pipeline', () => {
     assert.deepEqual(pipeline.ids, [[1], [1]]);
   });
 
-  it('gives the error of the coordinator to the one call that it is of', async () => {
+  it('returns a coordinator error only to the affected call', async () => {
     const pipeline = new ToldPipeline();
     pipeline.send(put(1, 'x'), put(2, 'y'));
     const details = { required: 2, received: 1, mayHaveApplied: true };
@@ -185,7 +185,7 @@ describe('a pipeline', () => {
     assert.deepEqual(pipeline.ids, [[1, 2]]);
   });
 
-  it('ends after a half-close when all is answered', async () => {
+  it('ends after a half-close once all calls complete', async () => {
     const pipeline = new ToldPipeline();
     pipeline.send(get(1));
     pipeline.session.onHalfClose();
@@ -202,7 +202,7 @@ describe('a pipeline', () => {
     assert.deepEqual(pipeline.log, ['end']);
   });
 
-  it('of a node that stops answers what it has taken, takes no more, and ends', async () => {
+  it('completes only accepted calls on shutdown', async () => {
     const pipeline = new ToldPipeline();
     pipeline.send(put(1, 'x'));
     pipeline.session.stop();
@@ -213,7 +213,7 @@ describe('a pipeline', () => {
     assert.deepEqual([pipeline.ids, pipeline.log], [[[1]], ['end']]);
   });
 
-  it('stops reads whose caller is gone, and lets writes end', async () => {
+  it('cancels reads but not writes when the client disconnects', async () => {
     const pipeline = new ToldPipeline();
     pipeline.send(get(1), put(2, 'x'));
     let isCancelled = false;
@@ -227,16 +227,16 @@ describe('a pipeline', () => {
     assert.deepEqual([pipeline.ids, pipeline.log], [[], []]);
   });
 
-  it('that carries no message of its kind fails', () => {
+  it('fails on a malformed message', () => {
     const pipeline = new ToldPipeline();
     pipeline.session.onMessage(Buffer.of(10, 200));
     assert.deepEqual(pipeline.log, ['fail INVALID_ARGUMENT']);
   });
 
-  it('takes a bounded number of calls, and reads no further while it is full', async () => {
+  it('stops reading at its limit of open calls', async () => {
     const pipeline = new ToldPipeline();
     pipeline.send(get(1));
-    // Small answers show that more of them fit.
+    // Small responses lower the reservation per call.
     for (let id = 1; id < 200; id++) {
       pipeline.reads.at(-1)?.resolve(absent);
       await settlePromises();
@@ -257,7 +257,7 @@ describe('a pipeline', () => {
     assert.deepEqual(pipeline.log, ['pause', 'resume']);
   });
 
-  it('keeps no more answers than its room for a client that does not read', async () => {
+  it('bounds buffered responses for a client that does not read', async () => {
     const pipeline = new ToldPipeline();
     pipeline.isReading = false;
     const value = { kind: 'bytes', bytes: Buffer.alloc(1024 * 1024) } as const;
@@ -269,14 +269,14 @@ describe('a pipeline', () => {
     }
     const megabytes = pipelineBytesMax / (1024 * 1024);
     assert.ok(pipeline.reads.length <= 5 * megabytes, `read ${pipeline.reads.length} MiB`);
-    // From now on the size of answers is known: no more than fits is begun at a time.
+    // The response size is now known, so only calls that fit are started.
     const before = pipeline.reads.length;
     pipeline.untaken.shift()?.();
     assert.ok(pipeline.reads.length - before <= megabytes + 1);
     assert.equal(pipeline.messages.length, 2, 'one message for each that was taken');
   });
 
-  it('reads no further while others leave no room, and goes on once they do', async () => {
+  it('pauses while other clients exhaust the quota, then resumes', async () => {
     const pipeline = new ToldPipeline();
     const greedy = new Delivery(client);
     pipeline.responseQuota.add(greedy, responseQuotaBytesMax);
@@ -288,7 +288,7 @@ describe('a pipeline', () => {
     assert.deepEqual([pipeline.reads.length, pipeline.log], [1, ['pause', 'resume']]);
   });
 
-  it('gives back the room of its answers, however it ends', async () => {
+  it('releases its response quota however it ends', async () => {
     for (const end of ['taken', 'closed', 'stopped']) {
       const pipeline = new ToldPipeline();
       pipeline.isReading = end === 'taken';

@@ -7,7 +7,7 @@ import { addReflection } from '../../../../src/server/api/grpc/reflection.ts';
 
 type Handler = handleUnaryCall<unknown, unknown>;
 
-it('a client that asks about the contract and reads nothing gets one answer', async () => {
+it('reflection buffers only one response for a client that does not read', async () => {
   const versions: Record<string, Handler>[] = [];
   addReflection({ addService: (_service, handlers) => versions.push(handlers as never) });
   assert.equal(versions.length, 2);

@@ -10,7 +10,7 @@ import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts
 const request = { key: new Uint8Array(1), level: 'QUORUM', isExplained: false } as const;
 const context = { timeoutMs: 1_000 };
 
-/** What each node has told last. */
+/** The latest report of each node. */
 type Told = Map<string, readonly Activity[]>;
 
 /** A node that takes `latencyMs` for each call. */
@@ -27,7 +27,7 @@ function nodeAt(time: SimulatedTime, node = 'own', told: Told = new Map()) {
   const counted = calls.counted(handlers as unknown as Handlers);
   const history = new ActivityHistory(host, calls, {
     exchangeActivity: (recent) => {
-      // The next pong takes it along.
+      // The next heartbeat carries the report.
       time.at(time.nowMs + 500, () => told.set(node, recent));
       const others = [...told].filter(([name]) => name !== node);
       return others.map(([name, activity]) => ({ node: name, recent: activity }));
@@ -44,7 +44,7 @@ function nodeAt(time: SimulatedTime, node = 'own', told: Told = new Map()) {
   return { host, state, history, counted, get, put };
 }
 
-describe('the history of activity', () => {
+describe('the activity history', () => {
   it('has a sample for each second: calls, failures and percentiles', async () => {
     const time = new SimulatedTime();
     const { state, history, counted, get, put } = nodeAt(time);
@@ -68,7 +68,7 @@ describe('the history of activity', () => {
     assert.deepEqual(history.samplesAfter(first?.timeMs ?? 0)[0], second);
   });
 
-  it('remembers 15 minutes', async () => {
+  it('retains 15 minutes', async () => {
     const time = new SimulatedTime();
     const { host, history } = nodeAt(time);
     await time.advance(20 * 60_000);
@@ -79,12 +79,12 @@ describe('the history of activity', () => {
     assert.ok(host.realtimeMs() - latestMs <= 3_000);
   });
 
-  it('adds what other nodes tell, each second once, and counts calls before it takes percentiles', async () => {
+  it('merges each reported second once, before computing percentiles', async () => {
     const time = new SimulatedTime();
     const told: Told = new Map();
     const own = nodeAt(time, 'own', told);
     const other = nodeAt(time, 'other', told);
-    // Nodes whose clocks differ by more than this take no writes.
+    // Nodes with more clock skew than this reject writes.
     other.host.skewMs = -250;
     for (let second = 0; second < 10; second++) {
       own.get(99, 1);
@@ -102,7 +102,7 @@ describe('the history of activity', () => {
     for (const { readMsP99 = 0 } of samples) assert.ok(readMsP99 < 1.2, `${readMsP99} ms`);
   });
 
-  it('goes on when the clock is set back', async () => {
+  it('continues after the clock is set back', async () => {
     const time = new SimulatedTime();
     const { host, history } = nodeAt(time);
     await time.advance(60_000);

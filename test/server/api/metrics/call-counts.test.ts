@@ -10,7 +10,7 @@ import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts
 const context: CallContext = { timeoutMs: 100 };
 const request = { kind: 'get', key: new Uint8Array(1), level: 'ONE', isExplained: false } as const;
 
-/** Counted handlers; the given ones are all that there are. */
+/** Instruments a partial set of handlers. */
 function fixture(handlers: Record<string, (request: KeyRequest) => unknown>) {
   const time = new SimulatedTime();
   const counts = new CallCounts(new SimulatedHost(time));
@@ -20,7 +20,7 @@ function fixture(handlers: Record<string, (request: KeyRequest) => unknown>) {
 }
 
 describe('counting calls', () => {
-  it('tells levels and outcomes apart, and how long they took', async () => {
+  it('records outcomes and latency per consistency level', async () => {
     const outcomes = [
       undefined,
       new QuorateError('READ_TIMEOUT'),
@@ -60,7 +60,7 @@ describe('counting calls', () => {
     ]);
   });
 
-  it('hands on the very promise of the handler, and what it throws at once', () => {
+  it('passes through the original promise and synchronous errors', () => {
     const promise = Promise.resolve();
     const error = new QuorateError('INVALID_KEY');
     const { counted, callsOf } = fixture({
@@ -75,7 +75,7 @@ describe('counting calls', () => {
     assert.equal(callsOf('put')?.levels.get('ONE')?.failures.get('INVALID_KEY'), 1);
   });
 
-  it('counts a stream when it ends, in whatever way', async () => {
+  it('counts a stream however it ends', async () => {
     const { time, counted, callsOf } = fixture({
       listEntries: async function* () {
         yield 1;

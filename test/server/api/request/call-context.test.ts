@@ -44,7 +44,7 @@ async function timeoutOf(deadline: Date | number): Promise<number> {
 }
 
 describe('a unary handler', () => {
-  it('answers what it returns, at once or later', async () => {
+  it('responds with a synchronous or asynchronous result', async () => {
     const echo: Handle = (request) => `${request}!`;
     const later: Handle = async (request) => `${request}!`;
     for (const handle of [echo, later]) {
@@ -52,7 +52,7 @@ describe('a unary handler', () => {
     }
   });
 
-  it('turns what it throws, at once or later, into a status with details', async () => {
+  it('converts a thrown or rejected error to a status with details', async () => {
     const error = new QuorateError('NOT_ENOUGH_REPLICAS', { required: 2, alive: 1 });
     const now: Handle = () => {
       throw error;
@@ -76,15 +76,15 @@ describe('a unary handler', () => {
     assert.equal((await call(handle, Infinity).answer).error?.code, 13);
   });
 
-  it('has 2 s if the caller names no deadline', async () => {
+  it('times out after 2 s by default', async () => {
     assert.equal(await timeoutOf(Infinity), 2_000);
   });
 
-  it('has 30 s at most', async () => {
+  it('times out after 30 s at most', async () => {
     assert.equal(await timeoutOf(transportClock.realtimeMs() + 3_600_000), 30_000);
   });
 
-  it('has a little less than the caller, so that the answer arrives in time', async () => {
+  it('times out early enough for its response to meet the deadline', async () => {
     for (const [givenMs, leftMs] of [
       [10_000, 9_950],
       [1_000, 950],
@@ -103,7 +103,7 @@ describe('a unary handler', () => {
     assert.equal(await timeoutOf(transportClock.realtimeMs() + 3), 0);
   });
 
-  it('hears when its caller is gone', async () => {
+  it('is notified of cancellation', async () => {
     let cancels = 0;
     const handle: Handle = (_request, context) => {
       context.onCancel?.(() => cancels++);
@@ -117,8 +117,8 @@ describe('a unary handler', () => {
   });
 });
 
-describe('the largest message', () => {
-  it('has room for the largest value, and for JSON of it', () => {
+describe('the message size limit', () => {
+  it('fits the largest value, including as JSON', () => {
     assert.ok(messageBytesMax > 2 * valueBytesMax);
   });
 });

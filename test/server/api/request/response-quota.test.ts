@@ -40,8 +40,8 @@ function isRefused(check: () => void): boolean {
   }
 }
 
-describe('what waits to be sent', () => {
-  it('leaves room for small answers when large ones find none', () => {
+describe('the response quota', () => {
+  it('admits small responses while rejecting large ones', () => {
     const { responseQuota, add } = open();
     let large = 0;
     while (!isRefused(() => responseQuota.requireCapacityFor(mebibyte))) {
@@ -56,7 +56,7 @@ describe('what waits to be sent', () => {
     assert.equal(responseQuota.refused, 1);
   });
 
-  it('cuts off who takes nothing for 30 s, and nobody who takes a part', async () => {
+  it('disconnects a client stalled for 30 s, but not a slow reader', async () => {
     const { responseQuota, add, time, cut } = open();
     add('silent', 1_000);
     const slow = add('slow', 1_000);
@@ -72,7 +72,7 @@ describe('what waits to be sent', () => {
     assert.equal(responseQuota.bytes, 0);
   });
 
-  it('cuts off who has waited for the longest once nobody else has room', async () => {
+  it('disconnects the longest-stalled client when exhausted', async () => {
     const { responseQuota, add, time, cut } = open();
     add('first', 16 * mebibyte);
     add('second', 16 * mebibyte);
@@ -85,7 +85,7 @@ describe('what waits to be sent', () => {
     assert.deepEqual(cut, [['first']]);
   });
 
-  it('counts nothing once all is taken, or added after the client has gone', () => {
+  it('holds nothing for sent responses or disconnected clients', () => {
     const { responseQuota, add } = open();
     const delivery = add('a', 1_000);
     responseQuota.add(delivery, 500);

@@ -1,4 +1,4 @@
-/** A port that speaks only TLS, visited by those who do not: none of them may end the node. */
+/** Plaintext clients must not crash a node that requires TLS. */
 import assert from 'node:assert/strict';
 import { connect as connectHttp2, constants } from 'node:http2';
 import { connect } from 'node:net';
@@ -15,10 +15,10 @@ import { CertificateFolder } from '../../../../src/tls/certificate-folder.ts';
 import { parseIdentity } from '../../../../src/tls/tls-identity.ts';
 import { temporaryFolder } from '../../../support/processes.ts';
 
-describe('a port that speaks only TLS', () => {
+describe('a port that requires TLS', () => {
   const folder = temporaryFolder();
   const clock = new SystemClock();
-  let front: ClientListener;
+  let listener: ClientListener;
   let port: number;
   before(async () => {
     const certificates = new CertificateFolder(
@@ -28,17 +28,17 @@ describe('a port that speaks only TLS', () => {
     );
     certificates.complete([{ name: 'a', host: '127.0.0.1', port: 1 }], []);
     const path = join(folder.path, 'nodes', 'a.pem');
-    front = new ClientListener({
+    listener = new ClientListener({
       clock,
       server: createServer({}),
       logger: silentLogger,
       onRequest: () => assert.fail('a request without TLS came through'),
       tls: { identity: { current: parseIdentity(readTextFile(path), path) }, isRequired: true },
     });
-    port = await front.listen('127.0.0.1', 0, '');
+    port = await listener.listen('127.0.0.1', 0, '');
   });
   after(() => {
-    front.kill();
+    listener.kill();
     folder.remove();
   });
 
@@ -48,20 +48,20 @@ describe('a port that speaks only TLS', () => {
     return text(socket).catch(() => '');
   };
 
-  it('sends a browser to the same place with TLS', async () => {
+  it('redirects a browser to HTTPS', async () => {
     const answer = await send('GET /a?b=1 HTTP/1.1\r\nHost: db1:9090\r\nConnection: close\r\n\r\n');
     assert.match(answer, /^HTTP\/1\.1 308 .*\r\nlocation: https:\/\/db1:9090\/a\?b=1\r\n/is);
   });
 
-  it('outlives names that cannot be sent back', async () => {
+  it('survives host names that are invalid in a Location header', async () => {
     const head = 'GET /\xff\xfe HTTP/1.1\r\nHost: \xe9\r\nConnection: close\r\n\r\n';
     assert.match(await send(Buffer.from(head, 'latin1')), /^HTTP\/1\.1 (308|400) /);
-    // This only begins like TLS.
+    // Only the first bytes look like TLS.
     await send(Uint8Array.of(0x16, 3, 1, 0, 5, 1, 2, 3, 4, 5));
     assert.match(await send('GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n'), / 308 /);
   });
 
-  it('outlives calls that are taken back at once', async () => {
+  it('survives calls that are cancelled immediately', async () => {
     const session = connectHttp2(`http://127.0.0.1:${port}`).on('error', () => undefined);
     const types = ['application/grpc', 'text/plain'];
     const calls = Array.from({ length: 500 }, (_, index) => {

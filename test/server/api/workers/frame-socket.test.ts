@@ -5,7 +5,7 @@ import { SystemClock } from '../../../../src/runtime/system-clock.ts';
 import { FrameSocket, frameKinds } from '../../../../src/server/api/workers/frame-socket.ts';
 import { until } from '../../../support/processes.ts';
 
-describe('frames between an engine and a door', () => {
+describe('frames between the engine and a worker', () => {
   const clock = new SystemClock();
   const server = createServer();
   const sockets: Socket[] = [];
@@ -27,7 +27,7 @@ describe('frames between an engine and a door', () => {
     server.close();
   });
 
-  it('arrive whole, however they are cut, with numbers of any size', async () => {
+  it('survive any chunking and carry large ids', async () => {
     const sent = [
       [frameKinds.call, 2 ** 40, 'one'],
       [frameKinds.done, 0, ''],
@@ -42,7 +42,7 @@ describe('frames between an engine and a door', () => {
     for (const [kind, number, body] of sent) near.send(kind, number, Buffer.from(body));
     await until('the short ones are written too', () => pieces.length === 3);
     raw.write = write;
-    // The long one leaves at once, the others at the end of the turn.
+    // The large frame is written immediately, the others at the end of the turn.
     const bytes = Buffer.concat(pieces);
     for (let start = 0, size = 1; start < bytes.length; start += size, size *= 3) {
       await new Promise((resolve) => raw.write(bytes.subarray(start, start + size), resolve));
@@ -51,7 +51,7 @@ describe('frames between an engine and a door', () => {
     assert.deepEqual(come, [sent[2], sent[0], sent[1]]);
   });
 
-  it('lets short answers pass long ones', async () => {
+  it('let small responses overtake large ones', async () => {
     come.length = 0;
     const long = Buffer.alloc(1024 * 1024);
     for (let number = 0; number < 50; number++) near.send(frameKinds.answer, number, long);

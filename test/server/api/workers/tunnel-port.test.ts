@@ -7,7 +7,7 @@ import { SystemRandom } from '../../../../src/runtime/system-random.ts';
 import { TunnelPort } from '../../../../src/server/api/workers/tunnel-port.ts';
 import type { TunnelHeader } from '../../../../src/server/api/workers/worker-messages.ts';
 
-it('takes connections from doors, and sends everybody else away', async () => {
+it('the tunnel port accepts only connections with the shared secret', async () => {
   const passed: string[] = [];
   const components = { clock: new SystemClock(), random: new SystemRandom() };
   const tunnels = new TunnelPort(components, (socket, { connection }) => {

@@ -8,23 +8,23 @@ import { SystemRandom } from '../../../../src/runtime/system-random.ts';
 import { TunnelPort } from '../../../../src/server/api/workers/tunnel-port.ts';
 import { Tunnels } from '../../../../src/server/api/workers/tunnels.ts';
 
-it('a door outlives a client that leaves before it is told to send its body', async () => {
+it('a worker survives a client that disconnects before 100 Continue', async () => {
   const engine = createServer();
   const components = { clock: new SystemClock(), random: new SystemRandom() };
   const port = new TunnelPort(components, (socket) => engine.emit('connection', socket));
   const tunnels = new Tunnels(await port.listen(), () => ({ connection: 1, proof: undefined }));
-  const door = createServer().on('stream', (stream, headers) =>
+  const worker = createServer().on('stream', (stream, headers) =>
     tunnels.takeStream(stream, headers),
   );
-  await once(door.listen(0, '127.0.0.1'), 'listening');
-  const client = connect(`http://127.0.0.1:${(door.address() as AddressInfo).port}`);
+  await once(worker.listen(0, '127.0.0.1'), 'listening');
+  const client = connect(`http://127.0.0.1:${(worker.address() as AddressInfo).port}`);
   const ask = () => client.request({ ':method': 'PUT', ':path': '/', expect: '100-continue' });
 
-  const arrived = once(door, 'stream');
+  const arrived = once(worker, 'stream');
   ask().on('error', () => undefined);
   const [passed] = (await once(engine, 'stream')) as [ServerHttp2Stream];
   const [left] = (await arrived) as [ServerHttp2Stream];
-  // So it is for a moment after the client has left, until all is over that it had sent.
+  // A stream is briefly in this state after a disconnect, until its data is consumed.
   Object.defineProperty(left, 'closed', { value: true });
   passed.additionalHeaders({ ':status': 100 });
 
@@ -36,7 +36,7 @@ it('a door outlives a client that leaves before it is told to send its body', as
   const [headers] = await once(staying, 'response');
   assert.equal(headers[':status'], 204);
   client.destroy();
-  door.close();
+  worker.close();
   engine.close();
   port.close();
 });

@@ -11,7 +11,7 @@ import { until } from '../../../support/processes.ts';
 
 const proofOf = (problem: string) => ({ name: undefined, problem });
 
-it('a client does not count as the one that had its port before', async () => {
+it('a client that reuses a port does not inherit the previous identity', async () => {
   const server = createServer({ pauseOnConnect: true }).listen(0, '127.0.0.1');
   await once(server, 'listening');
   const { port } = server.address() as AddressInfo;
@@ -25,31 +25,31 @@ it('a client does not count as the one that had its port before', async () => {
   const proofs = new ClientProofs();
   const components = { clock: new SystemClock(), logger: silentLogger, methods: new Map(), proofs };
   const tunnel = { port, secret: '' };
-  const door = new WorkerProcess(
+  const worker = new WorkerProcess(
     components,
     { paths: [], tunnel, tls: undefined },
     () => undefined,
   );
   after(() => {
-    door.kill();
+    worker.kill();
     for (const client of clients) client.destroy();
     server.close();
   });
-  await door.begun;
+  await worker.begun;
 
   const first = await accept();
   const peer = peerOf(first.socket);
   const { remotePort } = first.socket;
-  door.take(first.socket, 1, '');
-  door.prove(1, proofOf('ann'));
+  worker.take(first.socket, 1, '');
+  worker.prove(1, proofOf('ann'));
   assert.deepEqual(proofs.of(peer), proofOf('ann'));
   first.client.resetAndDestroy();
   await once(first.client, 'close');
   const second = await accept(remotePort);
   assert.equal(peerOf(second.socket), peer);
-  door.take(second.socket, 2, '');
+  worker.take(second.socket, 2, '');
   assert.equal(proofs.of(peer), undefined, 'it has proven nothing');
-  door.prove(2, proofOf('bob'));
-  await until('the door says that the first one is gone', () => door.connections === 1);
+  worker.prove(2, proofOf('bob'));
+  await until('the worker says that the first one is gone', () => worker.connections === 1);
   assert.deepEqual(proofs.of(peer), proofOf('bob'));
 });

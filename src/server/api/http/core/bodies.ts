@@ -7,12 +7,12 @@ import { errorResponse, refusal } from './errors.ts';
 import type { HttpResponse } from './route.ts';
 
 /**
- * How long the rest of a refused body is read and thrown away: a client that is cut off while it still
- * sends does not see the answer.
+ * How long a rejected body is drained. A client that is disconnected while still sending never sees
+ * the error response.
  */
 const lingerMs = 5_000;
 
-/** Reads the bodies of requests, each up to a limit. */
+/** Reads request bodies within size, time and memory limits. */
 export class Bodies {
   readonly #clock: Clock;
   readonly #requestQuota: RequestQuota;
@@ -23,50 +23,48 @@ export class Bodies {
   }
 
   /**
-   * Reads a body.
-   *
-   * @param goOn tells a client that waits for it to send the body.
-   * @returns the body, the answer if it is refused, or `undefined` if the client went away.
+   * @param sendContinue sends `100 Continue` if the client expects it.
+   * @returns the body, an error response, or `undefined` if the client disconnected.
    */
   read(
     request: IncomingMessage,
     bytesMax: number,
-    goOn: () => void,
+    sendContinue: () => void,
   ): Promise<Buffer | HttpResponse | undefined> {
     if (Number(request.headers['content-length'] ?? 0) > bytesMax) {
-      return Promise.resolve(this.#refuse(request, tooLong(bytesMax)));
+      return Promise.resolve(this.#reject(request, tooLong(bytesMax)));
     }
-    goOn();
+    sendContinue();
     return new Promise((resolve) => {
       const chunks: Buffer[] = [];
-      let isOver = false;
+      let isSettled = false;
       const end = (outcome: Buffer | HttpResponse | undefined) => {
-        if (isOver) return;
-        isOver = true;
-        // The request refers to them until its connection is free again.
+        if (isSettled) return;
+        isSettled = true;
+        // The request's listeners would retain the chunks until the connection is idle.
         chunks.length = 0;
         this.#requestQuota.close(upload);
         timer.cancel();
         resolve(outcome);
       };
-      const upload = { bytes: 0, giveUp: () => end(this.#refuse(request, tooMany())) };
-      const timer = this.#clock.schedule(timeoutMsMax, () => end(this.#refuse(request, tooSlow())));
+      const upload = { bytes: 0, giveUp: () => end(this.#reject(request, tooMany())) };
+      const timer = this.#clock.schedule(timeoutMsMax, () => end(this.#reject(request, tooSlow())));
       request.on('data', (chunk: Buffer) => {
-        if (isOver) return;
+        if (isSettled) return;
         chunks.push(chunk);
         this.#requestQuota.add(upload, chunk.length);
-        if (upload.bytes > bytesMax) end(this.#refuse(request, tooLong(bytesMax)));
+        if (upload.bytes > bytesMax) end(this.#reject(request, tooLong(bytesMax)));
       });
       request.on('end', () => end(Buffer.concat(chunks)));
       for (const event of ['error', 'close']) request.on(event, () => end(undefined));
     });
   }
 
-  #refuse(request: IncomingMessage, answer: HttpResponse): HttpResponse {
-    const cut = this.#clock.schedule(lingerMs, () => request.destroy());
-    request.on('close', () => cut.cancel());
+  #reject(request: IncomingMessage, response: HttpResponse): HttpResponse {
+    const lingerTimer = this.#clock.schedule(lingerMs, () => request.destroy());
+    request.on('close', () => lingerTimer.cancel());
     request.resume();
-    return answer;
+    return response;
   }
 }
 
@@ -75,12 +73,12 @@ function tooLong(bytesMax: number): HttpResponse {
 }
 
 function tooSlow(): HttpResponse {
-  const message = `the body was not here after ${timeoutMsMax / 1_000} s`;
+  const message = `the request body did not arrive within ${timeoutMsMax / 1_000} s`;
   return refusal(408, 'INVALID_ARGUMENT', message);
 }
 
 function tooMany(): HttpResponse {
   return errorResponse(
-    QuorateError.overloaded({}, 'Too many bodies are on their way to this node'),
+    QuorateError.overloaded({}, 'Too many request bodies are being uploaded to this node'),
   );
 }

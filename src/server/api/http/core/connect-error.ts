@@ -3,13 +3,13 @@ import type { QuorateError } from '../../../../base/quorate-error.ts';
 import { errorToWire } from '../../../../wire/error-status.ts';
 
 /**
- * QuorateError as the Connect protocol has errors: an HTTP status and JSON, with the same details as
- * over gRPC. Its clients ignore the members that plain HTTP adds.
+ * An error in the Connect protocol: an HTTP status and a JSON body with the same details as in
+ * gRPC. Connect clients ignore the extra members that `errors.ts` adds.
  */
 export interface ConnectError {
   readonly status: number;
   readonly body: {
-    /** The gRPC status in words. */
+    /** The name of the gRPC status. */
     readonly code: string;
     readonly message: string;
     readonly details: readonly ConnectDetail[];
@@ -34,7 +34,7 @@ export function errorToConnect(error: QuorateError): ConnectError {
 
 const unknownCode = ['unknown', 500] as const;
 
-/** What Connect makes of each gRPC status, by its number. */
+/** Connect code and HTTP status by gRPC status number. */
 const codes: Readonly<Record<number, readonly [code: string, status: number]>> = {
   1: ['canceled', 499],
   3: ['invalid_argument', 400],

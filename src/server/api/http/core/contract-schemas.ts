@@ -9,8 +9,8 @@ import { type Contracts, contracts } from '../../../../wire/contract-registry.ts
 import { methods } from '../../../../wire/methods.ts';
 
 /**
- * The contract in JSON Schema: the unary methods with their messages, as protobuf's JSON mapping has
- * them. The comments of the contract become the descriptions.
+ * JSON Schemas of the unary methods in the ProtoJSON mapping. Comments in the .proto files become
+ * descriptions.
  */
 export interface ContractSchemas {
   readonly methods: readonly SchemaMethod[];
@@ -55,13 +55,13 @@ class SchemaWriter {
     this.#comments = comments;
   }
 
-  /** A reference to a message or enum, which is written on the way. */
+  /** Returns a reference to a message or enum, generating its schema on first use. */
   refer(type: DescMessage | DescEnum, isRequest = false): Schema {
-    const standard = standardTypes[type.typeName];
+    const standard = wellKnownTypes[type.typeName];
     if (standard !== undefined) return standard;
     const name = type.typeName.replace(packagePrefix, '');
     if (!Object.hasOwn(this.written, name)) {
-      // A message may contain itself.
+      // The placeholder stops the recursion for a message that contains itself.
       this.written[name] = {};
       this.written[name] = type.kind === 'enum' ? this.#enum(type) : this.#message(type, isRequest);
     }
@@ -115,42 +115,42 @@ class SchemaWriter {
 }
 
 /**
- * At most one field of a oneof is set. The contract's requests need one where it says in which form
- * something comes, as `key_form`.
+ * At most one field of a oneof may be set. In requests, a oneof named `*_form`, such as `key_form`,
+ * requires exactly one.
  */
 function choiceOf({ name, fields }: DescOneof, isRequest: boolean): Schema {
   const one = fields.map(({ jsonName }) => ({ required: [jsonName] }));
   return { oneOf: isRequest && name.endsWith('_form') ? one : [...one, { not: { anyOf: one } }] };
 }
 
-const whole = { type: 'integer', format: 'int32' } as const;
-const natural = { type: 'integer', minimum: 0, maximum: 2 ** 32 - 1 } as const;
-/** Numbers of 64 bits are text, since JSON's readers have doubles. */
-const longWhole = { type: 'string', pattern: '^-?[0-9]+$' } as const;
-const longNatural = { type: 'string', pattern: '^[0-9]+$' } as const;
+const signed32 = { type: 'integer', format: 'int32' } as const;
+const unsigned32 = { type: 'integer', minimum: 0, maximum: 2 ** 32 - 1 } as const;
+/** ProtoJSON encodes 64-bit integers as strings, because doubles would lose precision. */
+const signed64 = { type: 'string', pattern: '^-?[0-9]+$' } as const;
+const unsigned64 = { type: 'string', pattern: '^[0-9]+$' } as const;
 
 const base64 = '^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$';
 
 const scalars: Readonly<Record<ScalarType, Schema>> = {
   [ScalarType.DOUBLE]: { type: 'number' },
   [ScalarType.FLOAT]: { type: 'number' },
-  [ScalarType.INT64]: longWhole,
-  [ScalarType.UINT64]: longNatural,
-  [ScalarType.INT32]: whole,
-  [ScalarType.FIXED64]: longNatural,
-  [ScalarType.FIXED32]: natural,
+  [ScalarType.INT64]: signed64,
+  [ScalarType.UINT64]: unsigned64,
+  [ScalarType.INT32]: signed32,
+  [ScalarType.FIXED64]: unsigned64,
+  [ScalarType.FIXED32]: unsigned32,
   [ScalarType.BOOL]: { type: 'boolean' },
   [ScalarType.STRING]: { type: 'string' },
   [ScalarType.BYTES]: { type: 'string', contentEncoding: 'base64', pattern: base64 },
-  [ScalarType.UINT32]: natural,
-  [ScalarType.SFIXED32]: whole,
-  [ScalarType.SFIXED64]: longWhole,
-  [ScalarType.SINT32]: whole,
-  [ScalarType.SINT64]: longWhole,
+  [ScalarType.UINT32]: unsigned32,
+  [ScalarType.SFIXED32]: signed32,
+  [ScalarType.SFIXED64]: signed64,
+  [ScalarType.SINT32]: signed32,
+  [ScalarType.SINT64]: signed64,
 };
 
-/** The types of protobuf that have a form of their own in JSON. */
-const standardTypes: Readonly<Record<string, Schema>> = {
+/** Well-known types with a special JSON mapping. */
+const wellKnownTypes: Readonly<Record<string, Schema>> = {
   'google.protobuf.Duration': { type: 'string', pattern: '^[0-9]+([.][0-9]{1,9})?s$' },
   'google.protobuf.Timestamp': { type: 'string', format: 'date-time' },
   'google.protobuf.Value': {},

@@ -3,12 +3,12 @@ import type { Socket } from 'node:net';
 import { peerOf } from '../../request/peer-of.ts';
 import { Delivery, type ResponseQuota } from '../../request/response-quota.ts';
 
-/** What waits to be sent over plain HTTP, until it is taken or its connection ends. */
+/** Releases the quota of each HTTP response when it is sent or its connection closes. */
 export class Deliveries {
   readonly #responseQuota: ResponseQuota;
   /**
-   * Node says nothing of answers that were still behind others when their connection ended: only the
-   * connection does.
+   * Tracked per socket, because Node emits no `close` for pipelined responses that are still queued
+   * when the connection closes.
    */
   readonly #open = new WeakMap<Socket, Set<Delivery>>();
 

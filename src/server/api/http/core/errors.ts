@@ -2,26 +2,26 @@ import type { QuorateError } from '../../../../base/quorate-error.ts';
 import { errorToConnect } from './connect-error.ts';
 import { type HttpResponse, jsonResponse } from './route.ts';
 
-/** Errors as answers: JSON with `code`, `reason`, `message` and `mayHaveApplied`. */
+/** HTTP error responses: JSON with `code`, `reason`, `message` and `mayHaveApplied`. */
 
-/** The answer for an error of the engine. */
+/** The response for an error on a REST route. */
 export function errorResponse(error: QuorateError): HttpResponse {
   const { status, body } = errorToConnect(error);
   const { code, message } = body;
   return errorJson(plainStatus(error, status), error.code, { code, message }, error);
 }
 
-/** The same for clients of the Connect protocol, which also read the details. */
+/** The response for an error on a Connect route, including its details. */
 export function connectErrorResponse(error: QuorateError): HttpResponse {
   const { status, body } = errorToConnect(error);
   return errorJson(status, error.code, body, error);
 }
 
 /**
- * An answer that says no before the engine was asked.
+ * An error response that the HTTP layer produces itself; no write was applied.
  *
- * @param reason what programs branch on.
- * @param more members of the JSON, beside those of every error.
+ * @param reason the machine-readable error code.
+ * @param more additional JSON members.
  */
 export function refusal(
   status: keyof typeof codes,
@@ -33,8 +33,8 @@ export function refusal(
   }: { readonly headers?: HttpResponse['headers'] } & Record<string, unknown> = {},
 ): HttpResponse {
   const body = { code: codes[status], message, ...more };
-  const answer = errorJson(status, reason, body, { mayHaveApplied: false });
-  return { ...answer, headers: { ...answer.headers, ...headers } };
+  const response = errorJson(status, reason, body, { mayHaveApplied: false });
+  return { ...response, headers: { ...response.headers, ...headers } };
 }
 
 const codes = {
@@ -50,7 +50,7 @@ const codes = {
   501: 'unimplemented',
 } as const;
 
-/** To Connect a failed precondition is a bad request, although clocks and disks recover. */
+/** Connect maps FAILED_PRECONDITION to 400. REST routes use 503 if the error is retryable. */
 function plainStatus({ code, retryable }: QuorateError, status: number): number {
   return retryable && status < 500 && code !== 'OVERLOADED' ? 503 : status;
 }
@@ -61,15 +61,15 @@ function errorJson(
   { code, message, ...rest }: { readonly code: string; readonly message: string },
   { mayHaveApplied }: { readonly mayHaveApplied: boolean },
 ): HttpResponse {
-  // Indented, since people read it in terminals.
-  const answer = jsonResponse(status, { code, reason, message, mayHaveApplied, ...rest }, 2);
+  // Indented for reading in a terminal.
+  const response = jsonResponse(status, { code, reason, message, mayHaveApplied, ...rest }, 2);
   if (status === 401) {
-    // A browser then asks for name and secret by itself, and keeps them.
+    // Makes a browser prompt for the user name and API token, and remember them.
     return {
-      ...answer,
-      headers: { ...answer.headers, 'www-authenticate': 'Basic realm="Quorate"' },
+      ...response,
+      headers: { ...response.headers, 'www-authenticate': 'Basic realm="Quorate"' },
     };
   }
-  if (status !== 429 && status !== 503) return answer;
-  return { ...answer, headers: { ...answer.headers, 'retry-after': '1' } };
+  if (status !== 429 && status !== 503) return response;
+  return { ...response, headers: { ...response.headers, 'retry-after': '1' } };
 }

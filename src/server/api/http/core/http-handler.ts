@@ -20,17 +20,9 @@ import type { HttpResponse, PostType, Route } from './route.ts';
 import { RouteTable } from './route-table.ts';
 import { sendResponse } from './send-response.ts';
 
-/**
- * Answers plain HTTP, whatever version it came in: finds the route, keeps foreign web pages out, reads
- * the body, and turns whatever goes wrong into an answer. The process outlives every request.
- *
- * Two rules keep foreign pages out. Browsers send some requests to any address without asking first,
- * among them every GET, and every POST of a form or of plain text: none of these changes anything here,
- * and a browser that asks by OPTIONS gets no permission. And the name that the page was loaded under
- * has to be one of ours, as {@link KnownHosts} explains.
- */
+/** Dependencies of the HTTP handler. */
 export interface HttpComponents {
-  /** The machine's clock. */
+  /** The system clock, without any configured offset. */
   readonly transportClock: Clock;
   readonly logger: Logger;
   readonly hosts: KnownHosts;
@@ -40,9 +32,17 @@ export interface HttpComponents {
   readonly responseQuota: ResponseQuota;
 }
 
-/** The front calls it with each request that is not gRPC, and with those that expect `100-continue`. */
+/** Receives every request that is not gRPC, including those that expect `100-continue`. */
 export type HttpHandler = (request: IncomingMessage, response: ServerResponse) => void;
 
+/**
+ * Serves HTTP/1.1 and HTTP/2 requests: routes, authenticates, reads the body and converts any error
+ * to a response.
+ *
+ * Two rules protect against other websites. Requests that browsers send without a CORS preflight
+ * (GET, and POST of a form or plain text) never change data, and preflights are never granted. The
+ * `Host` header must also be known, which prevents DNS rebinding; see {@link KnownHosts}.
+ */
 export function httpHandler(components: HttpComponents): HttpHandler {
   const { logger, hosts, guard, responseQuota, transportClock: clock } = components;
   const bodies = new Bodies(components.transportClock, components.requestQuota);
@@ -50,7 +50,7 @@ export function httpHandler(components: HttpComponents): HttpHandler {
   const table = new RouteTable(components.routes);
   const lines = new WeakMap<Socket, RequestLine>();
   return (request, response) => {
-    // A client that goes away is no error. Without these listeners it would end the process.
+    // A client disconnect emits errors that would otherwise crash the process.
     for (const stream of [request, response]) stream.on('error', () => undefined);
     const delivery = deliveries.open(request, response);
     const { socket } = request;
@@ -58,9 +58,11 @@ export function httpHandler(components: HttpComponents): HttpHandler {
     lines.set(socket, line);
     line
       .enter(response)
-      .then(() => answer({ clock, hosts, guard, bodies, table, responseQuota }, request, response))
+      .then(() =>
+        dispatch({ clock, hosts, guard, bodies, table, responseQuota }, request, response),
+      )
       .catch((thrown: unknown) => errorResponse(narrowed(thrown, logger)))
-      .then((ready) => ready && sendResponse(request, response, ready, responseQuota, delivery))
+      .then((result) => result && sendResponse(request, response, result, responseQuota, delivery))
       .catch((thrown: unknown) => {
         narrowed(thrown, logger);
         response.destroy();
@@ -68,7 +70,7 @@ export function httpHandler(components: HttpComponents): HttpHandler {
   };
 }
 
-interface Parts {
+interface DispatchComponents {
   readonly clock: Clock;
   readonly hosts: KnownHosts;
   readonly guard: HttpComponents['guard'];
@@ -77,9 +79,9 @@ interface Parts {
   readonly responseQuota: ResponseQuota;
 }
 
-/** @returns the answer; `undefined` if nobody waits for one. */
-async function answer(
-  { clock, hosts, guard, bodies, table, responseQuota }: Parts,
+/** @returns `undefined` if the client disconnected. */
+async function dispatch(
+  { clock, hosts, guard, bodies, table, responseQuota }: DispatchComponents,
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<HttpResponse | undefined> {
@@ -87,28 +89,28 @@ async function answer(
   const { host, path, search } = targetOf(request);
   const routes = table.find(path);
   const route = routes.find((each) => each.method === (method === 'HEAD' ? 'GET' : method));
-  if (route?.isForAnyHost !== true && !hosts.includes(host)) return foreignHost(host);
+  if (route?.isForAnyHost !== true && !hosts.includes(host)) return hostNotAllowed(host);
   if (route === undefined) return noRoute(table, path, method, routes);
   const { socket } = request;
   const caller = () => ({
     peer: peerOf(socket),
     authorization: headers.authorization,
   });
-  // Before its body, so that strangers send none.
+  // Authenticate first, so that unauthenticated bodies are never buffered.
   const user = route.isPublic
     ? undefined
     : guard.requireUser(`${method} ${route.path}`, { caller })?.name;
   const mediaType = mediaTypeOf(headers['content-type']);
-  const wrongBody = checkBody(route, mediaType, headers['content-encoding']);
-  if (wrongBody !== undefined) return wrongBody;
+  const bodyError = checkBody(route, mediaType, headers['content-encoding']);
+  if (bodyError !== undefined) return bodyError;
   const query = parseQuery(search, route.parameters);
   const timeoutMs = timeoutIn(headers['connect-timeout-ms']);
   let body: Buffer | HttpResponse | undefined = Buffer.alloc(0);
   if (route.bodyBytesMax !== undefined) {
-    const goOn = () => {
+    const sendContinue = () => {
       if (headers.expect !== undefined) response.writeContinue();
     };
-    body = await bodies.read(request, route.bodyBytesMax, goOn);
+    body = await bodies.read(request, route.bodyBytesMax, sendContinue);
   }
   if (!Buffer.isBuffer(body)) return body;
   const context: CallContext = {
@@ -117,14 +119,14 @@ async function answer(
     caller,
   };
   const rest = path.slice(route.path.indexOf('{') >>> 0);
-  // Whoever asks whether the node is alive must not take a crowd for its death.
+  // Health probes bypass the quota, so that an overloaded node is not reported as dead.
   if (route.isForAnyHost !== true) responseQuota.requireCapacity();
   const onDeadline = (callback: () => void): void => {
     if (timeoutMs === undefined) return;
     const timer = clock.schedule(Math.min(timeoutMs, timerMsMax), callback);
     response.on('close', () => timer.cancel());
   };
-  const asked = {
+  const routeRequest = {
     rest,
     query,
     headers,
@@ -135,9 +137,9 @@ async function answer(
     user,
     onDeadline,
   };
-  const ready = await route.handle(asked);
-  if (ready.body instanceof Uint8Array) responseQuota.requireCapacityFor(ready.body.length);
-  return ready;
+  const result = await route.handle(routeRequest);
+  if (result.body instanceof Uint8Array) responseQuota.requireCapacityFor(result.body.length);
+  return result;
 }
 
 interface RequestTarget {
@@ -158,25 +160,25 @@ function mediaTypeOf(contentType: string | undefined): string {
   return (contentType ?? '').replace(/;.*/s, '').trim().toLowerCase();
 }
 
-/** How long the caller waits. @throws QuorateError INVALID_ARGUMENT */
+/** Parses `connect-timeout-ms`. @throws QuorateError INVALID_ARGUMENT */
 function timeoutIn(header: string | string[] | undefined): number | undefined {
   if (header === undefined) return undefined;
   const text = String(header);
   if (/^\d{1,10}$/.test(text)) return Number(text);
-  const message = `connect-timeout-ms is "${text}": give whole milliseconds, of 10 digits at most`;
+  const message = `connect-timeout-ms is "${text}": expected an integer of at most 10 digits`;
   throw QuorateError.invalid('connect-timeout-ms', message);
 }
 
 const json: readonly PostType[] = ['application/json'];
 
-/** Why a request cannot have such a body, if that is so. */
+/** Returns a 415 response if the route does not accept the encoding or media type. */
 function checkBody(
   { method, accepts = json }: Route,
   mediaType: string,
   encoding = 'identity',
 ): HttpResponse | undefined {
   if (!/^(identity)?$/i.test(encoding)) {
-    const message = `the body is compressed (${encoding}): send it as it is`;
+    const message = `the body is compressed (${encoding}): send it uncompressed`;
     const headers = { 'accept-encoding': 'identity' };
     return refusal(415, 'UNIMPLEMENTED', message, { code: 'unimplemented', headers });
   }
@@ -188,12 +190,12 @@ function checkBody(
   });
 }
 
-function foreignHost(host: string | undefined): HttpResponse {
-  const message = `this node does not know the name "${host}" as its own: use its address, or start the nodes with --allowed-hosts ${host?.replace(/:\d*$/, '')}`;
+function hostNotAllowed(host: string | undefined): HttpResponse {
+  const message = `host "${host}" is not allowed: use the node's IP address, or start the nodes with --allowed-hosts ${host?.replace(/:\d*$/, '')}`;
   return refusal(403, 'PERMISSION_DENIED', message);
 }
 
-/** The answer where a path has no such method, or does not exist. */
+/** The response for an unknown path or an unsupported method. */
 function noRoute(
   table: RouteTable,
   path: string,
@@ -201,7 +203,7 @@ function noRoute(
   routes: readonly Route[],
 ): HttpResponse {
   if (routes.length === 0) {
-    const message = `there is nothing at ${path}; see paths for what there is`;
+    const message = `no route for ${path}; "paths" lists the available routes`;
     const more = { code: 'unimplemented', paths: table.lines };
     return refusal(404, 'UNIMPLEMENTED', message, more);
   }

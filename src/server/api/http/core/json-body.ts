@@ -3,7 +3,7 @@ import { valueBytesMax } from '../../../../base/limits.ts';
 import { QuorateError } from '../../../../base/quorate-error.ts';
 import { hasTooManyElements } from '../../../../model/json-weight.ts';
 
-/** What a body of JSON holds. @throws QuorateError INVALID_ARGUMENT or INVALID_VALUE */
+/** Parses a JSON request body. @throws QuorateError INVALID_ARGUMENT or INVALID_VALUE */
 export function parseJsonBody(body: Uint8Array): unknown {
   if (hasTooManyElements(body)) {
     const message = `the body has too many JSON elements: a value may have ${valueBytesMax} bytes at most`;
@@ -13,12 +13,12 @@ export function parseJsonBody(body: Uint8Array): unknown {
     const text = decodeText(body);
     if (text !== undefined) return JSON.parse(text) as unknown;
   } catch (error: unknown) {
-    throw wrong(String(QuorateError.from(error).details['reason']));
+    throw invalidJson(String(QuorateError.from(error).details['reason']));
   }
-  throw wrong('it is not UTF-8');
+  throw invalidJson('it is not UTF-8');
 }
 
-function wrong(reason: string): QuorateError {
+function invalidJson(reason: string): QuorateError {
   const message = `the body is not JSON: ${reason}`;
   return new QuorateError('INVALID_ARGUMENT', { mayHaveApplied: false }, message);
 }

@@ -2,9 +2,9 @@ import { isIP } from 'node:net';
 import { parseHost } from '../../../../model/node-address.ts';
 
 /**
- * The names that a node may be reached by. A web page can have its own name point to any address, also
- * to one that only this machine reaches, and then the browser takes the node for a part of that page.
- * What gives it away is the name: it is still in the `Host` of each request.
+ * The allowlist for the `Host` header, which prevents DNS rebinding. A website can point its own
+ * name at a node's private address to make the browser treat the node as same-origin, but its
+ * requests still carry that name. IP addresses are always allowed.
  */
 export class KnownHosts {
   readonly #names: ReadonlySet<string>;
@@ -14,7 +14,9 @@ export class KnownHosts {
     this.#names = new Set(['localhost', ...names.map((name) => name.toLowerCase())]);
   }
 
-  /** @param authority `host` or `host:port`; `undefined` if there was none: browsers always send it. */
+  /**
+   * @param authority `host` or `host:port`. `undefined` is allowed, as browsers always send one.
+   */
   includes(authority: string | undefined): boolean {
     if (authority === undefined) return true;
     const host = parseHost(authority.replace(/\.?(:\d*)?$/, ''));

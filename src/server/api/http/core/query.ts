@@ -11,13 +11,13 @@ import { checkKeyLength } from '../../../../wire/key-proto.ts';
 import { wholeTtl } from '../../../../wire/ttl-proto.ts';
 import { parseKey } from '../../../config/key-spelling.ts';
 
-/** What stands behind the `?` of a path, by name. */
+/** Decoded query parameters by name. */
 export type Query = ReadonlyMap<string, string>;
 
 /**
- * Reads a query strictly: what was misspelt must not be left out in silence.
+ * Parses a query string, rejecting unknown and repeated parameters so that typos are noticed.
  *
- * @param known the names that the path takes; any without it.
+ * @param known the accepted names; `undefined` accepts any.
  * @throws QuorateError INVALID_ARGUMENT naming the parameter.
  */
 export function parseQuery(text: string, known: readonly string[] | undefined): Query {
@@ -26,11 +26,8 @@ export function parseQuery(text: string, known: readonly string[] | undefined): 
     if (part === '') continue;
     const [name = '', ...rest] = part.split('=').map((piece) => decode(piece));
     if (known !== undefined && !known.includes(name)) {
-      const taken = known.length === 0 ? 'none' : known.join(', ');
-      throw QuorateError.invalid(
-        name,
-        `there is no parameter "${name}" here; this path takes ${taken}`,
-      );
+      const accepted = known.length === 0 ? 'none' : known.join(', ');
+      throw QuorateError.invalid(name, `unknown parameter "${name}"; this path takes ${accepted}`);
     }
     if (query.has(name)) throw QuorateError.invalid(name, `${name} is given twice`);
     query.set(name, rest.join('='));
@@ -46,7 +43,7 @@ function decode(piece: string): string {
   }
 }
 
-/** The level in `consistency`. @throws QuorateError INVALID_CONSISTENCY */
+/** Parses the `consistency` parameter. @throws QuorateError INVALID_CONSISTENCY */
 export function levelIn(query: Query): ConsistencyLevel {
   const text = query.get('consistency');
   if (text === undefined) return defaultConsistencyLevel;
@@ -56,7 +53,7 @@ export function levelIn(query: Query): ConsistencyLevel {
   throw QuorateError.invalid('consistency', message, 'INVALID_CONSISTENCY');
 }
 
-/** The life in `ttl`, in milliseconds. @throws QuorateError INVALID_TTL */
+/** Parses the `ttl` parameter to milliseconds. @throws QuorateError INVALID_TTL */
 export function ttlIn(query: Query): number | undefined {
   const text = query.get('ttl');
   if (text === undefined) return undefined;
@@ -69,14 +66,14 @@ export function ttlIn(query: Query): number | undefined {
   return wholeTtl(ttlMs);
 }
 
-/** A switch, which is off when left out. @throws QuorateError INVALID_ARGUMENT */
+/** Parses a boolean that defaults to false. @throws QuorateError INVALID_ARGUMENT */
 export function switchIn(query: Query, name: string): boolean {
   const text = query.get(name) ?? 'false';
   if (text === 'true' || text === 'false') return text === 'true';
   throw QuorateError.invalid(name, `${name} is "${text}": it must be true or false`);
 }
 
-/** A whole number from 1 up to a limit. @throws QuorateError INVALID_ARGUMENT */
+/** Parses an integer from 1 to `max`. @throws QuorateError INVALID_ARGUMENT */
 export function wholeIn(query: Query, name: string, max: number): number | undefined {
   const text = query.get(name);
   if (text === undefined) return undefined;

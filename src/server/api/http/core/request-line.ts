@@ -2,10 +2,10 @@ import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 
 /**
- * The requests of one connection, each of which waits until those before it are answered: a client that sends them
- * without waiting may have them build on each other.
+ * Runs the pipelined requests of one connection in order, because a request may depend on an
+ * earlier one.
  *
- * While many wait, no more are read. A thousand may still come, since they fit in one read.
+ * Reading pauses while the queue is full. One socket read can still add about a thousand requests.
  */
 export class RequestLine {
   readonly #socket: Socket & { _paused?: boolean };
@@ -16,18 +16,18 @@ export class RequestLine {
     this.#socket = socket;
   }
 
-  /** Settles when it is the turn of a request. */
+  /** Resolves when all earlier responses have closed. */
   enter(response: ServerResponse): Promise<void> {
     const turn = this.#last;
     this.#last = new Promise((resolve) => {
       response.on('close', () => {
-        // Node reads on as after a full socket.
+        // Node's HTTP server resumes reading on `drain`.
         if (this.#waiting-- === waitingMax) this.#socket.emit('drain');
         resolve();
       });
     });
     if (++this.#waiting >= waitingMax) {
-      // Node's own mark, without which its parser would go on.
+      // Without this internal flag, Node's HTTP parser would resume the socket.
       this.#socket._paused = true;
       this.#socket.pause();
     }

@@ -7,18 +7,20 @@ export class RouteTable {
   constructor(routes: readonly Route[]) {
     this.#entries = routes.map((route) => {
       const brace = route.path.indexOf('{');
-      return { route, isOpen: brace !== -1, start: route.path.slice(0, brace >>> 0) };
+      return { route, hasParameter: brace !== -1, prefix: route.path.slice(0, brace >>> 0) };
     });
   }
 
   /** The routes of a path, one for each method. */
   find(path: string): readonly Route[] {
     return this.#entries
-      .filter(({ start, isOpen }) => (isOpen ? path.startsWith(start) : path === start))
+      .filter(({ prefix, hasParameter }) =>
+        hasParameter ? path.startsWith(prefix) : path === prefix,
+      )
       .map(({ route }) => route);
   }
 
-  /** All there is, a line for each path: `GET PUT /v1/keys/{key}: a value as it is`. */
+  /** One line per path for 404 responses: `GET PUT /v1/keys/{key}: summary`. */
   get lines(): readonly string[] {
     const paths = new Map<string, Route[]>();
     for (const { route } of this.#entries) {
@@ -33,7 +35,7 @@ export class RouteTable {
 
 interface Entry {
   readonly route: Route;
-  readonly isOpen: boolean;
-  /** The path up to its segment in braces. */
-  readonly start: string;
+  readonly hasParameter: boolean;
+  /** The part of the path before its `{parameter}`. */
+  readonly prefix: string;
 }

@@ -4,35 +4,34 @@ import type { Schema } from './contract-schemas.ts';
 import type { Query } from './query.ts';
 
 /**
- * What a part of the HTTP door is made of: routes, each a function from a request that was read to an
- * answer that is still to be written. Bodies, limits, errors and the rules against foreign web pages
- * are dealt with once, around all of them.
+ * An HTTP endpoint: a function from a parsed request to a response. `httpHandler` reads bodies,
+ * enforces limits and cross-site protection, and converts errors for all routes.
  */
 export interface Route {
-  /** GET answers HEAD too. */
+  /** A GET route also serves HEAD. */
   readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE';
-  /** The path. A last segment in braces, as in `/v1/keys/{key}`, stands for all that follows. */
+  /** A final segment in braces, as in `/v1/keys/{key}`, matches the rest of the path. */
   readonly path: string;
-  /** What it is for, in a few words: they are listed to whoever asks for a path that is not there. */
+  /** A short description for OpenAPI and 404 responses. */
   readonly summary: string;
-  /** The parameters that may follow the path; any if it does not say. */
+  /** Accepted query parameters; any by default. */
   readonly parameters?: readonly string[];
-  /** The longest body that it takes; without it, bodies are not read. */
+  /** Body size limit. If absent, the body is not buffered. */
   readonly bodyBytesMax?: number;
-  /** What the JSON in its body has to be, as JSON Schema. */
+  /** JSON Schema of the body, for OpenAPI. */
   readonly bodySchema?: Schema;
-  /** What a POST may contain; JSON if it does not say. */
+  /** Accepted media types of a POST; JSON by default. */
   readonly accepts?: readonly PostType[];
-  /** What its answers mean that are no errors, by status. */
+  /** Descriptions of the non-error responses by status, for OpenAPI. */
   readonly answers: Readonly<Record<number, string>>;
-  /** Whether to answer under any name of the node: for what gives nothing away. */
+  /** Skips the `Host` and response quota checks. Only for probes, which reveal no data. */
   readonly isForAnyHost?: boolean;
-  /** Whether to answer those who do not say who they are: for what anybody may know. */
+  /** Skips authentication. */
   readonly isPublic?: boolean;
   readonly handle: (request: HttpRequest) => Promise<HttpResponse> | HttpResponse;
 }
 
-/** No browser sends these to a foreign address without asking first. */
+/** Media types that browsers never send cross-origin without a CORS preflight. */
 export type PostType =
   | 'application/json'
   | 'application/proto'
@@ -40,17 +39,17 @@ export type PostType =
   | 'application/connect+proto';
 
 export interface HttpRequest {
-  /** What stands in the place of the last segment in braces, percent-encoded as it came. */
+  /** The value of the path parameter, still percent-encoded. */
   readonly rest: string;
   readonly query: Query;
   readonly headers: IncomingHttpHeaders;
   /** The type in `Content-Type`, in lower case and without parameters; empty if there is none. */
   readonly mediaType: string;
-  /** The whole body, where the route says how long it may be. */
+  /** The buffered body, if the route sets `bodyBytesMax`. */
   readonly body: Buffer;
-  /** The body as it comes, for routes that do not say. */
+  /** The body stream, for routes without `bodyBytesMax`. */
   readonly incoming: AsyncIterable<Uint8Array>;
-  /** For handlers of the engine: how long the caller waits, and word when it goes away. */
+  /** The timeout, cancellation and caller to pass to engine handlers. */
   readonly context: CallContext;
   /** The authenticated user; absent on public routes and in clusters without users. */
   readonly user?: string | undefined;
@@ -61,11 +60,11 @@ export interface HttpRequest {
 export interface HttpResponse {
   readonly status: number;
   readonly headers?: Readonly<Record<string, string>>;
-  /** A stream is read no faster than the client takes it, and ended when the client goes away. */
+  /** A stream is read with backpressure and closed when the client disconnects. */
   readonly body?: string | Uint8Array | AsyncIterable<Uint8Array>;
 }
 
-/** An answer in JSON. It ends with a newline, for terminals. */
+/** A JSON response, with a trailing newline for terminals. */
 export function jsonResponse(status: number, json: unknown, indent?: number): HttpResponse {
   const headers = { 'content-type': 'application/json' };
   return { status, headers, body: `${JSON.stringify(json, undefined, indent)}\n` };

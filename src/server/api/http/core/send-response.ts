@@ -2,14 +2,14 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Delivery, ResponseQuota } from '../../request/response-quota.ts';
 import type { HttpResponse } from './route.ts';
 
-/** What every answer says, unless it says otherwise: a cache has to ask, a browser must not guess. */
-const headersOfAll = {
+/** Caches must revalidate; browsers must not sniff types or embed responses in other sites. */
+const defaultHeaders = {
   'cache-control': 'no-cache',
   'cross-origin-resource-policy': 'same-origin',
   'x-content-type-options': 'nosniff',
 };
 
-/** Writes an answer; a stream no faster than the client takes it. */
+/** Writes a response and charges it to the quota, applying backpressure to streams. */
 export async function sendResponse(
   { method }: IncomingMessage,
   response: ServerResponse,
@@ -18,7 +18,7 @@ export async function sendResponse(
   delivery: Delivery,
 ): Promise<void> {
   if (isClosed(response, delivery)) return;
-  const all = { ...headersOfAll, ...headers };
+  const all = { ...defaultHeaders, ...headers };
   if (typeof body === 'string' || body instanceof Uint8Array) {
     const hasBody = status !== 204 && status !== 304;
     const length = hasBody && { 'content-length': String(Buffer.byteLength(body)) };
@@ -30,9 +30,9 @@ export async function sendResponse(
   }
   // Without this header nginx holds back a streamed response until its buffer is full.
   response.writeHead(status, { ...all, 'x-accel-buffering': 'no' });
-  // A watch would never end it.
+  // Skip the stream: a watch never ends.
   if (method === 'HEAD') return void response.end();
-  // Whoever watches learns that it is heard before there is news.
+  // Confirm a watch to the client before its first event.
   response.flushHeaders();
   await sendStream(response, body, responseQuota, delivery);
 }
@@ -51,15 +51,15 @@ async function sendStream(
   for await (const chunk of body) {
     if (isClosed(response, delivery)) return;
     responseQuota.add(delivery, chunk.length);
-    if (!response.write(chunk)) await roomIn(response);
+    if (!response.write(chunk)) await drained(response);
     if (isClosed(response, delivery)) return;
     responseQuota.taken(delivery, chunk.length);
   }
   response.end();
 }
 
-/** Settles when the client takes more, or has gone away. */
-function roomIn(response: ServerResponse): Promise<void> {
+/** Resolves when the response is writable again or closed. */
+function drained(response: ServerResponse): Promise<void> {
   return new Promise((resolve) => {
     const settle = () => {
       for (const event of ['drain', 'close']) response.off(event, settle);

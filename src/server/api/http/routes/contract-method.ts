@@ -5,37 +5,37 @@ import type { Handlers, StreamHandler, UnaryHandler } from '../../request/engine
 import { parseJsonBody } from '../core/json-body.ts';
 
 /**
- * A method of the contract for plain HTTP. JSON becomes the bytes that gRPC would have brought, so that
- * both go through the same decoders and handlers.
+ * A gRPC method served over HTTP. JSON is transcoded to protobuf first, so both protocols share
+ * their decoders and handlers.
  */
 export type ContractMethod = KindOfMethod & {
-  /** The request in a message. @throws QuorateError naming the field. */
+  /** @throws QuorateError naming the invalid field. */
   readonly decode: (message: Buffer, isJson: boolean) => unknown;
-  readonly encode: (answer: unknown, isJson: boolean) => Uint8Array;
+  readonly encode: (response: unknown, isJson: boolean) => Uint8Array;
 };
 
 type KindOfMethod =
   | { readonly isStream: false; readonly handle: UnaryHandler<unknown, unknown> }
   | { readonly isStream: true; readonly handle: StreamHandler<unknown, unknown> };
 
-/** The methods that take one request, by their path. */
+/** The unary and server-streaming methods by path. */
 export function contractMethods(handlers: Handlers): ReadonlyMap<string, ContractMethod> {
   const json = new Map(jsonMethods().map((method) => [method.path, method]));
   const known = new Map<string, ContractMethod>();
   for (const [name, handle] of Object.entries(handlers)) {
     const method = methods[name as keyof Handlers];
-    const inJson = json.get(method.path);
-    if (inJson === undefined) continue;
-    const encode = method.responseSerialize as (answer: unknown) => Buffer;
+    const jsonMethod = json.get(method.path);
+    if (jsonMethod === undefined) continue;
+    const encode = method.responseSerialize as (response: unknown) => Buffer;
     known.set(method.path, {
       decode: (message, isJson) =>
-        method.requestDeserialize(isJson ? fromJson(inJson, message) : message),
-      encode: (answer, isJson) => {
-        const bytes = encode(answer);
+        method.requestDeserialize(isJson ? fromJson(jsonMethod, message) : message),
+      encode: (response, isJson) => {
+        const bytes = encode(response);
         if (!isJson) return bytes;
-        return Buffer.from(`${JSON.stringify(inJson.responseDeserialize(bytes))}\n`);
+        return Buffer.from(`${JSON.stringify(jsonMethod.responseDeserialize(bytes))}\n`);
       },
-      // The table of handlers pairs each with a method of its kind.
+      // The `Handlers` type guarantees that each handler matches its method's kind.
       ...({ isStream: method.responseStream, handle } as KindOfMethod),
     });
   }
@@ -51,7 +51,7 @@ function fromJson(
     return requestSerialize(request);
   } catch (error: unknown) {
     if (QuorateError.from(error).code === 'INVALID_VALUE') throw error;
-    // To the command line, which shares this code, it is a mistake in what was typed.
+    // The serializer, which the CLI shares, reports bad input as CONFIGURATION.
     const details = { mayHaveApplied: false };
     throw new QuorateError('INVALID_ARGUMENT', details, QuorateError.from(error).message);
   }

@@ -14,50 +14,50 @@ interface ContractComponents {
   readonly logger: Logger;
 }
 
-const plainTypes: readonly PostType[] = ['application/json', 'application/proto'];
+const unaryTypes: readonly PostType[] = ['application/json', 'application/proto'];
 const streamTypes: readonly PostType[] = ['application/connect+json', 'application/connect+proto'];
 
 /**
- * The contract over plain HTTP, as the Connect protocol has it: each method is a path. One answer comes
- * as it is; a stream of them comes in envelopes, the last of which says how it ended.
+ * Serves the gRPC methods over the Connect protocol. A unary response is a bare message. A streamed
+ * response is a sequence of envelopes, the last of which carries the status.
  */
 export function contractRoutes(components: ContractComponents): readonly Route[] {
   let methods: ReadonlyMap<string, ContractMethod> | undefined;
   return ['KeyValueService', 'ClusterService'].map((service) => ({
     method: 'POST',
     path: `/quorate.v1.${service}/{method}`,
-    summary: 'the methods of the contract, in JSON or protobuf; see /openapi.json',
+    summary: 'the gRPC methods over Connect, in JSON or protobuf; see /openapi.json',
     bodyBytesMax: requestBytesMax,
-    accepts: [...plainTypes, ...streamTypes],
+    accepts: [...unaryTypes, ...streamTypes],
     answers: {},
     handle: (request) => {
-      // The descriptors take a while to load, and many nodes never need them.
+      // Loading descriptors is slow, and many nodes never need them.
       methods ??= contractMethods(components.handlers);
       const path = `/quorate.v1.${service}/${request.rest}`;
       const method = methods.get(path);
       if (method === undefined) return noMethod(path, methods);
-      return answerMethod(path, method, request, components.logger);
+      return callMethod(path, method, request, components.logger);
     },
   }));
 }
 
 function noMethod(path: string, methods: ReadonlyMap<string, ContractMethod>): HttpResponse {
-  const message = `there is no method ${path} that takes one request; see paths for what there is`;
+  const message = `no unary or server-streaming method ${path}; "paths" lists the available methods`;
   const more = { code: 'unimplemented', paths: [...methods.keys()] };
   return refusal(404, 'UNIMPLEMENTED', message, more);
 }
 
-async function answerMethod(
+async function callMethod(
   path: string,
   method: ContractMethod,
   request: HttpRequest,
   logger: Logger,
 ): Promise<HttpResponse> {
   const { mediaType, headers, body, context } = request;
-  const types = method.isStream ? streamTypes : plainTypes;
+  const types = method.isStream ? streamTypes : unaryTypes;
   if (!types.includes(mediaType as PostType)) {
-    const answers = method.isStream ? 'a stream of answers' : 'one answer';
-    const message = `${path} has ${answers}: the Content-Type must be ${types.join(' or ')}`;
+    const kind = method.isStream ? 'streaming' : 'unary';
+    const message = `${path} is a ${kind} method: the Content-Type must be ${types.join(' or ')}`;
     return refusal(415, 'INVALID_ARGUMENT', message, {
       headers: { 'accept-post': types.join(', ') },
     });
@@ -69,8 +69,8 @@ async function answerMethod(
   }
   try {
     checkVersion(headers['connect-protocol-version']);
-    const answer = await method.handle(method.decode(body, isJson), context);
-    return { status: 200, headers: contentType, body: method.encode(answer, isJson) };
+    const response = await method.handle(method.decode(body, isJson), context);
+    return { status: 200, headers: contentType, body: method.encode(response, isJson) };
   } catch (thrown: unknown) {
     return connectErrorResponse(narrowed(thrown, logger));
   }
@@ -78,11 +78,11 @@ async function answerMethod(
 
 function checkVersion(version: string | string[] | undefined): void {
   if (version === undefined || version === '1') return;
-  const message = `connect-protocol-version is ${version}: this node speaks 1`;
+  const message = `connect-protocol-version is ${version}: only version 1 is supported`;
   throw new QuorateError('INVALID_ARGUMENT', { mayHaveApplied: false }, message);
 }
 
-/** The answers of a stream, each in an envelope, and how it ended. */
+/** Yields an envelope per response, then the end-of-stream envelope. */
 async function* envelopes(
   method: Extract<ContractMethod, { isStream: true }>,
   { body, context, onDeadline }: HttpRequest,

@@ -11,7 +11,7 @@ interface DashboardComponents {
   readonly activity: Pick<ActivityHistory, 'samplesAfter'>;
 }
 
-/** The dashboard: a page, the files it needs, and what it asks for once a second. */
+/** The dashboard page, its assets, and the state that it polls every second. */
 export function dashboardRoutes({ engine, activity }: DashboardComponents): readonly Route[] {
   const stateAfter = async (timeMs: number, context: CallContext) => {
     const response = await engine.handlers.describeCluster({}, context);
@@ -21,8 +21,8 @@ export function dashboardRoutes({ engine, activity }: DashboardComponents): read
     {
       method: 'GET',
       path: '/',
-      summary: 'the dashboard in a browser, its first sentence in a terminal',
-      answers: { 200: 'The page, or a line of text for those who do not ask for HTML.' },
+      summary: 'the dashboard, or a one-line health summary outside a browser',
+      answers: { 200: 'The page, or a line of text if the client does not accept HTML.' },
       handle: async ({ headers, context }) => {
         if (headers.accept?.includes('text/html')) return pageFile(headers);
         const { state, effect } = (await stateAfter(0, context)).headline;
@@ -33,9 +33,11 @@ export function dashboardRoutes({ engine, activity }: DashboardComponents): read
     {
       method: 'GET',
       path: '/dashboard/state',
-      summary: 'what the dashboard shows',
+      summary: 'the dashboard state',
       parameters: ['after'],
-      answers: { 200: 'The cluster, and the seconds that began after a time in milliseconds.' },
+      answers: {
+        200: 'The cluster state, and the activity samples newer than `after` (Unix milliseconds).',
+      },
       handle: async ({ query, context, user }) =>
         jsonResponse(200, {
           ...(await stateAfter(Number(query.get('after') ?? 0), context)),
@@ -45,7 +47,7 @@ export function dashboardRoutes({ engine, activity }: DashboardComponents): read
     {
       method: 'GET',
       path: '/dashboard/{file}',
-      summary: 'the files of the dashboard',
+      summary: 'the dashboard assets',
       isPublic: true,
       answers: { 200: 'The file.' },
       handle: ({ rest, headers }) => assetFile(rest, headers),

@@ -6,7 +6,7 @@ import type { Headline } from '../../../status/cluster-sight.ts';
 import { headlineOf, type QuorumReach, quorumReach } from '../../../status/health-summary.ts';
 import { failureLines } from '../../../status/request-failures.ts';
 
-/** What the page asks for once a second. The page is compiled against these types too. */
+/** The JSON that the dashboard polls every second. The dashboard compiles against these types. */
 export interface DashboardState extends ClusterAnswer {
   readonly headline: Headline;
   /** The kinds of requests that are failing, with error codes and nodes. */
@@ -15,33 +15,33 @@ export interface DashboardState extends ClusterAnswer {
   readonly zones: ZoneTolerance | undefined;
   /** The signed-in user; absent if the cluster has no users. */
   readonly user?: string | undefined;
-  /** What is being done to the ring, and what is in the way of it. */
+  /** The ring change in progress, and anything that blocks it. */
   readonly change: ChangeState | undefined;
-  /** For each of the token ranges, which calls at QUORUM it can take. */
+  /** QUORUM availability of each token range. */
   readonly reach: readonly QuorumReach[];
-  /** The seconds that the page has not seen yet. */
+  /** The samples since the previous poll. */
   readonly activity: readonly ActivityPoint[];
 }
 
 interface ChangeState {
   readonly sentence: string;
   readonly obstacle: string | undefined;
-  /** The part that is done, 0 to 1; `undefined` where nobody can tell. */
+  /** Progress from 0 to 1; `undefined` if unknown. */
   readonly done: number | undefined;
 }
 
-/** One second of the whole cluster. JSON leaves out the percentile of a second without such calls. */
+/** One second of cluster-wide traffic. A percentile is omitted if there were no such calls. */
 export interface ActivityPoint {
   readonly timeMs: number;
   readonly reads: number;
   readonly writes: number;
-  /** How many of both failed through no fault of their callers. */
+  /** Reads and writes that failed with a server-side error. */
   readonly failed: number;
   readonly readMsP99?: number | undefined;
   readonly writeMsP99?: number | undefined;
 }
 
-/** Judges what a node sees. */
+/** Derives the dashboard state from one node's view of the cluster. */
 export function dashboardState(
   cluster: ClusterAnswer,
   activity: readonly ActivityPoint[],
@@ -71,7 +71,7 @@ function changeState(change: ClusterAnswer['ringChange']): ChangeState | undefin
   };
 }
 
-/** Only what is shown: a page that has just been opened gets 900 of them. */
+/** Keeps only displayed fields, because the first poll returns up to 900 samples. */
 function pointOf({ readMsP99, writeMsP99, ...counts }: ActivityPoint): ActivityPoint {
   const { timeMs, reads, writes, failed } = counts;
   return {

@@ -11,11 +11,11 @@ import { type HttpResponse, jsonResponse, type Route } from '../core/route.ts';
 import type { KeyHandlers } from './key-routes.ts';
 
 /**
- * `/put`, `/get` and `/delete`: the endpoints of the hash-ring store that Quorate succeeds, so that its
- * clients go on working. All at QUORUM.
+ * `/put`, `/get` and `/delete`: compatibility endpoints for clients of Quorate's predecessor, the
+ * hash-ring store. All use QUORUM.
  */
 export function hashRingRoutes(handlers: KeyHandlers): readonly Route[] {
-  const summary = 'as the hash-ring store has it';
+  const summary = 'hash-ring store compatibility endpoint';
   return [
     {
       method: 'POST',
@@ -40,7 +40,7 @@ export function hashRingRoutes(handlers: KeyHandlers): readonly Route[] {
       handle: async ({ query, context }) => {
         const key = query.get('key') ?? '';
         const result = await handlers.get({ kind: 'get', ...baseOf(key) }, context);
-        return pairAnswer(key, (result as ReadResult).record?.value);
+        return pairResponse(key, (result as ReadResult).record?.value);
       },
     },
     {
@@ -76,16 +76,16 @@ function storedValue(value: unknown): Value {
   );
 }
 
-function pairAnswer(key: string, value: Value | undefined): HttpResponse {
+function pairResponse(key: string, value: Value | undefined): HttpResponse {
   const plain = value && plainFromWire(valueToWire(value));
   if (plain === undefined) return refusal(404, 'NOT_FOUND', 'the key has no value');
   if (plain.kind === 'text') return jsonResponse(200, { key, value: plain.text });
   if (plain.kind === 'json') return jsonResponse(200, { key, value: plain.json });
-  const message = `the value is bytes, which JSON does not have: GET /v1/keys/${encodeURIComponent(key)}`;
+  const message = `the value is binary and cannot be returned as JSON: GET /v1/keys/${encodeURIComponent(key)}`;
   return refusal(406, 'UNIMPLEMENTED', message);
 }
 
-/** A key and a value in JSON. @throws QuorateError INVALID_ARGUMENT */
+/** Parses the body of `/put`. @throws QuorateError INVALID_ARGUMENT */
 function parsePair(body: Buffer): { readonly key: string | number; readonly value: unknown } {
   const { key, value, ...others } = { ...(parseJsonBody(body) as object) } as Record<
     string,

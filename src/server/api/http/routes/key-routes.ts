@@ -20,15 +20,12 @@ import { keyIn, levelIn, ttlIn } from '../core/query.ts';
 import type { HttpRequest, HttpResponse, Route } from '../core/route.ts';
 import { conditionsIn, etagOf, listsVersion } from './conditions.ts';
 
-/** What reads and writes single keys. */
+/** The handlers of single-key requests. */
 export type KeyHandlers = Pick<Handlers, 'get' | 'put' | 'delete'>;
 
-/**
- * `/v1/keys/KEY`: a value as it is, under a path of its own. It is a second spelling of Get, Put and
- * Delete, for `curl`, browsers and scripts.
- */
+/** `/v1/keys/KEY`: Get, Put and Delete as a REST resource whose body is the raw value. */
 export function keyRoutes(handlers: KeyHandlers): readonly Route[] {
-  const shared = { path: '/v1/keys/{key}', summary: 'a value as it is' };
+  const shared = { path: '/v1/keys/{key}', summary: 'the raw value of a key' };
   return [
     {
       ...shared,
@@ -41,7 +38,7 @@ export function keyRoutes(handlers: KeyHandlers): readonly Route[] {
       handle: async (request) => {
         const base = baseOf(request);
         const result = await handlers.get({ kind: 'get', ...base }, request.context);
-        return readAnswer(request, result as ReadResult);
+        return readResponse(request, result as ReadResult);
       },
     },
     {
@@ -91,13 +88,13 @@ async function write(
     // A failed attempt reports the current version, so only that one of the other tags is worth trying.
     const current = result.isApplied ? undefined : result.current.record?.version;
     const index = untried.findIndex((other) => holds(other, current, undefined, undefined));
-    if (result.isApplied || index === -1) return conditionalAnswer(condition, result);
+    if (result.isApplied || index === -1) return conditionalResponse(condition, result);
     [condition] = untried.splice(index, 1);
   }
   return refusal(412, unmet, 'If-Match contains no ETag that this store issued');
 }
 
-function conditionalAnswer({ kind }: Condition, result: ConditionalResult): HttpResponse {
+function conditionalResponse({ kind }: Condition, result: ConditionalResult): HttpResponse {
   if (result.isApplied) {
     const { version, value } = result.record;
     const isCreated = kind === 'absent' && value !== undefined;
@@ -124,14 +121,14 @@ function baseOf({ rest, query }: HttpRequest) {
   return { key: key ?? keyFromPath(rest), level: levelIn(query), isExplained: false };
 }
 
-/** Never `text/html`: what anybody may store must not run as a part of the dashboard. */
+/** Never `text/html`: a stored value could then run scripts in the dashboard's origin. */
 const contentTypes: Readonly<Record<ValueKind, string>> = {
   text: 'text/plain; charset=utf-8',
   json: 'application/json',
   bytes: 'application/octet-stream',
 };
 
-function readAnswer(request: HttpRequest, { record, expireTimeMs }: ReadResult): HttpResponse {
+function readResponse(request: HttpRequest, { record, expireTimeMs }: ReadResult): HttpResponse {
   if (record?.value === undefined) return refusal(404, 'NOT_FOUND', 'the key has no value');
   const { kind, bytes } = record.value;
   const headers = {
@@ -144,13 +141,13 @@ function readAnswer(request: HttpRequest, { record, expireTimeMs }: ReadResult):
   return { status: 200, headers: { ...headers, 'content-type': contentTypes[kind] }, body: bytes };
 }
 
-/** What `curl -d` says of anything, and what it says with `-T`. */
-const saysNothing: readonly string[] = ['application/x-www-form-urlencoded', ''];
+/** The defaults of `curl -d` and `curl -T`, which do not describe the content. */
+const untypedMediaTypes: readonly string[] = ['application/x-www-form-urlencoded', ''];
 
 /** Charsets whose bytes can be valid UTF-8 while meaning different text. */
 const lookalikeCharset = /;\s*charset="?(utf-?(7|16|32)|ucs-?[24]|unicode(?!-1-1-utf-8)|iso-2022)/i;
 
-/** The value in the body, of the kind that its type names. @throws QuorateError INVALID_VALUE */
+/** Returns the body as a value, typed by `Content-Type`. @throws QuorateError INVALID_VALUE */
 function valueIn({ mediaType, headers, body: bytes }: HttpRequest): Value {
   // curl -C 500 -T FILE sends the rest of a file, which would become the whole value.
   if (headers['content-range'] !== undefined) {
@@ -163,10 +160,10 @@ function valueIn({ mediaType, headers, body: bytes }: HttpRequest): Value {
   }
   if (/^application\/(.+\+)?json$/.test(mediaType)) return valueFromJsonText(bytes);
   const isText = mediaType.startsWith('text/');
-  if (!isText && !saysNothing.includes(mediaType)) return { kind: 'bytes', bytes };
+  if (!isText && !untypedMediaTypes.includes(mediaType)) return { kind: 'bytes', bytes };
   const isUtf8 =
     decodeText(bytes) !== undefined && !lookalikeCharset.test(headers['content-type'] ?? '');
-  // Files of bytes may happen to be UTF-8, but hardly without a zero.
+  // A binary file can be valid UTF-8, but then it almost always contains a zero byte.
   if (isUtf8 && (isText || !bytes.includes(0))) {
     return { kind: 'text', bytes };
   }

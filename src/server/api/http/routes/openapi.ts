@@ -3,26 +3,22 @@ import { contractSchemas, type Schema, type SchemaMethod } from '../core/contrac
 import { jsonResponse, type Route } from '../core/route.ts';
 import { detailsOf } from './openapi-details.ts';
 
-/**
- * `/openapi.json`: what there is, for programs that make clients, forms and tests. The methods of the
- * contract come from its descriptors, everything else from the table of routes.
- */
+/** `/openapi.json`: generated from the protobuf descriptors and the route table. */
 export function openapiRoute(routes: readonly Route[]): Route {
-  let answer: ReturnType<typeof jsonResponse> | undefined;
+  let cached: ReturnType<typeof jsonResponse> | undefined;
   return {
     method: 'GET',
     path: '/openapi.json',
-    summary: 'all of this as OpenAPI 3.1',
+    summary: 'the OpenAPI 3.1 description of this API',
     isPublic: true,
     answers: { 200: 'This document.' },
     handle: () => {
-      answer ??= jsonResponse(200, openapiDocument(routes));
-      return answer;
+      cached ??= jsonResponse(200, openapiDocument(routes));
+      return cached;
     },
   };
 }
 
-/** The document about these routes. */
 function openapiDocument(routes: readonly Route[]): unknown {
   const { methods, schemas } = contractSchemas();
   const paths: Record<string, Record<string, unknown>> = {};
@@ -37,7 +33,7 @@ function openapiDocument(routes: readonly Route[]): unknown {
       title: 'Quorate',
       version: 'v1',
       license: { name: 'MIT', identifier: 'MIT' },
-      description: 'A replicated key-value store. Every node answers all of this at its one port.',
+      description: 'A replicated key-value store. Every node serves this API on its client port.',
     },
     // Relative to this document, so that it is also right under a proxy's path prefix.
     servers: [{ url: '.' }],
@@ -60,7 +56,7 @@ function openapiDocument(routes: readonly Route[]): unknown {
       schemas: { ...schemas, Error: errorSchema },
       responses: {
         Error: {
-          description: 'It was not done, or not for certain.',
+          description: 'The request failed, or its outcome is unknown.',
           content: jsonOf({ $ref: '#/components/schemas/Error' }),
         },
       },
@@ -80,7 +76,7 @@ function methodOperation({ service, name, description, request, answer }: Schema
     description,
     requestBody: { required: true, content: jsonOf(request) },
     responses: {
-      200: { description: 'The answer.', content: jsonOf(answer) },
+      200: { description: 'The response.', content: jsonOf(answer) },
       ...errorResponses,
     },
   };
@@ -125,36 +121,34 @@ function operation(route: Route): unknown {
   };
 }
 
-/** The parameters after a path, by name. */
 const queryParameters: Readonly<Record<string, Schema>> = {
   after: {
-    description: 'Goes on behind this key; `next` in an answer has it.',
+    description: 'Resumes after this key. The `next` link of a response sets it.',
     schema: { type: 'string' },
   },
   consistency: {
-    description: 'How many replicas must answer; QUORUM when left out.',
+    description: 'How many replicas must respond. Defaults to QUORUM.',
     schema: { type: 'string', enum: consistencyLevels },
   },
   current: {
-    description: 'Whether to send first what is there.',
+    description: 'Whether to send the current values first.',
     schema: { type: 'boolean', default: false },
   },
   key: { schema: { type: 'string', minLength: 1 } },
   limit: {
-    description: 'How many keys at most.',
+    description: 'Maximum number of keys.',
     schema: { type: 'integer', minimum: 1, maximum: 1_000, default: 100 },
   },
   prefix: {
-    description:
-      'What the keys begin with: text, or `hex:` and hexadecimal digits. All keys when left out.',
+    description: 'The key prefix: text, or `hex:` and hexadecimal digits. Defaults to all keys.',
     schema: { type: 'string' },
   },
   reverse: {
-    description: 'From the last key to the first.',
+    description: 'Lists keys in descending order.',
     schema: { type: 'boolean', default: false },
   },
   ttl: {
-    description: 'For how long the value is there, such as `90s`, `15m`, `1h` or `7d`.',
+    description: 'Time to live, such as `90s`, `15m`, `1h` or `7d`.',
     schema: { type: 'string', pattern: '^([0-9]+([.][0-9]+)?(ms|s|m|h|d))+$' },
   },
 };
@@ -163,9 +157,9 @@ const errorSchema = {
   type: 'object',
   required: ['code', 'reason', 'message', 'mayHaveApplied'],
   properties: {
-    code: { type: 'string', description: 'The gRPC status, as Connect spells it.' },
-    reason: { type: 'string', description: 'What happened. Branch on this.' },
-    message: { type: 'string', description: 'The same for people.' },
+    code: { type: 'string', description: 'The Connect name of the gRPC status.' },
+    reason: { type: 'string', description: 'The stable, machine-readable error code.' },
+    message: { type: 'string', description: 'A human-readable description.' },
     mayHaveApplied: {
       type: 'boolean',
       description: 'Whether a write that failed may be visible, now or later.',

@@ -4,17 +4,17 @@ import { refusal } from '../core/errors.ts';
 import type { HttpResponse } from '../core/route.ts';
 
 /**
- * The files of the page, as `scripts/build-page.js` has made them. They are read when they are asked
- * for: browsers keep all but the first for ever, since a change of their content changes their names.
+ * The output of `scripts/build-page.js`, read on each request. Asset names contain a content hash,
+ * so browsers cache everything but `index.html` indefinitely.
  */
 const folder = new URL('../../../../../page/', import.meta.url);
 const typeOf: Readonly<Record<string, string>> = { js: 'text/javascript', css: 'text/css' };
-/** Anything else might lead out of the folder. */
+/** Prevents path traversal. */
 const assetPattern = /^[a-z]+-[A-Z0-9]{8}\.(js|css)$/;
 
-/** The page itself. Nothing in it may come from elsewhere, and no other page may show it in a frame. */
+/** Serves `index.html` with a policy that forbids external resources and framing. */
 export function pageFile(headers: IncomingHttpHeaders): Promise<HttpResponse> {
-  return fileAnswer('index.html', headers, {
+  return fileResponse('index.html', headers, {
     'content-type': 'text/html; charset=utf-8',
     'content-security-policy': `default-src 'self'; img-src 'self' data:; base-uri 'none'; frame-ancestors 'none'`,
     'referrer-policy': 'no-referrer',
@@ -22,18 +22,18 @@ export function pageFile(headers: IncomingHttpHeaders): Promise<HttpResponse> {
   });
 }
 
-/** What the page loads. */
+/** Serves a script or stylesheet. */
 export async function assetFile(name: string, headers: IncomingHttpHeaders): Promise<HttpResponse> {
-  const [, ending = ''] = assetPattern.exec(name) ?? [];
-  if (ending === '') return missing(name);
-  return fileAnswer(name, headers, {
-    'content-type': `${typeOf[ending]}; charset=utf-8`,
+  const [, extension = ''] = assetPattern.exec(name) ?? [];
+  if (extension === '') return notFound(name);
+  return fileResponse(name, headers, {
+    'content-type': `${typeOf[extension]}; charset=utf-8`,
     'cache-control': 'public, max-age=31536000, immutable',
     vary: 'accept-encoding',
   });
 }
 
-async function fileAnswer(
+async function fileResponse(
   name: string,
   { 'accept-encoding': encodings = '' }: IncomingHttpHeaders,
   headers: Readonly<Record<string, string>>,
@@ -44,10 +44,10 @@ async function fileAnswer(
     const body = await readFile(new URL(isZipped ? `${name}.gz` : name, folder));
     return { status: 200, headers: { ...headers, ...encoding }, body };
   } catch {
-    return missing(name);
+    return notFound(name);
   }
 }
 
-function missing(name: string): HttpResponse {
+function notFound(name: string): HttpResponse {
   return refusal(404, 'NOT_FOUND', `the dashboard has no file "${name}": load the page again`);
 }

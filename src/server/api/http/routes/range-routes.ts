@@ -10,8 +10,8 @@ const limitDefault = 100;
 const limitMax = 1_000;
 
 /**
- * `/v1/keys` and `/v1/watch`: which keys there are, a page at a time, and what changes, as events that a
- * browser takes up again by itself. Keys are spelled as on the command line: text, or `hex:00ff`.
+ * `/v1/keys` lists keys in pages, and `/v1/watch` streams changes as resumable server-sent events.
+ * Keys use the CLI's notation: text, or `hex:00ff`.
  */
 export function rangeRoutes(components: WatchEventComponents): readonly Route[] {
   const { handlers } = components;
@@ -27,7 +27,7 @@ export function rangeRoutes(components: WatchEventComponents): readonly Route[] 
     {
       method: 'GET',
       path: '/v1/watch',
-      summary: 'what changes under a prefix, or of one key, as server-sent events',
+      summary: 'changes to a prefix or key, as server-sent events',
       parameters: ['prefix', 'key', 'current'],
       answers: {
         200: 'Events, each with a `WatchResponse` in JSON, until you close the connection.',
@@ -47,17 +47,17 @@ async function pageOf({ list }: Pick<Handlers, 'list'>, { query, context }: Http
   const after = keyIn(query, 'after');
   const all = rangeOfPrefix(keyIn(query, 'prefix') ?? new Uint8Array());
   const range = after === undefined ? all : rangeBehind(all, after, isReverse);
-  // One more than wanted tells whether there is a next page.
-  const asked = { range, limit: limit + 1, isKeysOnly: true, isReverse, level: levelIn(query) };
+  // Fetch one extra key to detect whether there is a next page.
+  const listQuery = { range, limit: limit + 1, isKeysOnly: true, isReverse, level: levelIn(query) };
   const keys: string[] = [];
-  for await (const { entries } of list(asked, context)) {
+  for await (const { entries } of list(listQuery, context)) {
     keys.push(...entries.map(({ key }) => formatKey(key)));
   }
-  const shown = keys.slice(0, limit);
-  if (keys.length <= limit) return { keys: shown };
+  const page = keys.slice(0, limit);
+  if (keys.length <= limit) return { keys: page };
   const next = new URLSearchParams([...query]);
-  next.set('after', shown.at(-1) ?? '');
-  return { keys: shown, next: `/v1/keys?${next}` };
+  next.set('after', page.at(-1) ?? '');
+  return { keys: page, next: `/v1/keys?${next}` };
 }
 
 function watchedIn(query: Query): Omit<WatchQuery, 'position'> {

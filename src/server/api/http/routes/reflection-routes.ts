@@ -7,12 +7,12 @@ import { endOfStream, envelope, messagesIn } from '../../request/envelopes.ts';
 import { errorToConnect } from '../core/connect-error.ts';
 import type { Route } from '../core/route.ts';
 
-/** A question names a file or a symbol. */
-const questionBytesMax = 64 * 1024;
+/** A request contains only a file or symbol name. */
+const requestBytesMax = 64 * 1024;
 
 /**
- * Reflection in the Connect protocol: `buf curl` asks for the contract by the protocol that it calls
- * with. The questions and answers of one stream alternate, which only HTTP/2 can do.
+ * Reflection over the Connect protocol, which `buf curl` needs because it uses one protocol for
+ * both reflection and calls. The stream is bidirectional and therefore requires HTTP/2.
  */
 export function reflectionRoutes(logger: Logger): readonly Route[] {
   const routes: Route[] = [];
@@ -21,14 +21,14 @@ export function reflectionRoutes(logger: Logger): readonly Route[] {
       routes.push({
         method: 'POST',
         path: method.path,
-        summary: 'the contract, for programs that ask for it',
+        summary: 'gRPC server reflection',
         isPublic: true,
         accepts: ['application/connect+proto'],
         answers: {},
         handle: ({ incoming }) => ({
           status: 200,
           headers: { 'content-type': 'application/connect+proto' },
-          body: answerAll(method, handlers[name] as Handler, incoming, logger),
+          body: serveStream(method, handlers[name] as Handler, incoming, logger),
         }),
       });
     }
@@ -37,22 +37,23 @@ export function reflectionRoutes(logger: Logger): readonly Route[] {
   return routes;
 }
 
-/** Answers each `data` of a stream at once, by `write`. */
-type Handler = (stream: EventEmitter & { write: (answer: unknown) => void }) => void;
+/** Responds to each `data` event synchronously by calling `write`. */
+type Handler = (stream: EventEmitter & { write: (response: unknown) => void }) => void;
 
-async function* answerAll(
+async function* serveStream(
   method: ServiceDefinition[string],
   handle: Handler,
   incoming: AsyncIterable<Uint8Array>,
   logger: Logger,
 ): AsyncIterable<Uint8Array> {
-  const answers: unknown[] = [];
+  const responses: unknown[] = [];
   const stream = new EventEmitter();
-  handle(Object.assign(stream, { write: (answer: unknown) => answers.push(answer) }));
+  handle(Object.assign(stream, { write: (response: unknown) => responses.push(response) }));
   try {
-    for await (const question of messagesIn(incoming, questionBytesMax)) {
-      stream.emit('data', method.requestDeserialize(question));
-      for (const answer of answers.splice(0)) yield envelope(method.responseSerialize(answer));
+    for await (const request of messagesIn(incoming, requestBytesMax)) {
+      stream.emit('data', method.requestDeserialize(request));
+      for (const response of responses.splice(0))
+        yield envelope(method.responseSerialize(response));
     }
     yield endOfStream();
   } catch (thrown: unknown) {

@@ -21,7 +21,7 @@ interface RouteComponents {
   };
 }
 
-/** All that a node answers over plain HTTP. */
+/** All HTTP routes of a node. */
 export function httpRoutes({ engine, logger, metrics }: RouteComponents): readonly Route[] {
   const { handlers } = engine;
   const routes = [

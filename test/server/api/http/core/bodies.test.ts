@@ -1,4 +1,4 @@
-/** What becomes of bodies that are slow, or too many. */
+/** Tests the time and memory limits on request bodies. */
 import assert from 'node:assert/strict';
 import type { IncomingMessage } from 'node:http';
 import { PassThrough } from 'node:stream';
@@ -9,7 +9,7 @@ import { SimulatedHost, SimulatedTime } from '../../../../support/simulated-time
 
 const mebibyte = 1024 * 1024;
 
-/** A request whose body comes when the test says so. */
+/** A request whose body the test supplies manually. */
 function requestOf(headers = {}) {
   const body = new PassThrough({ highWaterMark: 2 * mebibyte });
   return { body, request: Object.assign(body, { headers }) as unknown as IncomingMessage };
@@ -23,21 +23,21 @@ function setUp() {
 }
 
 describe('a body', () => {
-  it('that does not come is given up after 30 s, and its connection soon after', async () => {
+  it('times out after 30 s, and its connection closes soon after', async () => {
     const { time, read } = setUp();
     const { body, request } = requestOf();
     const reading = read(request);
     body.write('the beginning');
     await time.advance(29_999);
-    const answer = await time.settle(reading, 1);
-    assert.ok(answer !== undefined && 'status' in answer);
-    assert.equal(answer.status, 408);
+    const response = await time.settle(reading, 1);
+    assert.ok(response !== undefined && 'status' in response);
+    assert.equal(response.status, 408);
     assert.ok(!body.destroyed);
     await time.advance(5_000);
     assert.ok(body.destroyed);
   });
 
-  it('that has been on its way for the longest is given up if all are more than 64 MiB', async () => {
+  it('is aborted if it is the oldest when uploads exceed 64 MiB', async () => {
     const { read } = setUp();
     const whole = Buffer.alloc(mebibyte);
     const slow = Array.from({ length: 64 }, () => requestOf());
@@ -57,7 +57,7 @@ describe('a body', () => {
     for (const reading of readings.slice(1)) assert.ok(Buffer.isBuffer(await reading));
   });
 
-  it('whose sender goes away has no answer', async () => {
+  it('gets no response if its sender disconnects', async () => {
     const { read } = setUp();
     const { body, request } = requestOf();
     const reading = read(request);

@@ -1,4 +1,4 @@
-/** What holds for every path: who may ask, how much, and what comes of mistakes. */
+/** Tests behavior shared by all routes: cross-site protection, limits and errors. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { after, afterEach, before, describe, it } from 'node:test';
@@ -8,9 +8,9 @@ import { QuorateError } from '../../../../../src/base/quorate-error.ts';
 import { Delivery } from '../../../../../src/server/api/request/response-quota.ts';
 import { HttpDoor } from '../../../../support/http-door.ts';
 
-const door = new HttpDoor();
+const api = new HttpDoor();
 before(() =>
-  door.start([
+  api.start([
     {
       method: 'GET',
       path: '/broken',
@@ -22,19 +22,19 @@ before(() =>
     },
   ]),
 );
-after(() => door.stop());
+after(() => api.stop());
 afterEach(() => {
-  door.engine.instead = undefined;
+  api.engine.instead = undefined;
 });
 
-/** A request by hand: fetch has rules of its own for Host. */
+/** Sends a raw request, because fetch overrides the Host header. */
 const request = (line: string, headers: Record<string, string>, body = '') => {
   const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`);
-  return door.send(`${line} HTTP/1.1\r\n${lines.join('')}Connection: close\r\n\r\n${body}`);
+  return api.send(`${line} HTTP/1.1\r\n${lines.join('')}Connection: close\r\n\r\n${body}`);
 };
 
-describe('foreign web pages', () => {
-  it('change nothing by requests that browsers send unasked', async () => {
+describe('other websites', () => {
+  it('cannot write with requests that need no CORS preflight', async () => {
     const paths = [
       '/put',
       '/quorate.v1.KeyValueService/Put',
@@ -48,20 +48,20 @@ describe('foreign web pages', () => {
         'multipart/form-data',
       ]) {
         const headers = { 'content-type': `${type}; a=application/json` };
-        const answer = await door.fetch(path, { method: 'POST', body, headers });
+        const answer = await api.fetch(path, { method: 'POST', body, headers });
         assert.equal(answer.status, 415, `${path} ${type}`);
       }
       // A browser sends a Blob without a type.
-      const untyped = await door.fetch(path, { method: 'POST', body: new Blob([body]) });
+      const untyped = await api.fetch(path, { method: 'POST', body: new Blob([body]) });
       assert.equal(untyped.status, 415);
-      assert.equal((await door.fetch(`${path}?key=a&value=x`)).status, 405);
+      assert.equal((await api.fetch(`${path}?key=a&value=x`)).status, 405);
     }
-    assert.equal((await door.fetch('/delete?key=a')).status, 405);
-    assert.deepEqual(door.engine.asked, []);
+    assert.equal((await api.fetch('/delete?key=a')).status, 405);
+    assert.deepEqual(api.engine.asked, []);
   });
 
-  it('get no permission', async () => {
-    const answer = await door.fetch('/v1/keys/a', {
+  it('are denied in CORS preflights', async () => {
+    const answer = await api.fetch('/v1/keys/a', {
       method: 'OPTIONS',
       headers: { origin: 'http://evil.example', 'access-control-request-method': 'PUT' },
     });
@@ -69,7 +69,7 @@ describe('foreign web pages', () => {
     for (const [name] of answer.headers) assert.doesNotMatch(name, /^access-control/);
   });
 
-  it('cannot come under a name of their own', async () => {
+  it('cannot use DNS rebinding', async () => {
     const asked = (host: string, path = '/v1/keys/a') => request(`GET ${path}`, { host });
     for (const host of [
       '127.0.0.1:9090',
@@ -92,13 +92,13 @@ describe('foreign web pages', () => {
       assert.match(answer, /^HTTP\/1.1 403 .*PERMISSION_DENIED/s, host);
       assert.match(answer, /--allowed-hosts/);
     }
-    // Load balancers ask by any name, and learn nothing but that.
+    // Load balancers may probe under any host name; probes reveal no data.
     assert.match(await asked('evil.example', '/readyz'), /^HTTP\/1.1 200 .*ok\n$/s);
   });
 });
 
 describe('a body', () => {
-  it('is refused before it is sent if it is announced as too long', async () => {
+  it('is rejected before upload if Content-Length exceeds the limit', async () => {
     const headers = { host: '1.1.1.1', expect: '100-continue' };
     const long = await request('PUT /v1/keys/a', { ...headers, 'content-length': '1048577' });
     assert.match(long, /^HTTP\/1.1 413 /);
@@ -106,8 +106,8 @@ describe('a body', () => {
     assert.match(short, /^HTTP\/1.1 100 Continue\r\n\r\nHTTP\/1.1 204 /);
   });
 
-  it('is not read to its end if it has none', async () => {
-    const socket = door.open(
+  it('is rejected if it never ends', async () => {
+    const socket = api.open(
       'PUT /v1/keys/a HTTP/1.1\r\nHost: 1.1.1.1\r\nTransfer-Encoding: chunked\r\n\r\n',
     );
     const chunk = `10000\r\n${'x'.repeat(0x10000)}\r\n`;
@@ -124,44 +124,44 @@ describe('a body', () => {
   });
 
   it('must not be compressed', async () => {
-    const answer = await door.fetch('/v1/keys/a', {
+    const answer = await api.fetch('/v1/keys/a', {
       method: 'PUT',
       body: 'x',
       headers: { 'content-encoding': 'gzip' },
     });
     assert.equal(answer.status, 415);
-    assert.match(await answer.text(), /send it as it is/);
+    assert.match(await answer.text(), /send it uncompressed/);
   });
 });
 
-describe('an answer', () => {
+describe('a response', () => {
   const large = Buffer.alloc(1024 * 1024);
   const path = '/v1/keys/large';
 
-  it('counts as waiting until its client has taken it or is gone', async () => {
-    await door.fetch(path, { method: 'PUT', body: large });
-    const socket = door.open(`GET ${path} HTTP/1.1\r\nHost: localhost\r\n\r\n`.repeat(40));
+  it('holds quota until the client reads it or disconnects', async () => {
+    await api.fetch(path, { method: 'PUT', body: large });
+    const socket = api.open(`GET ${path} HTTP/1.1\r\nHost: localhost\r\n\r\n`.repeat(40));
     socket.on('error', () => undefined);
     await once(socket, 'readable');
-    // The system takes some of them for a client that does not read.
-    while (door.responseQuota.bytes < large.length) await setImmediate();
+    // Kernel buffers absorb some responses even if the client does not read.
+    while (api.responseQuota.bytes < large.length) await setImmediate();
     socket.destroy();
-    while (door.responseQuota.bytes > 0) await setImmediate();
-    assert.equal((await (await door.fetch(path)).arrayBuffer()).byteLength, large.length);
-    while (door.responseQuota.bytes > 0) await setImmediate();
+    while (api.responseQuota.bytes > 0) await setImmediate();
+    assert.equal((await (await api.fetch(path)).arrayBuffer()).byteLength, large.length);
+    while (api.responseQuota.bytes > 0) await setImmediate();
   });
 
-  it('is refused if it is large and others have left no room for it', async () => {
-    await door.fetch(path, { method: 'PUT', body: large });
+  it('is rejected if it is large and too little quota is free', async () => {
+    await api.fetch(path, { method: 'PUT', body: large });
     const others = new Delivery({ getPeer: () => '' });
-    door.responseQuota.add(others, responseQuotaBytesMax - large.length);
-    const refused = await door.fetch(path);
+    api.responseQuota.add(others, responseQuotaBytesMax - large.length);
+    const refused = await api.fetch(path);
     assert.equal(refused.status, 429);
     assert.ok(refused.headers.get('retry-after'));
-    assert.match(await refused.text(), /clients have not read yet/);
-    door.responseQuota.add(others, large.length);
-    assert.equal((await door.fetch('/healthz')).status, 200);
-    door.responseQuota.close(others);
+    assert.match(await refused.text(), /Unread responses have exhausted/);
+    api.responseQuota.add(others, large.length);
+    assert.equal((await api.fetch('/healthz')).status, 200);
+    api.responseQuota.close(others);
   });
 });
 
@@ -175,8 +175,8 @@ describe('an error', () => {
       [new QuorateError('LEVEL_UNREACHABLE'), 400, 'failed_precondition'],
     ] as const;
     for (const [error, status, code] of errors) {
-      door.engine.instead = () => Promise.reject(error);
-      const answer = await door.fetch('/v1/keys/a', { method: 'DELETE' });
+      api.engine.instead = () => Promise.reject(error);
+      const answer = await api.fetch('/v1/keys/a', { method: 'DELETE' });
       const { message, mayHaveApplied } = error;
       assert.equal(answer.status, status, message);
       assert.equal(answer.headers.get('retry-after'), [429, 503].includes(status) ? '1' : null);
@@ -184,40 +184,43 @@ describe('an error', () => {
     }
   });
 
-  it('of ours is an answer too', async () => {
-    const answer = await door.fetch('/broken');
+  it('inside a handler becomes a response', async () => {
+    const answer = await api.fetch('/broken');
     assert.equal(answer.status, 500);
     assert.match(await answer.text(), /"reason": "INTERNAL"/);
   });
 
-  it('lists what there is for a path that is not there', async () => {
-    const answer = await door.fetch('/nothing');
+  it('for an unknown path lists the routes', async () => {
+    const answer = await api.fetch('/nothing');
     assert.equal(answer.status, 404);
     const { message, paths } = (await answer.json()) as { message: string; paths: string[] };
-    assert.match(message, /^there is nothing at \/nothing/);
-    assert.ok(paths.includes('GET PUT DELETE /v1/keys/{key}: a value as it is'), paths.join('\n'));
+    assert.match(message, /^no route for \/nothing/);
+    assert.ok(
+      paths.includes('GET PUT DELETE /v1/keys/{key}: the raw value of a key'),
+      paths.join('\n'),
+    );
   });
 });
 
-it('a connection is read no further while many of its requests wait', async () => {
+it('a connection is paused while its request queue is full', async () => {
   let goOn = (): void => undefined;
   const held = new Promise<void>((resolve) => {
     goOn = resolve;
   });
-  door.engine.instead = () => held as Promise<never>;
-  const before = door.requests;
+  api.engine.instead = () => held as Promise<never>;
+  const before = api.requests;
   const head = 'GET /v1/keys/a HTTP/1.1\r\nHost: localhost\r\n';
-  const answers = door.send(`${head}\r\n`.repeat(2_499), `${head}Connection: close\r\n\r\n`);
-  while (door.requests === before) await setImmediate();
+  const answers = api.send(`${head}\r\n`.repeat(2_499), `${head}Connection: close\r\n\r\n`);
+  while (api.requests === before) await setImmediate();
   await sleep(100);
-  // A single read brings more than wait at most.
-  assert.ok(door.requests - before < 2_000, `${door.requests - before} were read`);
+  // One socket read can exceed the queue limit.
+  assert.ok(api.requests - before < 2_000, `${api.requests - before} were read`);
   goOn();
   assert.equal((await answers).match(/HTTP.1.1 \d/g)?.length, 2_500);
 });
 
-it('requests that a connection brings together are answered one after the other', async () => {
-  door.engine.instead = async ({ kind }) => {
+it('pipelined HTTP requests run in order', async () => {
+  api.engine.instead = async ({ kind }) => {
     // A write takes longer than a read.
     if (kind === 'put') await sleep(20);
     return undefined as never;
@@ -225,17 +228,17 @@ it('requests that a connection brings together are answered one after the other'
   const put = (value: string) =>
     `PUT /v1/keys/turn HTTP/1.1\r\nHost: 1.1.1.1\r\nContent-Length: 1\r\n\r\n${value}`;
   const get = 'GET /v1/keys/turn HTTP/1.1\r\nHost: 1.1.1.1\r\nConnection: close\r\n\r\n';
-  assert.match(await door.send(put('1') + put('2') + get), /\r\n\r\n2$/);
+  assert.match(await api.send(put('1') + put('2') + get), /\r\n\r\n2$/);
 });
 
-it('a client that goes away stops its read', async () => {
+it('a client disconnect cancels its read', async () => {
   const cancelled = new Promise<void>((resolve) => {
-    door.engine.instead = ({ onCancel }) => {
+    api.engine.instead = ({ onCancel }) => {
       onCancel?.(resolve);
       socket.destroy();
       return new Promise(() => undefined);
     };
   });
-  const socket = door.open('GET /v1/keys/a HTTP/1.1\r\nHost: 1.1.1.1\r\n\r\n');
+  const socket = api.open('GET /v1/keys/a HTTP/1.1\r\nHost: 1.1.1.1\r\n\r\n');
   await cancelled;
 });

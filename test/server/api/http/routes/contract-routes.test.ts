@@ -1,23 +1,23 @@
-/** The contract over plain HTTP, as the Connect protocol has it. */
+/** Tests the gRPC methods over the Connect protocol. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { ErrorInfo } from '../../../../../generated/google/rpc/error_details.ts';
 import { GetResponse, PutRequest } from '../../../../../generated/quorate/v1/key_value.ts';
 import { HttpDoor } from '../../../../support/http-door.ts';
 
-const door = new HttpDoor();
-before(() => door.start());
-after(() => door.stop());
+const api = new HttpDoor();
+before(() => api.start());
+after(() => api.stop());
 
 const call = (method: string, body: string | Uint8Array, headers: Record<string, string> = {}) =>
-  door.fetch(`/quorate.v1.${method}`, {
+  api.fetch(`/quorate.v1.${method}`, {
     method: 'POST',
     body,
     headers: { 'content-type': 'application/json', ...headers },
   });
 
-describe('a method with one answer', () => {
-  it('takes JSON and protobuf', async () => {
+describe('a unary method', () => {
+  it('accepts JSON and protobuf', async () => {
     const put = await call('KeyValueService/Put', '{"text_key": "a", "value": "hello"}');
     assert.equal(put.status, 200);
     const json = await call('KeyValueService/Get', '{"textKey": "a"}');
@@ -28,24 +28,24 @@ describe('a method with one answer', () => {
     const request = PutRequest.encode(
       PutRequest.fromPartial({ keyForm: { $case: 'key', value: 7 } }),
     );
-    const answer = await call('KeyValueService/Get', Buffer.from(request.finish()), type);
-    assert.equal(answer.headers.get('content-type'), 'application/proto');
-    const { found } = GetResponse.decode(Buffer.from(await answer.arrayBuffer()));
+    const response = await call('KeyValueService/Get', Buffer.from(request.finish()), type);
+    assert.equal(response.headers.get('content-type'), 'application/proto');
+    const { found } = GetResponse.decode(Buffer.from(await response.arrayBuffer()));
     assert.equal(found, false);
   });
 
-  it('waits as long as its caller', async () => {
+  it('uses the timeout of its caller', async () => {
     const body = '{"key": 7}';
     await call('KeyValueService/Get', body, { 'connect-timeout-ms': '10000' });
-    assert.equal(door.engine.asked.at(-1)?.timeoutMs, 9_950);
+    assert.equal(api.engine.asked.at(-1)?.timeoutMs, 9_950);
     const wrong = await call('KeyValueService/Get', body, { 'connect-timeout-ms': '1s' });
     assert.equal(wrong.status, 400);
   });
 
-  it('says in the words of Connect what is wrong', async () => {
-    const answer = await call('KeyValueService/Get', '{"key": 7, "consistency": 9}');
-    assert.equal(answer.status, 400);
-    const { code, reason, details } = (await answer.json()) as {
+  it('reports errors in the Connect format', async () => {
+    const response = await call('KeyValueService/Get', '{"key": 7, "consistency": 9}');
+    assert.equal(response.status, 400);
+    const { code, reason, details } = (await response.json()) as {
       code: string;
       reason: string;
       details: readonly { readonly type: string; readonly value: string }[];
@@ -60,7 +60,7 @@ describe('a method with one answer', () => {
       ['KeyValueService/Get', '{', 400, /the body is not JSON/],
       ['KeyValueService/Get', '{"keey": 7}', 400, /it takes key, text_key, raw_key/],
       ['KeyValueService/Nothing', '{}', 404, /\/quorate\.v1\.KeyValueService\/Get/],
-      ['KeyValueService/Pipeline', '{}', 404, /that takes one request/],
+      ['KeyValueService/Pipeline', '{}', 404, /no unary or server-streaming method/],
       ['ClusterService/ListEntries', '{}', 415, /application\/connect\+json/],
     ];
     for (const [method, body, status, message] of wrong) {
@@ -71,11 +71,11 @@ describe('a method with one answer', () => {
     const newer = await call('KeyValueService/Get', '{"key": 7}', {
       'connect-protocol-version': '2',
     });
-    assert.match(await newer.text(), /this node speaks 1/);
+    assert.match(await newer.text(), /only version 1 is supported/);
   });
 });
 
-describe('a method with a stream of answers', () => {
+describe('a server-streaming method', () => {
   const envelope = (flags: number, message: string) => {
     const head = Buffer.of(flags, 0, 0, 0, 0);
     head.writeUInt32BE(Buffer.byteLength(message), 1);
@@ -83,10 +83,10 @@ describe('a method with a stream of answers', () => {
   };
   const type = { 'content-type': 'application/connect+json' };
 
-  it('sends each in an envelope, and how it ended in the last', async () => {
-    const answer = await call('ClusterService/ListEntries', envelope(0, '{}'), type);
-    assert.equal(answer.status, 200);
-    const body = Buffer.from(await answer.arrayBuffer());
+  it('sends an envelope per response, then the status', async () => {
+    const response = await call('ClusterService/ListEntries', envelope(0, '{}'), type);
+    assert.equal(response.status, 200);
+    const body = Buffer.from(await response.arrayBuffer());
     const first = envelope(0, '{"nextPageToken":"bmV4dA=="}\n');
     assert.deepEqual(body.subarray(0, first.length), first);
     assert.equal(body[first.length], 2);
@@ -94,7 +94,7 @@ describe('a method with a stream of answers', () => {
     assert.equal(end.error.code, 'resource_exhausted');
   });
 
-  it('says why a body is no such stream', async () => {
+  it('explains why a request stream is malformed', async () => {
     const wrong: readonly (readonly [Buffer, RegExp])[] = [
       [Buffer.of(), /it has 0 messages/],
       [Buffer.concat([envelope(0, '{}'), envelope(0, '{}')]), /it has 2 messages/],
@@ -103,8 +103,8 @@ describe('a method with a stream of answers', () => {
       [envelope(0, '{}').subarray(0, 6), /may have 6 bytes at most/],
     ];
     for (const [body, message] of wrong) {
-      const answer = await call('ClusterService/ListEntries', body, type);
-      assert.match(await answer.text(), message);
+      const response = await call('ClusterService/ListEntries', body, type);
+      assert.match(await response.text(), message);
     }
   });
 });

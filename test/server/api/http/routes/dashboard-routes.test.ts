@@ -19,7 +19,7 @@ const samples = [1_000, 2_000, 3_000].map((timeMs) => ({
 }));
 
 describe('the dashboard of a node', () => {
-  const door = new HttpDoor();
+  const api = new HttpDoor();
   let cluster: SimulatedCluster;
   before(async () => {
     cluster = await SimulatedCluster.start();
@@ -29,28 +29,28 @@ describe('the dashboard of a node', () => {
       },
     } as unknown as EngineService;
     const samplesAfter = (timeMs: number) => samples.filter((sample) => sample.timeMs > timeMs);
-    await door.start(dashboardRoutes({ engine, activity: { samplesAfter } }));
+    await api.start(dashboardRoutes({ engine, activity: { samplesAfter } }));
   });
-  after(() => door.stop());
+  after(() => api.stop());
 
   const asBrowser = { headers: { accept: 'text/html,*/*;q=0.8' } };
 
-  it('is a page that may load nothing from elsewhere', async () => {
-    const page = await door.fetch('/', asBrowser);
+  it('forbids external resources', async () => {
+    const page = await api.fetch('/', asBrowser);
     assert.equal(page.headers.get('content-type'), 'text/html; charset=utf-8');
     assert.match(page.headers.get('content-security-policy') ?? '', /^default-src 'self';/);
     assert.equal(page.headers.get('cache-control'), 'no-cache');
     assert.doesNotMatch(await page.text(), /https?:/);
   });
 
-  it('has files that browsers keep, compressed for those who take that', async () => {
-    const html = await (await door.fetch('/', asBrowser)).text();
+  it('serves cacheable assets, compressed if the client accepts gzip', async () => {
+    const html = await (await api.fetch('/', asBrowser)).text();
     const files = [...html.matchAll(/"\.(\/dashboard\/[^"]+)"/g)].map(([, path = '']) => path);
     assert.equal(files.length, 2);
     for (const path of files) {
       const [zipped, plain] = await Promise.all([
-        door.fetch(path, { headers: { 'accept-encoding': 'gzip' } }),
-        door.fetch(path, { headers: { 'accept-encoding': 'identity' } }),
+        api.fetch(path, { headers: { 'accept-encoding': 'gzip' } }),
+        api.fetch(path, { headers: { 'accept-encoding': 'identity' } }),
       ]);
       assert.match(zipped.headers.get('cache-control') ?? '', /immutable/);
       assert.equal(zipped.headers.get('content-encoding'), 'gzip');
@@ -60,14 +60,14 @@ describe('the dashboard of a node', () => {
     }
   });
 
-  it('gives no other files', async () => {
+  it('serves no other files', async () => {
     for (const path of ['..%2F..%2Fpackage.json', '%2e%2e/index.html', 'index.html', 'page.js']) {
-      assert.equal((await door.fetch(`/dashboard/${path}`)).status, 404, path);
+      assert.equal((await api.fetch(`/dashboard/${path}`)).status, 404, path);
     }
   });
 
-  it('says in a terminal how the cluster is', async () => {
-    const line = async () => (await door.fetch('/')).text();
+  it('returns a health summary outside a browser', async () => {
+    const line = async () => (await api.fetch('/')).text();
     assert.equal(await line(), 'All is well: any one node may fail\n');
     cluster.kill('replica2');
     await cluster.time.advance(3_000);
@@ -76,9 +76,9 @@ describe('the dashboard of a node', () => {
     await cluster.time.advance(3_000);
   });
 
-  it('sends the seconds that the page has not seen, and what each part of the ring can do', async () => {
+  it('returns new activity samples and the availability of each token range', async () => {
     const ask = async (afterMs: number) =>
-      (await (await door.fetch(`/dashboard/state?after=${afterMs}`)).json()) as DashboardState;
+      (await (await api.fetch(`/dashboard/state?after=${afterMs}`)).json()) as DashboardState;
     const { activity, reach, tokenRanges } = await ask(2_000);
     assert.deepEqual(activity, [
       { timeMs: 3_000, reads: 7, writes: 2, failed: 0, readMsP99: 1.235 },

@@ -1,22 +1,22 @@
-/** Values under paths of their own. */
+/** Tests the REST routes for single keys. */
 import assert from 'node:assert/strict';
 import { after, before, beforeEach, describe, it } from 'node:test';
 import { HttpDoor } from '../../../../support/http-door.ts';
 
-const door = new HttpDoor();
-before(() => door.start());
-after(() => door.stop());
-beforeEach(() => door.engine.records.clear());
+const api = new HttpDoor();
+before(() => api.start());
+after(() => api.stop());
+beforeEach(() => api.engine.records.clear());
 
 const put = (path: string, body: string | Uint8Array, type?: string, headers = {}) =>
-  door.fetch(path, {
+  api.fetch(path, {
     method: 'PUT',
     body,
     headers: { ...(type !== undefined && { 'content-type': type }), ...headers },
   });
 
 describe('/v1/keys/KEY', () => {
-  it('gives back what was put, as it was, with its kind', async () => {
+  it('round-trips a value with its content type', async () => {
     const samples: readonly (readonly [string, Uint8Array | string, string])[] = [
       ['', 'hello\n', 'text/plain; charset=utf-8'],
       ['', Uint8Array.of(0xff, 0xd8, 0), 'application/octet-stream'],
@@ -32,14 +32,14 @@ describe('/v1/keys/KEY', () => {
     for (const [type, body, expected] of samples) {
       const stored = await put('/v1/keys/a', Buffer.from(body), type);
       assert.equal(stored.status, 204, type);
-      const answer = await door.fetch('/v1/keys/a');
+      const answer = await api.fetch('/v1/keys/a');
       assert.equal(answer.headers.get('content-type'), expected, type);
       assert.deepEqual(Buffer.from(await answer.arrayBuffer()), Buffer.from(body));
       assert.equal(answer.headers.get('etag'), stored.headers.get('etag'));
     }
   });
 
-  it('has the key as bytes, percent-encoded or not', async () => {
+  it('decodes the key as bytes, percent-encoded or not', async () => {
     const keys: readonly (readonly [string, Uint8Array | string])[] = [
       ['user/42/name', 'user/42/name'],
       ['user%2F42', 'user/42'],
@@ -51,41 +51,41 @@ describe('/v1/keys/KEY', () => {
     ];
     for (const [path, key] of keys) {
       await put(`/v1/keys/${path}`, 'x');
-      assert.deepEqual(door.engine.asked.at(-1)?.key, Buffer.from(key), path);
+      assert.deepEqual(api.engine.asked.at(-1)?.key, Buffer.from(key), path);
     }
   });
 
-  it('takes a level and a life', async () => {
+  it('accepts a consistency level and a TTL', async () => {
     await put('/v1/keys/a?consistency=one&ttl=1.5h', 'x');
-    const request = door.engine.asked.at(-1);
+    const request = api.engine.asked.at(-1);
     assert.ok(request !== undefined && 'ttlMs' in request);
     assert.deepEqual([request.level, request.ttlMs], ['ONE', 5_400_000]);
   });
 
-  it('says that a version is still the one that the client has', async () => {
+  it('returns 304 for an unchanged version', async () => {
     const { headers } = await put('/v1/keys/a', 'x');
     const etag = headers.get('etag') ?? '';
     const ask = async (tag: string) => {
-      const answer = await door.fetch('/v1/keys/a', { headers: { 'if-none-match': tag } });
+      const answer = await api.fetch('/v1/keys/a', { headers: { 'if-none-match': tag } });
       return [answer.status, await answer.text()];
     };
     assert.deepEqual(await ask(`"other", W/${etag}`), [304, '']);
     assert.deepEqual(await ask('"other"'), [200, 'x']);
   });
 
-  it('answers HEAD as GET, without the value', async () => {
+  it('serves HEAD like GET, without the body', async () => {
     await put('/v1/keys/a', 'hello');
-    const answer = await door.fetch('/v1/keys/a', { method: 'HEAD' });
+    const answer = await api.fetch('/v1/keys/a', { method: 'HEAD' });
     assert.deepEqual([answer.status, answer.headers.get('content-length')], [200, '5']);
     assert.equal(await answer.text(), '');
   });
 
-  it('deletes, also what is not there', async () => {
+  it('deletes present and absent keys', async () => {
     await put('/v1/keys/a', 'x');
     for (const _ of [1, 2]) {
-      assert.equal((await door.fetch('/v1/keys/a', { method: 'DELETE' })).status, 204);
+      assert.equal((await api.fetch('/v1/keys/a', { method: 'DELETE' })).status, 204);
     }
-    const answer = await door.fetch('/v1/keys/a');
+    const answer = await api.fetch('/v1/keys/a');
     assert.equal(answer.status, 404);
     assert.deepEqual(await answer.json(), {
       code: 'not_found',
@@ -95,7 +95,7 @@ describe('/v1/keys/KEY', () => {
     });
   });
 
-  it('writes only if the key is absent, has a value, or has the version that is named', async () => {
+  it('supports writes conditional on absence, presence or version', async () => {
     const created = await put('/v1/keys/a', '1', undefined, { 'if-none-match': '*' });
     assert.equal(created.status, 201);
     const again = await put('/v1/keys/a', '2', undefined, { 'if-none-match': '*' });
@@ -107,9 +107,9 @@ describe('/v1/keys/KEY', () => {
     assert.equal(changed.status, 204);
 
     const remove = async (match: string) =>
-      (await door.fetch('/v1/keys/a', { method: 'DELETE', headers: { 'if-match': match } })).status;
+      (await api.fetch('/v1/keys/a', { method: 'DELETE', headers: { 'if-match': match } })).status;
     assert.equal(await remove(etag), 412);
-    assert.equal(await (await door.fetch('/v1/keys/a')).text(), '3');
+    assert.equal(await (await api.fetch('/v1/keys/a')).text(), '3');
     assert.equal(await remove(`W/${changed.headers.get('etag')}`), 204);
     assert.equal(await remove('*'), 412);
   });
@@ -119,7 +119,7 @@ describe('/v1/keys/KEY', () => {
     const headers = { 'if-match': `"foreign", "0000000000000001-a", ${etag}` };
     const statuses: number[] = [];
     for (const method of ['GET', 'PUT', 'GET', 'PUT', 'DELETE']) {
-      statuses.push((await door.fetch('/v1/keys/listed', { method, headers })).status);
+      statuses.push((await api.fetch('/v1/keys/listed', { method, headers })).status);
     }
     assert.deepEqual(statuses, [200, 204, 412, 412, 412]);
   });
@@ -127,12 +127,12 @@ describe('/v1/keys/KEY', () => {
   it('takes the key from the query, or from a target in absolute form', async () => {
     await put('/v1/keys/?key=a//../b', 'kept', undefined, { 'content-encoding': 'Identity' });
     const get = (host: string) =>
-      door.send(
+      api.send(
         `GET http://${host}/v1/keys/a//../b HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n`,
       );
     assert.match(await get('shop.example'), /^HTTP.1.1 200 .*kept$/s);
     assert.match(await get('other.example'), /^HTTP.1.1 403/);
-    assert.equal((await door.fetch('/v1/keys/a?key=b')).status, 400);
+    assert.equal((await api.fetch('/v1/keys/a?key=b')).status, 400);
   });
 
   it('rejects UTF-16 text instead of serving it as UTF-8', async () => {
@@ -144,7 +144,7 @@ describe('/v1/keys/KEY', () => {
     assert.equal(response.status, 400);
   });
 
-  it('refuses a write with a condition that it cannot keep', async () => {
+  it('rejects a write with an unsupported condition', async () => {
     const wrong: readonly (readonly [string, string, number])[] = [
       ['if-match', 'x', 400],
       ['if-match', '', 400],
@@ -154,32 +154,32 @@ describe('/v1/keys/KEY', () => {
     ];
     for (const [name, value, status] of wrong) {
       for (const method of ['PUT', 'DELETE']) {
-        const answer = await door.fetch('/v1/keys/a', { method, headers: { [name]: value } });
+        const answer = await api.fetch('/v1/keys/a', { method, headers: { [name]: value } });
         assert.equal(answer.status, status, `${name}: ${value}`);
       }
     }
     const weak = await put('/v1/keys/a?consistency=ONE', 'x', undefined, { 'if-none-match': '*' });
     assert.match(await weak.text(), /needs QUORUM or ALL, not ONE/);
-    assert.equal(door.engine.records.size, 0);
+    assert.equal(api.engine.records.size, 0);
   });
 
-  it('refuses the rest of an upload that was interrupted', async () => {
+  it('rejects a resumed partial upload', async () => {
     const headers = { 'content-range': 'bytes 500-999/1000' };
-    const answer = await door.fetch('/v1/keys/a', { method: 'PUT', body: 'the rest', headers });
+    const answer = await api.fetch('/v1/keys/a', { method: 'PUT', body: 'the rest', headers });
     assert.equal(answer.status, 400);
     assert.match(await answer.text(), /written as a whole/);
-    assert.equal(door.engine.records.size, 0);
+    assert.equal(api.engine.records.size, 0);
   });
 
-  it('says what is wrong with a request', async () => {
+  it('explains why a request is invalid', async () => {
     const wrong: readonly (readonly [string, string, string, number, RegExp])[] = [
       ['/v1/keys/', 'x', '', 400, /key has 0 bytes, it must have 1 to 1024/],
       [`/v1/keys/${'k'.repeat(1_025)}`, 'x', '', 400, /key has 1025 bytes/],
       ['/v1/keys/50%', 'x', '', 400, /write %25 for it/],
       ['/v1/keys/a?consistency=MOST', 'x', '', 400, /use ONE, TWO, THREE, QUORUM, ALL/],
       ['/v1/keys/a?ttl=soon', 'x', '', 400, /such as 500ms, 2s, 10m or 1h30m/],
-      ['/v1/keys/a?ttl=4000d', 'x', '', 400, /up to 3,650 days/],
-      ['/v1/keys/a?tlt=1h', 'x', '', 400, /no parameter \\"tlt\\".*takes consistency, ttl/],
+      ['/v1/keys/a?ttl=4000d', 'x', '', 400, /at most 3,650 days/],
+      ['/v1/keys/a?tlt=1h', 'x', '', 400, /unknown parameter \\"tlt\\".*takes consistency, ttl/],
       ['/v1/keys/a?ttl=1h&ttl=2h', 'x', '', 400, /ttl is given twice/],
       ['/v1/keys/a', '{', 'application/json', 400, /the value is not JSON: /],
       ['/v1/keys/a', 'x', 'multipart/form-data; boundary=x', 400, /as curl -T does/],
@@ -193,6 +193,6 @@ describe('/v1/keys/KEY', () => {
     }
     const latin1 = await put('/v1/keys/a', Uint8Array.of(0xe9), 'text/plain');
     assert.match(await latin1.text(), /send other text as application\/octet-stream/);
-    assert.equal(door.engine.records.size, 0);
+    assert.equal(api.engine.records.size, 0);
   });
 });

@@ -1,17 +1,17 @@
-/** The document at /openapi.json, which is made of the contract and of the table of routes. */
+/** Tests the generated /openapi.json. */
 import assert from 'node:assert/strict';
 import { after, before, it } from 'node:test';
 import { Validator } from '@seriousme/openapi-schema-validator';
 import { methods } from '../../../../../src/wire/methods.ts';
 import { HttpDoor } from '../../../../support/http-door.ts';
 
-const door = new HttpDoor();
-before(() => door.start());
-after(() => door.stop());
+const api = new HttpDoor();
+before(() => api.start());
+after(() => api.stop());
 
 type Json = { readonly [name: string]: Json } & readonly Json[];
 
-const read = async () => (await (await door.fetch('/openapi.json')).json()) as Json;
+const read = async () => (await (await api.fetch('/openapi.json')).json()) as Json;
 
 it('is valid OpenAPI 3.1', async () => {
   const validator = new Validator();
@@ -20,7 +20,7 @@ it('is valid OpenAPI 3.1', async () => {
   assert.equal(validator.version, '3.1');
 });
 
-it('has every unary method, and the paths of keys', async () => {
+it('includes every unary method and the key routes', async () => {
   const { paths } = await read();
   const unary = Object.values(methods).filter(
     (each) => !each.requestStream && !each.responseStream,
@@ -29,14 +29,14 @@ it('has every unary method, and the paths of keys', async () => {
   assert.deepEqual(Object.keys(paths?.['/v1/keys/{key}'] ?? {}), ['get', 'put', 'delete']);
 });
 
-it('describes everything by the comments of the contract', async () => {
+it('takes descriptions from .proto comments', async () => {
   const { paths, components } = await read();
   const put = paths?.['/quorate.v1.KeyValueService/Put']?.['post'];
   assert.equal(put?.['summary'], 'Stores a value under a key.');
   const schemas = components?.['schemas'];
   const consistency = schemas?.['GetRequest']?.['properties']?.['consistency'];
   assert.match(String(consistency?.['description']), /QUORUM when left out/);
-  // Enums and messages inside messages have comments in other places.
+  // Nested enums and messages have different SourceCodeInfo paths.
   const state = schemas?.['ReplicaReport.State'];
   assert.match(String(state?.['description']), /`STATE_DOWN`: It was not reachable/);
   const undescribed = Object.entries(schemas ?? {})
@@ -45,7 +45,7 @@ it('describes everything by the comments of the contract', async () => {
   assert.deepEqual(undescribed, []);
 });
 
-it('has a oneof as a choice', async () => {
+it('maps a protobuf oneof to oneOf', async () => {
   const { components } = await read();
   const required = ['key', 'textKey', 'rawKey'].map((name) => ({ required: [name] }));
   assert.deepEqual(components?.['schemas']?.['GetRequest']?.['allOf'], [{ oneOf: required }]);
@@ -66,6 +66,6 @@ it('gives generated clients authentication, conditions and response bodies', asy
   );
   for (const ttl of ['3600s', '500ms', '1.5h', '1h30m']) {
     assert.match(ttl, new RegExp(String(parameters[2]?.['schema']?.['pattern'])));
-    assert.equal((await door.fetch(`/v1/keys/a?ttl=${ttl}`, { method: 'PUT' })).status, 204);
+    assert.equal((await api.fetch(`/v1/keys/a?ttl=${ttl}`, { method: 'PUT' })).status, 204);
   }
 });

@@ -1,25 +1,25 @@
-/** `/v1/keys` and `/v1/watch`: pages of keys, and events for browsers. */
+/** Tests paging in `/v1/keys` and server-sent events in `/v1/watch`. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { HttpDoor } from '../../../../support/http-door.ts';
 
-const door = new HttpDoor();
+const api = new HttpDoor();
 before(async () => {
-  await door.start();
+  await api.start();
   for (const key of ['user:1', 'user:2', 'user:%FF', 'user:3', 'other']) {
-    await door.fetch(`/v1/keys/${key}`, { method: 'PUT', body: 'x' });
+    await api.fetch(`/v1/keys/${key}`, { method: 'PUT', body: 'x' });
   }
 });
-after(() => door.stop());
+after(() => api.stop());
 
 interface Page {
   readonly keys: readonly string[];
   readonly next?: string;
 }
-const page = async (path: string) => (await (await door.fetch(path)).json()) as Page;
+const page = async (path: string) => (await (await api.fetch(path)).json()) as Page;
 
-describe('the keys under a prefix', () => {
-  it('come in pages, each of which names the next', async () => {
+describe('listing keys', () => {
+  it('returns pages that link to the next', async () => {
     const pages: (readonly string[])[] = [];
     for (let path: string | undefined = '/v1/keys?prefix=user:&limit=2'; path !== undefined; ) {
       const { keys, next } = await page(path);
@@ -32,25 +32,25 @@ describe('the keys under a prefix', () => {
     ]);
   });
 
-  it('come in reverse, and all without a prefix', async () => {
+  it('supports reverse order and an omitted prefix', async () => {
     const first = await page('/v1/keys?reverse=true&limit=3');
     assert.deepEqual(first.keys, ['hex:757365723aff', 'user:3', 'user:2']);
     assert.deepEqual(await page(first.next ?? ''), { keys: ['user:1', 'other'] });
   });
 
-  it('are refused for what nobody can mean', async () => {
+  it('rejects invalid parameters', async () => {
     const wrong = ['limit=0', 'limit=1001', 'reverse=yes', 'prefix=hex:0', 'consistency=MOST'];
     for (const query of [...wrong, 'prefx=user:']) {
-      const answer = await door.fetch(`/v1/keys?${query}`);
-      assert.equal(answer.status, 400, query);
+      const response = await api.fetch(`/v1/keys?${query}`);
+      assert.equal(response.status, 400, query);
     }
   });
 
-  it('are refused for what no key can begin with, which other nodes would take for no message', async () => {
+  it('rejects an oversized prefix, which peers could not decode', async () => {
     const long = 'x'.repeat(1_025);
     const paths = [`keys?prefix=${long}`, `keys?after=${long}`, `watch?prefix=${long}`];
     for (const path of [...paths, `watch?key=${long}`]) {
-      const { status } = await door.fetch(`/v1/${path}`);
+      const { status } = await api.fetch(`/v1/${path}`);
       assert.equal(status, 400, path);
     }
     assert.deepEqual(await page(`/v1/keys?prefix=${long.slice(1)}`), { keys: [] });
@@ -58,14 +58,14 @@ describe('the keys under a prefix', () => {
 });
 
 describe('a watch', () => {
-  it('comes as events, and goes on behind the one that a browser saw last', async () => {
+  it('streams events and resumes after Last-Event-ID', async () => {
     const seen: unknown[] = [];
     let last: string | undefined;
     for (let round = 0; round < 2; round++) {
       const headers = last === undefined ? {} : { 'last-event-id': last };
-      const answer = await door.fetch('/v1/watch?prefix=user:', { headers });
-      assert.equal(answer.headers.get('content-type'), 'text/event-stream');
-      const [, id, data = ''] = /^id: (.*)\ndata: (.*)\n\n$/.exec(await answer.text()) ?? [];
+      const response = await api.fetch('/v1/watch?prefix=user:', { headers });
+      assert.equal(response.headers.get('content-type'), 'text/event-stream');
+      const [, id, data = ''] = /^id: (.*)\ndata: (.*)\n\n$/.exec(await response.text()) ?? [];
       last = id;
       const { changes, isCurrent } = JSON.parse(data) as Record<string, unknown>;
       seen.push(changes, isCurrent);
