@@ -32,7 +32,9 @@ export class Loader {
   /** Applies the subject's write to every key once. @throws QuorateError */
   async writeKeys(subject: Subject, what = 'writing the keys'): Promise<void> {
     const fitting = Math.floor(setUpBytesMax / Math.max(subject.valueBytes, 1));
-    const inFlight = Math.max(1, Math.min(setUpInFlightMax, fitting));
+    // A cold server cannot finish hundreds of unary calls within their deadline on a slow machine.
+    const limit = 'path' in subject && subject.path === 'unary' ? 64 : setUpInFlightMax;
+    const inFlight = Math.max(1, Math.min(limit, fitting));
     await this.run(subject, { kind: 'once', inFlight }, what);
   }
 
