@@ -115,11 +115,7 @@ describe('KeyAcceptor', () => {
     const others = await readSlice(8);
     assert.equal(others.outcome, 'slice');
     const healing = await ask({ operation: 'read-value', key });
-    assert.equal(
-      healing.outcome,
-      'repair can still read the stored record',
-      'whoever heals asks for what is there',
-    );
+    assert.equal(healing.outcome, 'ok', 'repair can still read the stored record');
   });
 
   it('commits a proposal with the same flush that accepts it', async () => {

@@ -65,11 +65,7 @@ describe('FeedCore', () => {
     hearFrom('other', v1, second);
     assert.equal(core.settledUpTo('a'), first);
     hearFrom('k', v2, second);
-    assert.equal(
-      core.settledUpTo('a watch that resumes here sees the newer version'),
-      second,
-      'who goes on from there is told of the newer one',
-    );
+    assert.equal(core.settledUpTo('a'), second, 'a watch that resumes here sees the newer version');
     nowMs = waitMs;
     for (const reading of take()) settle(reading, v2);
     assert.equal(core.settledUpTo('a'), undefined);

@@ -196,10 +196,7 @@ describe('read repair', () => {
     assert.ok(await isCompared());
     for (let ms = 0; ms < 900; ms += 100) assert.ok(!(await isCompared()));
     assert.ok(await isCompared({ newest: r3 }), 'a newer version is compared at once');
-    assert.ok(
-      await isCompared({ unheard: ['replicas are tracked separately'] }),
-      'another replica is another matter',
-    );
+    assert.ok(await isCompared({ unheard: ['b'] }), 'replicas are tracked separately');
     let againMs = 900;
     for (; !(await isCompared({ newest: r3 })); againMs += 100);
     assert.ok(againMs >= 1_000 && againMs <= 3_000, `after ${againMs} ms`);
