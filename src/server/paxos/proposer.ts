@@ -1,3 +1,4 @@
+import { assert } from '../../base/assert.ts';
 import { newerVersion, type Version } from '../../model/version.ts';
 import { type Quorum, type QuorumOutcome, QuorumTally } from '../protocol/quorum-tally.ts';
 import { type Accepted, isSucceededBy, type ValueOrder } from './acceptor.ts';
@@ -54,6 +55,7 @@ export class Proposer<Value extends Accepted> {
    * to be complete. Valid only once a quorum has promised.
    */
   get inherited(): Value | undefined {
+    assert(this.promiseOutcome() === 'reached', 'a value is inherited from a quorum of promises');
     return this.#latest;
   }
 

@@ -1,3 +1,4 @@
+import { assert } from '../../../base/assert.ts';
 import { QuorateError, type QuorateErrorCode } from '../../../base/quorate-error.ts';
 import { keepsHints } from '../../../model/repair-mode.ts';
 import type {
@@ -410,7 +411,7 @@ export class WriteOperation implements Operation {
 
   #respond(): void {
     this.#isAnswered = true;
-    if (this.#record === undefined) return;
+    assert(this.#record !== undefined, 'an acknowledged write has a record');
     const { version } = this.#record;
     const explanation = this.#times && this.#explain(version, this.#times);
     this.#listener.onResult({ version, explanation }, this.#core.isNewest(version));
