@@ -1,6 +1,7 @@
 import { type Attempt, formatAttempt } from '../../../model/attempt.ts';
 import type { ConditionalChange } from '../../../model/request.ts';
-import { expiringValue, type VersionedValue } from '../../../model/versioned-value.ts';
+import { compareVersions } from '../../../model/version.ts';
+import { expiringValue, madeAt, type VersionedValue } from '../../../model/versioned-value.ts';
 import { numberIn, numberValue } from './change.ts';
 
 /** Reconstructs the record that an earlier attempt of the request proposed. */
@@ -25,15 +26,21 @@ export function attemptOf(
   { version, value, origin }: VersionedValue,
   change: ConditionalChange,
   requestId: string,
-  madeAt: bigint,
+  firstClock: bigint,
 ): string {
   const number = change.kind === 'add' && value !== undefined ? numberIn(value) : undefined;
   return formatAttempt({
     version,
     requestId: origin?.requestId ?? requestId,
-    madeAt,
+    madeAt: firstClock,
     restsOn: origin?.restsOn,
     expireTimeMs: value?.expireTimeMs,
     sum: number === undefined || value === undefined ? undefined : { kind: value.kind, number },
   });
+}
+
+/** The earliest clock at which a replica can have seen a record: that of its first attempt. */
+export function firstAttemptClock(record: VersionedValue, attempt: Attempt | undefined): bigint {
+  const isOfAttempt = compareVersions(attempt?.version, record.version) === 0;
+  return attempt !== undefined && isOfAttempt ? attempt.madeAt : madeAt(record);
 }

@@ -26,7 +26,7 @@ import { ReadOperation } from '../quorum/read-operation.ts';
 import { WriteOperation } from '../quorum/write-operation.ts';
 import { Acceptance, promisedIn } from './acceptance.ts';
 import { AcceptorGroup } from './acceptor-group.ts';
-import { attemptOf, recordOfAttempt } from './attempts.ts';
+import { attemptOf, firstAttemptClock, recordOfAttempt } from './attempts.ts';
 import { CasBackoff } from './cas-backoff.ts';
 import { applyChange, incrementProblem, type Outcome } from './change.ts';
 import { conditionalError } from './conditional-error.ts';
@@ -182,7 +182,7 @@ export class ConditionalOperation {
       attempt: own?.origin && {
         ...own.origin,
         version: own.version,
-        madeAt: this.#firstAttemptClock(own),
+        madeAt: firstAttemptClock(own, this.#request.attempt),
       },
     } as const;
     const [nearest] = this.#acceptors.nodes;
@@ -292,13 +292,6 @@ export class ConditionalOperation {
       this.#own = { ...own, origin: { ...own.origin, madeAt: made } };
     }
     this.#propose(this.#own ?? own);
-  }
-
-  /** The earliest clock at which a replica can have seen the record: that of its first attempt. */
-  #firstAttemptClock(own: VersionedValue): bigint {
-    const { attempt } = this.#request;
-    const isOfAttempt = compareVersions(attempt?.version, own.version) === 0;
-    return attempt !== undefined && isOfAttempt ? attempt.madeAt : madeAt(own);
   }
 
   /** Starts the accept phase under the current ballot. */
@@ -435,10 +428,16 @@ export class ConditionalOperation {
   }
 
   /** Waits for more replies, but only briefly once an acceptor has refused. */
-  #awaitReplies(proposer: Proposer<Proposal>): void {
-    this.#acceptors.wakeIn(this.#backoff.patienceMs(this.#acceptors.nodes), () => {
+  #awaitReplies(proposer: Proposer<Proposal>, remainingMs?: number): void {
+    const waitMs = remainingMs ?? this.#backoff.patienceMs(this.#acceptors.nodes);
+    // Also wake just after half of the timeout, when a partitioned coordinator gives up.
+    const untilHalfMs = this.#acceptors.leftMs - this.#request.timeoutMs / 2;
+    const delayMs = untilHalfMs < 0 ? waitMs : Math.min(waitMs, untilHalfMs + 1);
+    this.#acceptors.wakeIn(delayMs, () => {
+      if (this.#shouldFailEarly()) return this.#fail('REPLICA_FAILURE');
+      if (delayMs < waitMs) return this.#awaitReplies(proposer, waitMs - delayMs);
       // Without a refusal the replies are merely slow, and a new ballot would be no faster.
-      if (proposer.isOpposed || this.#shouldFailEarly()) this.#retry();
+      if (proposer.isOpposed) this.#retry();
       else this.#awaitReplies(proposer);
     });
   }
@@ -482,13 +481,13 @@ export class ConditionalOperation {
 
   #fail(code: QuorateErrorCode, details: QuorateErrorDetails = {}, message?: string): void {
     const own = this.#own;
-    const { change, requestId } = this.#request;
+    const { attempt, change, requestId } = this.#request;
     const progress = {
       plan: this.#plan,
       acceptors: this.#acceptors.nodes,
       responders: this.#prepared?.answers().map(([node]) => node) ?? [],
       mayHaveApplied: own !== undefined,
-      attempt: own && attemptOf(own, change, requestId, this.#firstAttemptClock(own)),
+      attempt: own && attemptOf(own, change, requestId, firstAttemptClock(own, attempt)),
     };
     this.#finish();
     this.#listener.onError(conditionalError(progress, code, details, message));
