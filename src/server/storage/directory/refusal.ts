@@ -81,7 +81,7 @@ export function otherOwner(
 
 /** @param command migrates the cluster that the directory belongs to. */
 export function needsMigration(directory: string, command: string): QuorateError {
-  const problem = `holds data of an earlier Quorate (data format 1). Stop all nodes and migrate their directories together; the originals are stored. Run: ${command}`;
+  const problem = `holds data of an earlier Quorate (data format 1). Stop all nodes and migrate their directories together; the originals are kept. Run: ${command}`;
   return refusal('former', directory, problem);
 }
 
