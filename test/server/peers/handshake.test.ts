@@ -80,7 +80,8 @@ describe('refuseData', () => {
     for (const fault of ['in-memory', 'other', 'replaced', 'old-copy'] as const) {
       const { reason, message } = refuseData('replica1', 'replica0', fault);
       assert.equal(reason, 'data');
-      for (const part of ['replica1 comes with', 'replica0', '--rebuild']) {
+      assert.match(message, /^replica1 (started without|has) .*data directory/);
+      for (const part of ['replica0', '--rebuild']) {
         assert.ok(message.includes(part), message);
       }
     }
