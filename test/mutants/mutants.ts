@@ -592,7 +592,7 @@ export const paxosMutants: readonly Mutant[] = [
         file: conditional,
         find: 'store.start(stored);',
         replace:
-          'store.start(stored); if (record.origin?.requestId === requestId && isOpen()) this.#succeed(record, undefined);',
+          'store.start(stored); if (this.#isOwn(record) && isOpen()) this.#succeed(record, undefined);',
       },
     ],
     profile: votingWithCuts,
@@ -763,7 +763,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         file: conditional,
         find: 'return this.#read((result) => this.#onRead(result));\n        this.#isInsisting = true;',
         replace:
-          'return this.#end(() => ({ isApplied: false, current: { record: base.record, expireTimeMs: undefined, explanation: undefined } }));\n        this.#isInsisting = true;',
+          'return this.#end({ isApplied: false, current: { record: base.record, expireTimeMs: undefined, explanation: undefined } });\n        this.#isInsisting = true;',
       },
     ],
     test: [

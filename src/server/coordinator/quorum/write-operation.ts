@@ -259,7 +259,8 @@ export class WriteOperation implements Operation {
       if (reply.reason === 'clock-ahead') this.#refusal = aheadOfClocks;
     } else this.#core.addUnknown(node);
     this.#resendIfHeld();
-    this.#settle();
+    // The local replica can reject a resend synchronously, which may have ended the write.
+    if (this.#phase === 'store') this.#settle();
   }
 
   /**
