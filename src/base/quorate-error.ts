@@ -127,3 +127,6 @@ function describe(code: QuorateErrorCode, details: QuorateErrorDetails): string 
   const suffix = parts.length === 0 ? '' : ` (${parts.join(', ')})`;
   return `${traits[code].sentence}${suffix}`;
 }
+
+/** Every error code. */
+export const errorCodes = Object.keys(traits) as readonly QuorateErrorCode[];

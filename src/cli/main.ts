@@ -5,18 +5,8 @@
 
 import { QuorateError } from '../base/quorate-error.ts';
 import { settingsOfEnvironment } from '../server/config/settings.ts';
-import { benchCommand } from './bench/bench-command.ts';
-import { certificatesCommand } from './commands/certificates-command.ts';
-import { clientCommands } from './commands/client-commands.ts';
-import { clusterCommand } from './commands/cluster-command.ts';
-import { compactCommand } from './commands/compact-command.ts';
-import { completionCommand } from './commands/completion-command.ts';
-import { lockCommand } from './commands/lock-command.ts';
-import { migrateCommand } from './commands/migrate-command.ts';
-import { replicaCommand } from './commands/replica-command.ts';
-import { userCommand } from './commands/user-command.ts';
+import { allCommands } from './all-commands.ts';
 import { versionCommand } from './commands/version-command.ts';
-import { consoleCommand } from './console/console-command.ts';
 import { runWords } from './framework/command-line.ts';
 import {
   describeError,
@@ -50,21 +40,7 @@ async function runCommand(words: readonly string[]): Promise<ExitCode> {
   return runWords(
     words.map((text) => ({ text, isQuoted: false })),
     {
-      // In the order of the help text.
-      commands: [
-        clusterCommand,
-        replicaCommand,
-        certificatesCommand,
-        userCommand,
-        ...clientCommands,
-        lockCommand,
-        compactCommand,
-        migrateCommand,
-        consoleCommand,
-        benchCommand,
-        completionCommand,
-        versionCommand,
-      ],
+      commands: allCommands,
       hints: ['quorate help <command> explains a command.', ...exitCodesHelp],
       session: commandLineSession,
       settings: settingsOfEnvironment(process.env),
