@@ -1,9 +1,9 @@
 /**
- * Checks a condition that only a bug in Quorate can break. It stays on in production: a node that
- * knows it is wrong has to stop before it spreads the error.
+ * Checks an invariant that only a bug in Quorate can violate. Assertions stay enabled in
+ * production, so that a node with inconsistent state stops before replicating it.
  *
- * @throws Error with the sentence; nothing catches it on purpose.
+ * @throws Error that callers are not meant to catch.
  */
-export function assert(condition: unknown, sentence: string): asserts condition {
-  if (!condition) throw new Error(`assertion failed: ${sentence}`);
+export function assert(condition: unknown, message: string): asserts condition {
+  if (!condition) throw new Error(`assertion failed: ${message}`);
 }

@@ -29,7 +29,7 @@ export function decodeText(bytes: Uint8Array): string | undefined {
 /** Compares byte by byte, a prefix first: negative, 0 or positive. */
 export function compareBytes(left: Uint8Array, right: Uint8Array): number {
   const length = Math.min(left.length, right.length);
-  // A call of native code costs more than the few bytes after which most keys differ.
+  // Most keys differ within a few bytes, where a loop is faster than a native call.
   for (let at = 0; at < Math.min(length, loopBytesMax); at++) {
     const order = (left[at] ?? 0) - (right[at] ?? 0);
     if (order !== 0) return order;
@@ -49,7 +49,7 @@ export function bytesToMapKey(bytes: Uint8Array): string {
   return asBuffer(bytes).toString('latin1');
 }
 
-/** The bytes that {@link bytesToMapKey} was given. */
+/** The inverse of {@link bytesToMapKey}. */
 export function mapKeyToBytes(mapKey: string): Uint8Array {
   return Buffer.from(mapKey, 'latin1');
 }

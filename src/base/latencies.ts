@@ -1,16 +1,16 @@
 /**
- * How long calls took, as counts in buckets. Eight buckets lead from a power of two to
- * the next, so a percentile is off by an eighth at most, and usually by much less. The powers are the
- * bounds that Prometheus sees; with a unit of 1/1,024 ms they are round: 0.25 ms, 0.5 ms, 1 ms …
+ * A log-linear latency histogram with eight buckets per power of two, so a percentile is off by at
+ * most an eighth. The powers of two are the Prometheus bucket bounds. A unit of 1/1,024 ms makes
+ * them round: 0.25 ms, 0.5 ms, 1 ms and so on.
  *
- * Counting takes a few nanoseconds. Counts can be added up, over levels, methods and nodes, which
- * percentiles cannot.
+ * Recording takes a few nanoseconds. Unlike percentiles, counts can be summed across levels,
+ * methods and nodes.
  */
 export class Latencies {
   readonly counts = new Float64Array(bucketCount);
   sumMs = 0;
 
-  /** The calls of several together. */
+  /** Merges histograms. */
   static together(parts: Iterable<Latencies>): Latencies {
     const all = new Latencies();
     for (const { counts, sumMs } of parts) {
@@ -39,16 +39,12 @@ function bucketOf(ms: number): number {
   return ((exponent - 2) << 3) | ((units >> (exponent - 3)) & 7);
 }
 
-/** Where a bucket begins, in milliseconds. */
 function lowerBoundMs(bucket: number): number {
   const units = bucket < 8 ? bucket : (8 + (bucket & 7)) * 2 ** ((bucket >> 3) - 1);
   return units / unitsPerMs;
 }
 
-/**
- * The time within which this share of the calls ended, above 0 and at most 1, in milliseconds;
- * `undefined` if there were none.
- */
+/** The latency at quantile `part` (above 0, at most 1); `undefined` for an empty histogram. */
 export function percentileMs(counts: Float64Array, part: number): number | undefined {
   let left = sum(counts) * part;
   if (left === 0) return undefined;
@@ -60,7 +56,7 @@ export function percentileMs(counts: Float64Array, part: number): number | undef
   return lowerBoundMs(bucket + 1) + (left / (counts[bucket] ?? 1)) * width;
 }
 
-/** How many calls ended within each bound, for all bounds from 0.25 ms to 33 s. */
+/** Cumulative counts for the Prometheus bounds from 0.25 ms to 33 s. */
 export function cumulative(counts: Float64Array): readonly { withinMs: number; count: number }[] {
   const bounds = [];
   let count = 0;

@@ -1,7 +1,4 @@
-/**
- * The limits that a user can run into, and those that follow from them. What only tunes one part is
- * beside that part.
- */
+/** User-visible limits and those derived from them. Tuning constants live in their own modules. */
 
 const mebibyte = 1024 * 1024;
 
@@ -9,34 +6,34 @@ const mebibyte = 1024 * 1024;
 export const keyBytesMax = 1_024;
 /** JSON is measured as JSON text. */
 export const valueBytesMax = mebibyte;
-/** The longest life of a value that expires: ten years of 365 days. */
+/** Ten years of 365 days. */
 export const ttlMsMax = 3_650 * 86_400_000;
 
-/** How long a call waits that names no time. */
+/** The timeout of a request that does not specify one. */
 export const timeoutMsDefault = 2_000;
-/** The longest that a call may wait. */
+/** The longest timeout that a request may specify. */
 export const timeoutMsMax = 30_000;
 /**
- * After this long no request is under way any more that was there before: the longest deadline, and
- * a second for clocks that run at different speeds. Healing counts on it.
+ * Upper bound on a request's lifetime: the longest timeout plus a second for clock drift. Repair
+ * relies on all earlier requests having finished after this long.
  */
 export const requestLifeMsMax = timeoutMsMax + 1_000;
 
-/** For how long after a conditional write was made the vote of a single replica may decide on it. */
+/** How long after its creation a conditional write may be decided by a single replica's vote. */
 export const decisiveMsMax = 1_000;
 
 /** How many client requests a node coordinates at once, and how many bytes they may take. */
 export const requestsInFlightMax = 8_192;
 export const requestBytesInFlightMax = 64 * mebibyte;
-/** How many bytes the values may take that were read for them. */
+/** Memory limit for the values read by in-flight requests. */
 export const readBytesInFlightMax = 64 * mebibyte;
 
-/** How many calls of one pipeline may be taken and not answered. */
+/** Maximum number of outstanding requests in one pipeline. */
 export const pipelineCallsMax = requestsInFlightMax / 2;
-/** How many bytes those calls and their answers may take, the answers to come by their estimate. */
+/** Memory limit for a pipeline's requests and responses. Pending responses are estimated. */
 export const pipelineBytesMax = 16 * mebibyte;
 
-/** How much may wait until clients take it. */
+/** Memory limit for responses that clients have not yet read. */
 export const responseQuotaBytesMax = 256 * mebibyte;
 
 /** The largest gRPC message, either way: any valid request fits. */
@@ -44,7 +41,7 @@ export const messageBytesMax = 4 * mebibyte;
 /** How much longer JSON may be as protobuf's Value than as text: `1,` becomes 13 bytes. */
 export const jsonGrowth = 7;
 
-/** The largest request of a client: an answer that carries its value back is a little larger. */
+/** The largest client request. It leaves headroom for a response that returns the same value. */
 export const requestBytesMax = messageBytesMax - 64 * 1024;
 /** How many calls one connection may have open. */
 export const streamsPerConnectionMax = 256;
@@ -55,5 +52,5 @@ export const linkBytesMax = 32 * mebibyte;
 /** A message between nodes carries at most this much, or one item. */
 export const frameBytesMax = mebibyte;
 
-/** Node's timers count up to 2^31 ms, and end at once if they are told more. */
+/** Node.js timers fire immediately if given a longer delay. */
 export const timerMsMax = 2 ** 31 - 1;

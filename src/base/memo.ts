@@ -1,13 +1,13 @@
-/** Remembers what was made of an object for as long as that is in use. */
+/** Caches a value derived from an object until that object is garbage collected. */
 export class Memo<Source extends object, Result> {
-  readonly #made = new WeakMap<Source, Result>();
+  readonly #results = new WeakMap<Source, Result>();
 
-  /** @param make called the first time. */
+  /** @param make called on a cache miss. */
   of(source: Source, make: () => Result): Result {
-    let result = this.#made.get(source);
+    let result = this.#results.get(source);
     if (result === undefined) {
       result = make();
-      this.#made.set(source, result);
+      this.#results.set(source, result);
     }
     return result;
   }

@@ -1,49 +1,40 @@
-/**
- * Quorate's only error class. The code is the API, the details are the data behind it, and the
- * message is for people: nothing branches on it.
- *
- * An error answers the three questions that decide what a caller does next: can the same request be
- * retried (`retryable`), may a write have been applied (`mayHaveApplied`), and which numbers
- * explain it (`details`).
- */
-
-/** What a code says by itself; `details` may override `mayHaveApplied`. */
+/** The retryability and default message of an error code. */
 interface CodeTraits {
   readonly retryable: boolean;
-  readonly sentence: string;
+  readonly message: string;
 }
 
 const traits = {
-  NOT_ENOUGH_REPLICAS: { retryable: true, sentence: 'Not enough replicas are reachable' },
-  NODE_NOT_READY: { retryable: true, sentence: 'The node is not ready to take requests' },
-  READ_TIMEOUT: { retryable: true, sentence: 'Too few replicas answered the read in time' },
-  WRITE_TIMEOUT: { retryable: true, sentence: 'Too few replicas acknowledged the write in time' },
-  REPLICA_FAILURE: { retryable: true, sentence: 'Too many replicas failed' },
-  RECORD_DAMAGED: { retryable: true, sentence: "The replica's record of the key is damaged" },
-  OVERLOADED: { retryable: true, sentence: 'The node is overloaded' },
-  DISK_FULL: { retryable: true, sentence: 'Too few replicas have room on their disks' },
-  CLOCK_SKEW: { retryable: true, sentence: 'The clocks of the nodes are too far apart' },
+  NOT_ENOUGH_REPLICAS: { retryable: true, message: 'Not enough replicas are reachable' },
+  NODE_NOT_READY: { retryable: true, message: 'The node is not ready to take requests' },
+  READ_TIMEOUT: { retryable: true, message: 'Too few replicas answered the read in time' },
+  WRITE_TIMEOUT: { retryable: true, message: 'Too few replicas acknowledged the write in time' },
+  REPLICA_FAILURE: { retryable: true, message: 'Too many replicas failed' },
+  RECORD_DAMAGED: { retryable: true, message: "The replica's record of the key is damaged" },
+  OVERLOADED: { retryable: true, message: 'The node is overloaded' },
+  DISK_FULL: { retryable: true, message: 'Too few replicas have room on their disks' },
+  CLOCK_SKEW: { retryable: true, message: 'The clocks of the nodes are too far apart' },
   LEVEL_UNREACHABLE: {
     retryable: false,
-    sentence: 'This ring has too few nodes for the consistency level',
+    message: 'This ring has too few nodes for the consistency level',
   },
-  INVALID_KEY: { retryable: false, sentence: 'The key is not valid' },
-  INVALID_VALUE: { retryable: false, sentence: 'The value is not valid' },
-  INVALID_TTL: { retryable: false, sentence: 'The time to live is not valid' },
-  INVALID_CONSISTENCY: { retryable: false, sentence: 'The consistency level is not valid' },
-  INVALID_ARGUMENT: { retryable: false, sentence: 'The request is not valid' },
-  NOT_A_NUMBER: { retryable: false, sentence: 'The key holds no whole number' },
-  UNAUTHENTICATED: { retryable: false, sentence: 'The node does not know who is asking' },
-  PERMISSION_DENIED: { retryable: false, sentence: 'The user may not do that' },
-  CONNECTION_FAILED: { retryable: true, sentence: 'The node cannot be reached' },
-  NO_COORDINATOR: { retryable: true, sentence: 'There is no node to ask' },
-  LOCK_LOST: { retryable: false, sentence: 'The lock was lost before the work was done' },
-  CANCELLED: { retryable: false, sentence: 'The call was cancelled' },
-  UNIMPLEMENTED: { retryable: false, sentence: 'The node does not support this call' },
-  CONFIGURATION: { retryable: false, sentence: 'The configuration is not valid' },
-  INTERNAL: { retryable: false, sentence: 'Something went wrong inside Quorate' },
+  INVALID_KEY: { retryable: false, message: 'The key is not valid' },
+  INVALID_VALUE: { retryable: false, message: 'The value is not valid' },
+  INVALID_TTL: { retryable: false, message: 'The time to live is not valid' },
+  INVALID_CONSISTENCY: { retryable: false, message: 'The consistency level is not valid' },
+  INVALID_ARGUMENT: { retryable: false, message: 'The request is not valid' },
+  NOT_A_NUMBER: { retryable: false, message: 'The key holds no whole number' },
+  UNAUTHENTICATED: { retryable: false, message: 'The node does not know who is asking' },
+  PERMISSION_DENIED: { retryable: false, message: 'The user may not do that' },
+  CONNECTION_FAILED: { retryable: true, message: 'The node cannot be reached' },
+  NO_COORDINATOR: { retryable: true, message: 'There is no node to ask' },
+  LOCK_LOST: { retryable: false, message: 'The lock was lost before the work was done' },
+  CANCELLED: { retryable: false, message: 'The call was cancelled' },
+  UNIMPLEMENTED: { retryable: false, message: 'The node does not support this call' },
+  CONFIGURATION: { retryable: false, message: 'The configuration is not valid' },
+  INTERNAL: { retryable: false, message: 'Something went wrong inside Quorate' },
   /** @deprecated Never raised; programs written against the first release may name it. */
-  UNORDERED_RING: { retryable: false, sentence: 'Keys have no order on a hash ring' },
+  UNORDERED_RING: { retryable: false, message: 'Keys have no order on a hash ring' },
 } as const satisfies Record<string, CodeTraits>;
 
 /** Why something failed. */
@@ -57,15 +48,18 @@ export function isQuorateErrorCode(text: string): text is QuorateErrorCode {
   return Object.hasOwn(traits, text);
 }
 
+/**
+ * Quorate's only error class. `code` and `details` are the API; the message is for humans, and no
+ * code branches on it. Callers decide how to proceed from `retryable` and `mayHaveApplied`.
+ */
 export class QuorateError extends Error {
   override readonly name = 'QuorateError';
   readonly code: QuorateErrorCode;
   readonly details: QuorateErrorDetails;
 
   /**
-   * @param code what happened.
-   * @param details the numbers and names behind it; `field` names a wrong field of the request.
-   * @param message a sentence for people; by default the code's sentence and the details.
+   * @param details structured context; `field` names an invalid request field.
+   * @param message defaults to the code's message followed by the details.
    */
   constructor(
     code: QuorateErrorCode,
@@ -93,7 +87,7 @@ export class QuorateError extends Error {
     return error;
   }
 
-  /** A request that was refused for what one of its fields says. Nothing was applied. */
+  /** Rejects a request because of an invalid field. Nothing was applied. */
   static invalid(
     field: string,
     message: string,
@@ -125,7 +119,7 @@ function describe(code: QuorateErrorCode, details: QuorateErrorDetails): string 
     .filter(([name]) => name !== 'mayHaveApplied')
     .map(([name, value]) => `${name}=${value}`);
   const suffix = parts.length === 0 ? '' : ` (${parts.join(', ')})`;
-  return `${traits[code].sentence}${suffix}`;
+  return `${traits[code].message}${suffix}`;
 }
 
 /** Every error code. */

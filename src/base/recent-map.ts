@@ -1,7 +1,7 @@
 /**
- * A map of bounded size that forgets what was set long ago. Two generations of bounded size replace a
- * list in order of age: what is set goes to the young one; when that is full it becomes the old one,
- * and the former old one is forgotten.
+ * A bounded map that evicts the least recently written entries. Two generations approximate an LRU
+ * list: writes go to the young generation, and when that is full it replaces the old one, which is
+ * evicted.
  */
 export class RecentMap<Value> {
   readonly #generationMax: number;
@@ -11,7 +11,7 @@ export class RecentMap<Value> {
 
   /**
    * @param generationMax how many values one generation holds.
-   * @param onForget told of each value that is forgotten for want of room.
+   * @param onForget called with each evicted value.
    */
   constructor(generationMax: number, onForget?: (value: Value) => void) {
     this.#generationMax = generationMax;

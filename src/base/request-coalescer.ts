@@ -1,21 +1,21 @@
 /**
- * Lets those who ask for the same thing at the same time share an answer. Nobody gets one that was begun before
- * they asked: who comes while a call is under way gets the next one, together with all others who come.
+ * Shares one call among concurrent identical requests. Unlike singleflight, a request never joins a
+ * running call, whose result could be stale. Requests that arrive during a call share the next one.
  */
 export class RequestCoalescer<Result> {
-  readonly #patience: () => Promise<void>;
-  /** The call of each name that began last, or will. */
+  readonly #waitLimit: () => Promise<void>;
+  /** The latest call for each name, running or queued. */
   readonly #newest = new Map<string, Promise<Result>>();
-  /** Those of them that have not begun. */
+  /** The calls that have not started. */
   readonly #waiting = new Map<string, Promise<Result>>();
 
-  /** @param patience settles when the next call no longer waits for the one before. */
-  constructor(patience: () => Promise<void>) {
-    this.#patience = patience;
+  /** @param waitLimit resolves when a queued call must stop waiting for its predecessor. */
+  constructor(waitLimit: () => Promise<void>) {
+    this.#waitLimit = waitLimit;
   }
 
   /**
-   * @param name tells what is asked for.
+   * @param name identifies requests that may share a call.
    * @param call its promise must not reject.
    */
   run(name: string, call: () => Promise<Result>): Promise<Result> {
@@ -31,7 +31,7 @@ export class RequestCoalescer<Result> {
   }
 
   #callAfter(name: string, before: Promise<Result>, call: () => Promise<Result>): Promise<Result> {
-    const called = Promise.race([before, this.#patience()]).then(() => {
+    const called = Promise.race([before, this.#waitLimit()]).then(() => {
       this.#waiting.delete(name);
       return call();
     });

@@ -1,11 +1,11 @@
-/** Lets a few tasks run at once. The others wait in line. */
+/** Limits the number of concurrent tasks. Waiting tasks start in FIFO order. */
 export class Semaphore {
   #free: number;
   readonly #waiting: (() => void)[] = [];
 
-  /** @param atOnce how many tasks may run at the same time. */
-  constructor(atOnce: number) {
-    this.#free = atOnce;
+  /** @param permits how many tasks may run at the same time. */
+  constructor(permits: number) {
+    this.#free = permits;
   }
 
   async run<Result>(task: () => Promise<Result>): Promise<Result> {

@@ -1,11 +1,11 @@
 /**
- * A map whose keys are ever greater numbers, with few entries at a time: an array that starts at
- * the smallest key left. A hash table would be rehashed all the time, and its discarded tables,
- * once they reach the old generation, keep the values of thousands of requests alive.
+ * A map for increasing sequence numbers with few live entries, backed by an array that starts at
+ * the smallest live key. A hash table would rehash constantly, and discarded tables that reach V8's
+ * old generation would keep the values of thousands of requests alive.
  */
 export class SequenceMap<Value> {
   #values: (Value | undefined)[] = [];
-  /** The number that the first element of the array stands for. */
+  /** The key of the first array element. */
   #base = 0;
   /** How many elements at the start are empty. */
   #head = 0;
@@ -19,7 +19,7 @@ export class SequenceMap<Value> {
     return this.#values[number - this.#base];
   }
 
-  /** @param number greater than all before it, unless it is empty. */
+  /** @param number must exceed all earlier keys, unless the map is empty. */
   set(number: number, value: Value): void {
     if (this.#size === 0) this.#restart(number);
     while (this.#values.length < number - this.#base) this.#values.push(undefined);
@@ -47,7 +47,7 @@ export class SequenceMap<Value> {
     );
   }
 
-  /** Starts over at a number, unless that costs more than it saves. */
+  /** Resets the array to start at `base`, unless it is short and can be appended to. */
   #restart(base: number): void {
     const { length } = this.#values;
     if (base >= this.#base + length && length < trimmedMin) return;
@@ -57,5 +57,5 @@ export class SequenceMap<Value> {
   }
 }
 
-/** Moving the rest does not pay for fewer empty elements than this. */
+/** Compaction is not worthwhile for fewer empty slots. */
 const trimmedMin = 1_024;

@@ -8,19 +8,20 @@ import {
 import type { ValueKind } from './versioned-value.ts';
 
 /**
- * How far a conditional write had come when its outcome became uncertain. Whoever repeats the request
- * hands it back: it is bound to its version until it is proved that it can never take effect there.
+ * The proposal of a conditional write whose outcome is uncertain. The client sends it back with a
+ * retry. The request stays bound to this version until the coordinator proves that it can never
+ * commit there.
  */
 export interface Attempt {
-  /** The version that it was to get. */
+  /** The proposed version. */
   readonly version: Version;
   readonly requestId: string;
-  /** The hybrid clock at which the record was made. */
+  /** The hybrid clock at which the record was created. */
   readonly madeAt: bigint;
-  /** See Origin. */
+  /** See `Origin.restsOn`. */
   readonly restsOn: bigint | undefined;
   readonly expireTimeMs: number | undefined;
-  /** What an addition was to store: the number that it was made from may be gone. */
+  /** The proposed result of an increment, whose input may since have been overwritten. */
   readonly sum: { readonly kind: ValueKind; readonly number: bigint } | undefined;
   /** Set for a batched increment. The other fields then describe the whole batch. */
   readonly share?: BatchShare;
@@ -32,7 +33,7 @@ export interface BatchShare {
   readonly laterSum: bigint;
 }
 
-/** How far a write that requires a version can have come at most, if nothing was heard of it. */
+/** The attempt to assume for a compare-and-set on `base` that received no response. */
 export function unheardAttempt(base: Version, requestId: string): Attempt {
   return {
     version: versionAfter(base),
@@ -44,7 +45,7 @@ export function unheardAttempt(base: Version, requestId: string): Attempt {
   };
 }
 
-/** The attempt as text that clients keep and do not look into. */
+/** Encodes an attempt as text that is opaque to clients. */
 export function formatAttempt(attempt: Attempt): string {
   const { version, requestId, madeAt, restsOn, expireTimeMs, sum, share } = attempt;
   const prefix = share ? `${share.laterCount}:${share.laterSum}:` : '';
@@ -54,7 +55,7 @@ export function formatAttempt(attempt: Attempt): string {
   return prefix + [formatVersion(version), ...known, requestId].join('/');
 }
 
-/** The attempt in what {@link formatAttempt} returned; `undefined` for any other text. */
+/** Decodes the output of {@link formatAttempt}; `undefined` if the text is malformed. */
 export function parseAttempt(text: string): Attempt | undefined {
   const [prefix = '', count, sum = ''] = /^(\d{1,4}):(-?\d{1,19}):/.exec(text) ?? [];
   const attempt = parseWithoutShare(text.slice(prefix.length));
@@ -74,7 +75,7 @@ function parseWithoutShare(text: string): Attempt | undefined {
     found ?? [];
   const version = parseVersion(versionText);
   if (version?.number === undefined || !isRequestId(requestId)) return undefined;
-  // Anybody can make such a text, with numbers that could not be stored or shown.
+  // The text is client input, so reject numbers that cannot be stored or serialized.
   if (version.number > numberMax || Number(expireTimeMs) > expireTimeMsMax) return undefined;
   return {
     version,
@@ -86,13 +87,13 @@ function parseWithoutShare(text: string): Attempt | undefined {
   };
 }
 
-/** JSON has no timestamps after the year 9999: one such value would end every watch in JSON. */
+/** Protobuf JSON timestamps end with the year 9999. A later one would fail every JSON watch. */
 const expireTimeMsMax = 253_402_300_799_999;
 
 /** No key is written that often. */
 const numberMax = 2 ** 48;
 
-/** Whether a text may name a request: 1 to 64 printable ASCII characters. */
+/** Whether a text is a valid request id: 1 to 64 printable ASCII characters. */
 export function isRequestId(text: string): boolean {
   return /^[!-~]{1,64}$/.test(text);
 }

@@ -1,22 +1,21 @@
 import { compareVersions, type Version } from './version.ts';
 import { madeAt, type VersionedValue } from './versioned-value.ts';
 
-/** What a write requires of the record that it takes the place of. */
+/** The precondition of a conditional write on the record that it replaces. */
 export type Condition =
-  /** There is a value, or there is none. An expired one is none. */
+  /** An expired value counts as absent. */
   | { readonly kind: 'absent' | 'present' }
-  /** The record is still this one, expired or not. */
+  /** The record still has this version, even if it has expired. */
   | { readonly kind: 'version'; readonly version: Version }
-  /** What is there, if anything, was made before a hybrid clock: to restore what is newer. */
+  /** The current record, if any, was created before this hybrid clock. Used by restore. */
   | { readonly kind: 'older'; readonly than: bigint };
 
 /**
- * Whether a condition holds.
+ * Evaluates a condition.
  *
- * @param version of what is held: that of the record, or of a floor.
- * @param judgedAtMs the time of day that decides whether a value has expired; `undefined` if nobody
- * can tell.
- * @returns `undefined` if that depends on a time that nobody can tell.
+ * @param version the version of the record, or of the GC threshold if there is no record.
+ * @param judgedAtMs the wall-clock time for evaluating expiry; `undefined` if no clock is trusted.
+ * @returns `undefined` if the result depends on expiry and no time is given.
  */
 export function holds(
   condition: Condition,
@@ -28,12 +27,12 @@ export function holds(
   if (condition.kind === 'older') {
     return (record === undefined ? (version?.clock ?? 0n) : madeAt(record)) < condition.than;
   }
-  const isThere = isPresent(record, judgedAtMs);
-  if (isThere === undefined) return undefined;
-  return isThere === (condition.kind === 'present');
+  const hasValue = isPresent(record, judgedAtMs);
+  if (hasValue === undefined) return undefined;
+  return hasValue === (condition.kind === 'present');
 }
 
-/** Whether a record shows a value at a time; `undefined` if that depends on a time nobody can tell. */
+/** Whether a record has a live value; `undefined` if it has a TTL and no time is given. */
 export function isPresent(
   record: VersionedValue | undefined,
   judgedAtMs: number | undefined,

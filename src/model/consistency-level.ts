@@ -1,6 +1,6 @@
 /**
- * How many of a key's replicas must answer. The level becomes a number once, when a request is
- * planned; from then on answers are counted against that number.
+ * How many of a key's replicas must respond. The coordinator resolves the level to a number once,
+ * when it plans the request.
  */
 
 /** The levels a client can ask for. */
@@ -8,7 +8,7 @@ export const consistencyLevels = ['ONE', 'TWO', 'THREE', 'QUORUM', 'ALL'] as con
 
 export type ConsistencyLevel = (typeof consistencyLevels)[number];
 
-/** The level of requests that name none. */
+/** The level of requests that do not specify one. */
 export const defaultConsistencyLevel: ConsistencyLevel = 'QUORUM';
 
 /** Parses a level in upper or lower case; `undefined` if there is no such level. */
@@ -18,8 +18,8 @@ export function parseConsistencyLevel(text: string): ConsistencyLevel | undefine
 }
 
 /**
- * How many answers a level needs from this many replicas (1 or more). If that is more than there
- * are, this ring can never meet the level.
+ * The number of responses that a level requires, given 1 or more replicas. A result above
+ * `replicas` means that the ring can never satisfy the level.
  */
 export function requiredAcks(level: ConsistencyLevel, replicas: number): number {
   switch (level) {

@@ -9,7 +9,7 @@ export interface KeyRange {
 /** All keys. */
 export const everything: KeyRange = { start: new Uint8Array(), end: undefined };
 
-/** The keys that are in both ranges; `undefined` if there can be none. */
+/** The intersection of two ranges; `undefined` if it is empty. */
 export function commonRange(left: KeyRange, right: KeyRange): KeyRange | undefined {
   const start = compareBytes(left.start, right.start) < 0 ? right.start : left.start;
   const end = earlierEnd(left.end, right.end);
@@ -25,7 +25,7 @@ export function earlierEnd(
   return compareBytes(left, right) <= 0 ? left : right;
 }
 
-/** One key. */
+/** The range that contains exactly one key. */
 export function rangeOfKey(key: Uint8Array): KeyRange {
   return { start: key, end: keyAfter(key) };
 }
@@ -40,17 +40,17 @@ export function isSameEnd(left: Uint8Array | undefined, right: Uint8Array | unde
   return compareBytes(left, right) === 0;
 }
 
-/** Whether a range has room for no key. */
+/** Whether no key can fall within the range. */
 export function isEmptyRange({ start, end }: KeyRange): boolean {
   return end !== undefined && compareBytes(start, end) >= 0;
 }
 
-/** Whether a range has room for a single key. */
+/** Whether exactly one key can fall within the range. */
 export function isOneKey({ start, end }: KeyRange): boolean {
   return end !== undefined && start.length > 0 && compareBytes(end, keyAfter(start)) === 0;
 }
 
-/** All keys that begin with some bytes. */
+/** The range of all keys with a prefix. */
 export function rangeOfPrefix(prefix: Uint8Array): KeyRange {
   const last = prefix.findLastIndex((byte) => byte < 0xff);
   if (last === -1) return { start: prefix, end: undefined };
@@ -59,7 +59,7 @@ export function rangeOfPrefix(prefix: Uint8Array): KeyRange {
   return { start: prefix, end };
 }
 
-/** What is left of a range behind a key; in a reverse list that is before it. */
+/** The part of a range after a key in scan order, excluding the key. */
 export function rangeBehind(
   { start, end }: KeyRange,
   key: Uint8Array,
@@ -70,7 +70,7 @@ export function rangeBehind(
   return { start: compareBytes(start, after) > 0 ? start : after, end };
 }
 
-/** A range up to a key, itself included; in a reverse list down to it. */
+/** The part of a range up to a key in scan order, including the key. */
 export function rangeUpTo({ start, end }: KeyRange, key: Uint8Array, isReverse: boolean): KeyRange {
   return isReverse ? { start: key, end } : { start, end: keyAfter(key) };
 }

@@ -4,9 +4,9 @@ import { QuorateError } from '../base/quorate-error.ts';
 export interface NodeAddress {
   readonly name: string;
   readonly host: string;
-  /** Where clients reach it. */
+  /** The client port. */
   readonly port: number;
-  /** Where the other nodes reach it, if not {@link peerPortOffset} above the port for clients. */
+  /** Defaults to the client port plus {@link peerPortOffset}. */
   readonly peerPort?: number | undefined;
   /** The zone with which the node enters the ring. From then on `Ring.zones` is authoritative. */
   readonly zone?: string | undefined;
@@ -14,7 +14,7 @@ export interface NodeAddress {
 
 export const portMax = 65_535;
 export const peerPortOffset = 10_000;
-/** Hosts that stand for all addresses of a machine. */
+/** Wildcard bind addresses. */
 export const everyHost: readonly string[] = ['0.0.0.0', '::'];
 
 /** The port for peers. The offset is subtracted where adding it would exceed the highest port. */
@@ -27,7 +27,7 @@ export function peerPortOf({
   );
 }
 
-/** Formats an address, for people and for connecting: `host:port`, IPv6 in brackets. */
+/** Formats an address as `host:port`, with an IPv6 host in brackets. */
 export function formatHostPort(address: { readonly host: string; readonly port: number }): string {
   const host = address.host.includes(':') ? `[${address.host}]` : address.host;
   return `${host}:${address.port}`;

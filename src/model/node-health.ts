@@ -10,7 +10,7 @@ export interface NodeHealth {
 }
 
 export interface FailingRequests {
-  /** A {@link KeyRequestKind}; newer releases may add kinds. */
+  /** A {@link RequestKind}; newer releases may add kinds. */
   readonly kind: string;
   /** The error code that clients receive. */
   readonly code: string;

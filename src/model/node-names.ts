@@ -1,31 +1,32 @@
 import { asBuffer, encodeText } from '../base/bytes.ts';
 
 /**
- * Converts the names of nodes to bytes and back. Every version carries one, but there are few of
- * them: a name seen before is looked up, not decoded or encoded again.
+ * Interns node names. Every version contains one but few are distinct, so a cache lookup replaces
+ * UTF-8 encoding and decoding.
  */
-interface NameMet {
+interface InternedName {
   readonly name: string;
   readonly bytes: Uint8Array;
 }
 
-const met: NameMet[] = [];
-/** Far more than a ring usually has; further names work too, only slower. */
-const metMax = 64;
+const interned: InternedName[] = [];
+/** Well above the usual ring size. Further names are converted without caching. */
+const internedMax = 64;
 
-/** The name at a place in a message or record. */
+/** Decodes the node name between two offsets. */
 export function nodeNameAt(bytes: Uint8Array, start: number, end: number): string {
-  for (const known of met) if (isAt(bytes, start, end, known.bytes)) return known.name;
+  for (const known of interned) if (isAt(bytes, start, end, known.bytes)) return known.name;
   const name = asBuffer(bytes).toString('utf8', start, end);
-  if (met.length < metMax) met.push({ name, bytes: Uint8Array.from(bytes.subarray(start, end)) });
+  if (interned.length < internedMax)
+    interned.push({ name, bytes: Uint8Array.from(bytes.subarray(start, end)) });
   return name;
 }
 
 /** A name as UTF-8; do not modify it. */
 export function nodeNameBytes(name: string): Uint8Array {
-  for (const known of met) if (known.name === name) return known.bytes;
+  for (const known of interned) if (known.name === name) return known.bytes;
   const bytes = encodeText(name);
-  if (met.length < metMax) met.push({ name, bytes });
+  if (interned.length < internedMax) interned.push({ name, bytes });
   return bytes;
 }
 

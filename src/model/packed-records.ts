@@ -14,7 +14,7 @@ import {
 import type { Version } from './version.ts';
 import type { KeyedRecord, ValueKind, VersionedValue } from './versioned-value.ts';
 
-/** One key with its record in the bytes in which it is stored, in the memory of many. */
+/** A view of one key and its encoded record within a shared buffer. */
 export class PackedRecord implements KeyedRecord {
   readonly memory: Buffer;
   readonly keyStart: number;
@@ -59,12 +59,12 @@ export class PackedRecord implements KeyedRecord {
     return valueStartOf(this.memory, this.start);
   }
 
-  /** How many bytes key and record take. */
+  /** The combined size of the key and the record, in bytes. */
   get length(): number {
     return this.end - this.keyStart;
   }
 
-  /** Whether a value and its version are all that there is: no expiry, and no condition. */
+  /** Whether the record is a value without a TTL, written unconditionally. */
   get isPlain(): boolean {
     return isPlain(this.memory, this.start);
   }
@@ -75,7 +75,7 @@ export class PackedRecord implements KeyedRecord {
   }
 }
 
-/** Compares two keys where they are: negative, 0 or positive. */
+/** Compares two keys in place: negative, 0 or positive. */
 export function compareKeys(left: PackedRecord, right: PackedRecord): number {
   const [leftMemory, rightMemory] = [left.memory, right.memory];
   const leftEnd = left.start;
@@ -89,13 +89,13 @@ export function compareKeys(left: PackedRecord, right: PackedRecord): number {
 }
 
 /**
- * Keys with their records, one after the other. So lists carry them from the disk to the client without
- * making an object of each value on the way. Each has
+ * A sequence of keys and encoded records. List requests pass it from storage to the client without
+ * decoding each value. Each entry is:
  *
  *     2 bytes   length k of the key
  *     4 bytes   length r of the record
  *     k         the key
- *     r         the record as it is stored, but its sum means nothing any more
+ *     r         the record in its storage format; the checksum is not valid
  */
 export class PackedRecords {
   readonly bytes: Buffer;
@@ -106,12 +106,12 @@ export class PackedRecords {
     this.entries = entries;
   }
 
-  /** @returns `undefined` for bytes that are no packed records. */
+  /** @returns `undefined` if the bytes are malformed. */
   static from(bytes: Buffer): PackedRecords | undefined {
     const entries: PackedRecord[] = [];
     for (let at = 0; at < bytes.length; ) {
-      if (at + headBytes > bytes.length) return undefined;
-      const keyStart = at + headBytes;
+      if (at + headerBytes > bytes.length) return undefined;
+      const keyStart = at + headerBytes;
       const start = keyStart + bytes.readUInt16BE(at);
       const end = start + bytes.readUInt32BE(at + 2);
       const isKey = start > keyStart && start - keyStart <= keyBytesMax;
@@ -123,20 +123,20 @@ export class PackedRecords {
   }
 }
 
-/** Packs records. */
+/** Builds {@link PackedRecords}. */
 export class RecordPacker {
   #memory = scratch;
   #end = 0;
 
-  /** @param record as it is stored. */
+  /** @param record in its storage format. */
   add(key: Uint8Array, record: Uint8Array): void {
-    const bytes = headBytes + key.length + record.length;
+    const bytes = headerBytes + key.length + record.length;
     if (this.#end + bytes > this.#memory.length) this.#grow(bytes);
     const memory = this.#memory;
     memory.writeUInt16BE(key.length, this.#end);
     memory.writeUInt32BE(record.length, this.#end + 2);
-    memory.set(key, this.#end + headBytes);
-    memory.set(record, this.#end + headBytes + key.length);
+    memory.set(key, this.#end + headerBytes);
+    memory.set(record, this.#end + headerBytes + key.length);
     this.#end += bytes;
   }
 
@@ -145,10 +145,10 @@ export class RecordPacker {
     this.add(key, record.subarray(0, valueStartOf(record)));
   }
 
-  /** All that was added, in memory of its own. */
+  /** Copies the added records into a new buffer. */
   packed(): PackedRecords {
     const packed = PackedRecords.from(Buffer.from(this.#memory.subarray(0, this.#end)));
-    assert(packed !== undefined, 'what was packed can be unpacked');
+    assert(packed !== undefined, 'packed records are well formed');
     return packed;
   }
 
@@ -159,6 +159,6 @@ export class RecordPacker {
   }
 }
 
-const headBytes = 6;
-/** Shared by all: records are packed within one turn of the event loop. */
+const headerBytes = 6;
+/** Shared by all packers, which is safe because packing is synchronous. */
 const scratch = Buffer.allocUnsafe(512 * 1024);

@@ -14,8 +14,8 @@ export const partitionerNames = ['hash', 'byte-ordered'] as const;
 export type PartitionerName = (typeof partitionerNames)[number];
 
 /**
- * Maps a key (at least one byte) to its token. On every ring the token of the keys `0` to `255` is
- * that number, so that people can choose where they live.
+ * Maps a non-empty key to its token. Under every partitioner the keys `0` to `255` map to that
+ * number, so that users can choose their placement.
  */
 export interface Partitioner {
   readonly name: PartitionerName;
@@ -46,7 +46,7 @@ export function partitionerNamed(name: PartitionerName): Partitioner {
   return name === 'hash' ? hashPartitioner : byteOrderedPartitioner;
 }
 
-/** The parts of a range in which keys of some tokens can be: in order, with others in between. */
+/** The sorted, disjoint subranges that may contain keys of the given tokens, among other keys. */
 export function partsOf(
   partitioner: Partitioner,
   tokens: readonly Token[],
@@ -64,7 +64,7 @@ export function partsOf(
   return parts;
 }
 
-/** Whether a range that ends here has nothing of what begins, or ends, there. */
+/** Compares two range bounds, where `undefined` is unbounded. */
 function isBefore(end: Uint8Array | undefined, other: Uint8Array | undefined): boolean {
   if (end === undefined) return false;
   return other === undefined || compareBytes(end, other) < 0;

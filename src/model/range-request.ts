@@ -3,7 +3,7 @@ import type { KeyRange } from './key-range.ts';
 import type { PackedRecord } from './packed-records.ts';
 import type { ReadResult } from './request.ts';
 
-/** What clients ask of a coordinator about many keys, and what they get. */
+/** Requests and responses for key ranges: list and watch. */
 
 /** A list of the keys in a range that have a value. */
 export interface ListQuery {
@@ -17,28 +17,28 @@ export interface ListQuery {
   readonly level: ConsistencyLevel;
 }
 
-/** The next keys of a list. */
+/** One page of a list. */
 export interface ListPart {
   readonly entries: readonly PackedRecord[];
-  /** Whether the values are left out: those in the entries mean nothing. */
+  /** If true, the values in the entries must be ignored. */
   readonly isKeysOnly: boolean;
 }
 
 /** The changes of the keys in a range. */
 export interface WatchQuery {
   readonly range: KeyRange;
-  /** Whether to send what is there first. */
+  /** Whether to start with a snapshot of the current values. */
   readonly includesCurrent: boolean;
-  /** Where an earlier watch of the same range ended. */
+  /** The resume position from an earlier watch of the same range. */
   readonly position: Uint8Array | undefined;
 }
 
-/** A key with what a get would have read of it. */
+/** A key and its read result. */
 export interface KeyedResult extends Omit<ReadResult, 'explanation'> {
   readonly key: Uint8Array;
 }
 
-/** What a watch tells; the contract says what it means. */
+/** A batch of watch events. The watch response in the client API's proto defines the fields. */
 export interface WatchEvents {
   readonly changes: readonly KeyedResult[];
   readonly position: Uint8Array;

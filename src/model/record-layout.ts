@@ -12,7 +12,7 @@ import {
 } from './versioned-value.ts';
 
 /**
- * A record as bytes, on disks and in the slices that nodes send each other for lists:
+ * Encodes a record in the format used on disk and in list responses between nodes:
  *
  *     offset  bytes
  *     0       4      CRC-32C of the key and of everything after these four bytes
@@ -24,14 +24,13 @@ import {
  *     14      1      length n of the node's name
  *     15      n      the node's name, UTF-8
  *     15+n    8      only with bit 3: time of expiry in milliseconds since 1970
- *     then    25+m   only with bit 4, the origin of a conditional write: 8 bytes each for the number
- *                    of its version, for the clock at which it was made and for that since when the
- *                    key had been absent (all ones if it did not matter); length m of the request's
- *                    id, and the id
+ *     then    25+m   only with bit 4, the origin of a conditional write: 8 bytes each for the
+ *                    version's number, `madeAt` and `restsOn` (all ones if unset); 1 byte for the
+ *                    length m of the request id; the id
  *     then           the value to the end
  *
- * Numbers are big-endian. The sum is the business of whoever stores the bytes. Anything else counts as
- * damaged, even later formats: they need code here before anything writes them.
+ * Numbers are big-endian. The storage layer fills in the checksum. Any other layout, including a later
+ * format, is treated as corrupt, so read support must ship before a new format is written.
  */
 export function layOutRecord({ version, value, origin }: VersionedValue): Buffer {
   const name = nodeNameBytes(version.node);
@@ -71,7 +70,7 @@ function writeOrigin(bytes: Buffer, offset: number, version: Version, origin: Or
   bytes.write(requestId, offset + originBytes, 'latin1');
 }
 
-/** The record in bytes that {@link isRecord}. Its value is a view of them, not a copy. */
+/** Decodes bytes that satisfy {@link isRecord}. The value is a view, not a copy. */
 export function recordIn(bytes: Uint8Array): VersionedValue {
   const version = versionIn(bytes);
   const flags = bytes[flagsOffset] ?? 0;
@@ -101,7 +100,7 @@ function readOrigin(view: Uint8Array, offset: number): Origin {
   };
 }
 
-/** The version of the record in bytes that {@link isRecord}. */
+/** Decodes only the version from bytes that satisfy {@link isRecord}. */
 export function versionIn(bytes: Uint8Array): Version {
   const nameEnd = nameEndOf(bytes);
   const clock = readClock(bytes);
@@ -119,9 +118,9 @@ export function numberOffsetOf(bytes: Uint8Array): number | undefined {
 }
 
 /**
- * Copies what tells a record's version from all others.
+ * Copies the bytes that uniquely identify a record's version.
  *
- * @returns where it ends: {@link versionBytesMax} further at most.
+ * @returns the end offset in `target`, at most {@link versionBytesMax} past `at`.
  */
 export function copyVersion(record: Uint8Array, target: Uint8Array, at: number): number {
   const flags = record[flagsOffset] ?? 0;
@@ -141,10 +140,7 @@ export function expireTimeIn(bytes: Uint8Array): number | undefined {
   return Number(asBuffer(bytes).readBigUInt64BE(nameEndOf(bytes)));
 }
 
-/**
- * Whether bytes hold a record: whether its flags and lengths are consistent, which a correct sum does not
- * prove.
- */
+/** Whether the flags and lengths are consistent, which a valid checksum does not prove. */
 export function isRecord(bytes: Uint8Array, start = 0, end = bytes.length): boolean {
   if (end - start < nameOffset || bytes[start + sumBytes] !== format) return false;
   const flags = bytes[start + flagsOffset] ?? 0;
@@ -155,7 +151,7 @@ export function isRecord(bytes: Uint8Array, start = 0, end = bytes.length): bool
   return isKnown && end >= valueStart;
 }
 
-/** Where the value begins of the record that begins at `start`. */
+/** The offset of the value of the record at `start`. */
 export function valueStartOf(bytes: Uint8Array, start = 0): number {
   const flags = bytes[start + flagsOffset] ?? 0;
   let offset = start + nameOffset + (bytes[start + nameLengthOffset] ?? 0);
@@ -170,7 +166,7 @@ export function isLasting(bytes: Uint8Array, start = 0): boolean {
   return kinds[(bytes[start + flagsOffset] ?? 0) & ~originFlag] !== undefined;
 }
 
-/** Whether a value and its version are all there is to the record that begins at `start`. */
+/** Whether the record at `start` is a value with neither an expiry nor an origin. */
 export function isPlain(bytes: Uint8Array, start: number): boolean {
   return kinds[bytes[start + flagsOffset] ?? 0] !== undefined;
 }
@@ -184,7 +180,7 @@ function nameEndOf(bytes: Uint8Array): number {
   return nameOffset + (bytes[nameLengthOffset] ?? 0);
 }
 
-/** Node's own functions for 64 bits allocate several numbers to make one. */
+/** Uses a DataView because Buffer's 64-bit methods allocate several intermediate bigints. */
 function writeClock(bytes: Uint8Array, clock: bigint): void {
   clockView.setBigUint64(0, clock);
   bytes.set(clockBytes, clockOffset);
@@ -198,7 +194,7 @@ function readClock(bytes: Uint8Array): bigint {
 const clockBytes = new Uint8Array(8);
 const clockView = new DataView(clockBytes.buffer);
 
-/** The length of the sum that a record begins with. */
+/** The length of the leading checksum. */
 export const sumBytes = 4;
 const format = 1;
 const flagsOffset = 5;

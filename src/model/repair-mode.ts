@@ -5,7 +5,7 @@ export const repairModes = ['READ-REPAIR', 'HINTED-HANDOFF', 'BOTH', 'NONE'] as 
 
 export type RepairMode = (typeof repairModes)[number];
 
-/** Whether reads compare all live replicas, and update stale ones after the answer. */
+/** Whether reads compare all live replicas and repair stale ones after responding. */
 export function repairsReads(mode: RepairMode): boolean {
   return mode === 'READ-REPAIR' || mode === 'BOTH';
 }

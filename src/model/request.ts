@@ -4,23 +4,23 @@ import type { ConsistencyLevel } from './consistency-level.ts';
 import type { Version } from './version.ts';
 import type { Origin, Value, VersionedValue } from './versioned-value.ts';
 
-/** What clients ask of a coordinator about one key, and what they get. */
+/** Single-key requests to a coordinator, and their results. */
 
-/** How long a request may take, and a way to stop it when its caller is gone. */
+/** The deadline, cancellation and caller of a request. */
 export interface CallContext {
   /** How long the caller waits, in milliseconds: over 0, at most 30,000. */
   readonly timeoutMs: number;
   /** Receives a callback that stops a read early. */
   readonly onCancel?: ((cancel: () => void) => void) | undefined;
-  /** Tells who calls, for those who need to know. */
+  /** Identifies the caller on demand. */
   readonly caller?: (() => Caller) | undefined;
 }
 
-/** What a call shows of whoever makes it. */
+/** The address and credentials of a client. */
 export interface Caller {
   /** Its `address:port`. */
   readonly peer: string;
-  /** The header of this name. */
+  /** The Authorization header. */
   readonly authorization: string | undefined;
 }
 
@@ -33,9 +33,9 @@ interface RequestBase extends CallContext {
 
 /** A get. */
 export interface ReadRequest extends RequestBase {
-  /** A replica to ask whatever its distance, if it can be reached. */
+  /** A replica that the read must include if it is reachable, regardless of its latency. */
   readonly asked?: string | undefined;
-  /** Whether an expired value is answered as it is stored, in place of "absent". */
+  /** Whether to return an expired value as stored instead of reporting it absent. */
   readonly isRaw?: boolean;
 }
 
@@ -45,25 +45,22 @@ export interface WriteRequest extends RequestBase {
   /** How long the value lives, in whole milliseconds over 0; without it, the value never expires. */
   readonly ttlMs?: number | undefined;
   /**
-   * The version of a record that is restored as it was, expiry time included. Replicas that hold
-   * something newer keep it, so that restoring a record twice changes nothing.
+   * The original version of a restored record, which also keeps its expiry time. Replicas keep any
+   * newer record, so restoring is idempotent.
    */
   readonly version?: Version | undefined;
-  /** Of a record that was a conditional write. */
+  /** Set when restoring a record that was written conditionally. */
   readonly origin?: Origin | undefined;
 }
 
-/**
- * A write that depends on what is there: a put or a delete if a condition holds, or an addition. Only
- * at QUORUM and ALL.
- */
+/** A conditional put or delete, or an increment. Requires QUORUM or ALL. */
 export interface ConditionalRequest extends RequestBase {
   readonly change: ConditionalChange;
-  /** Tells it from all other requests, 1 to 64 printable ASCII characters; one is made without it. */
+  /** A unique id of 1 to 64 printable ASCII characters; generated if omitted. */
   readonly requestId?: string | undefined;
-  /** What an earlier try of the same request told when its outcome was uncertain. */
+  /** Returned by an earlier try of this request whose outcome was uncertain. */
   readonly attempt?: Attempt | undefined;
-  /** Whether to ask for promises even where the condition does not hold. */
+  /** Whether to obtain Paxos promises even from replicas on which the condition fails. */
   readonly isInsisting?: boolean | undefined;
 }
 
@@ -71,9 +68,8 @@ export interface ConditionalRequest extends RequestBase {
 export type ConditionalChange =
   | {
       readonly kind: 'write';
-      /** What must hold of what is there. */
       readonly condition: Condition;
-      /** What takes its place; `undefined` deletes. */
+      /** The new value; `undefined` deletes the key. */
       readonly value: Value | undefined;
       readonly ttlMs?: number | undefined;
     }
@@ -82,7 +78,7 @@ export type ConditionalChange =
       readonly by: bigint;
       /** For a batch: how far the number must be from the 64-bit limits so that no partial sum overflows. */
       readonly headroom?: bigint;
-      /** How long the number lives, if the addition creates it. */
+      /** The TTL of the counter, if this increment creates it. */
       readonly ttlMs?: number | undefined;
     };
 
@@ -111,48 +107,48 @@ export interface WriteResult {
   readonly explanation: Explanation | undefined;
 }
 
-/** The outcome of a conditional write that is certain. */
+/** The definite outcome of a conditional write. */
 export type ConditionalResult =
   | {
       readonly isApplied: true;
-      /** What was stored. */
+      /** The stored record. */
       readonly record: VersionedValue;
       readonly explanation: Explanation | undefined;
     }
   | {
       /** The condition did not hold: nothing was written. */
       readonly isApplied: false;
-      /** What is there, as a get at the same level reads it. */
+      /** The current record, as a get at the same level would return it. */
       readonly current: ReadResult;
     };
 
-/** How a request was answered, as the coordinator saw it at that moment. */
+/** A trace of a request, taken by the coordinator when it responded. */
 export interface Explanation {
   readonly coordinator: string;
   readonly ringEpoch: number;
   readonly token: number;
   readonly consistency: ConsistencyLevel;
-  /** How many replicas had to answer, and how many had. */
+  /** The numbers of replica responses required and received. */
   readonly required: number;
   readonly received: number;
   readonly replicas: readonly ReplicaReport[];
   readonly writeBacks: number;
   readonly repairsStarted: number;
   readonly hintsStarted: number;
-  /** Whether a newer write was there already. */
+  /** Whether a newer write already existed. */
   readonly isSuperseded: boolean;
 }
 
 /** The outcome of asking one replica. */
 export type ReplicaState = 'answered' | 'pending' | 'timed-out' | 'down' | 'failed' | 'not-asked';
 
-/** What one replica answered. */
+/** One replica's part in a request. */
 interface ReplicaReport {
   readonly node: string;
   readonly state: ReplicaState;
   readonly isHinted: boolean;
-  /** The version that it holds, as text; empty if it has none or did not answer. */
+  /** The replica's version as text; empty if it has none or did not respond. */
   readonly version: string;
-  /** How long its last answer took; 0 if it did not answer. */
+  /** The latency of the replica's last response; 0 if it did not respond. */
   readonly milliseconds: number;
 }

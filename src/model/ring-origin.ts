@@ -1,7 +1,7 @@
 import { partitionerNamed, partitionerNames, tokenCount } from './partitioner.ts';
 import { Ring } from './ring.ts';
 
-/** The first ring of a cluster, from the text that every node has of it; see {@link Ring.origin}. */
+/** Reconstructs a cluster's initial ring from {@link Ring.origin}. */
 export function ringOfOrigin(text: string): Ring | undefined {
   const [, epoch, name, replicationFactor, ranges = '', labels = ''] = pattern.exec(text) ?? [];
   const partitioner = partitionerNames.find((known) => known === name);

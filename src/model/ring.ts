@@ -5,60 +5,54 @@ import { preferenceLists } from './placement.ts';
 import { TokenSet } from './token-set.ts';
 import { formatZones, noZones, type Zones } from './zones.ts';
 
-/**
- * Who owns which tokens: an epoch and 256 owners. Only an operator changes it, never a failure.
- * With n nodes, node i owns the tokens floor(256·i/n) to floor(256·(i+1)/n)−1.
- *
- * A key's replicas follow clockwise from the owner, as in Dynamo (DeCandia et al., 2007), but
- * without virtual nodes: there are few positions, and an operator can name them.
- */
+/** The fields from which a {@link Ring} is constructed. */
 export interface RingInit {
   readonly epoch: number;
   readonly partitioner: Partitioner;
   /** How many replicas a key should have; on a smaller ring every node is one. */
   readonly replicationFactor: number;
-  /** The owner of each token, 256 of them; during a change those from before it. */
+  /** The owners of the 256 tokens; during a change, those from before it. */
   readonly owners: readonly string[];
-  /** What an operator is changing, if anything. */
+  /** The change in progress, if any. */
   readonly change?: RingChange | undefined;
-  /** Who holds each token, 256 of them; by default what follows from the owners. */
+  /** The placements of the 256 tokens; derived from the owners by default. */
   readonly places?: readonly TokenPlace[];
   /** See {@link Ring.origin}; by default this ring is the first one. */
   readonly origin?: string;
-  /** Where the nodes are, those that own nothing included. */
+  /** The addresses of all nodes, including those that own no tokens. */
   readonly addresses?: readonly NodeAddress[];
   readonly versionBaseline?: bigint;
   readonly zones?: Zones;
 }
 
-/** Who holds a token, and since when. */
+/** The replicas of a token and the epochs in which they were assigned. */
 export interface TokenPlace {
-  /** The preference list. Of a joint token these are the old replicas: what was written before is here. */
+  /** The preference list. For a joint token, the old replicas, which hold all earlier writes. */
   readonly replicas: readonly string[];
-  /** Of a joint token the preference list that takes the place of the old one. */
+  /** The new preference list. Set only while the token is joint, that is, moving. */
   readonly next?: readonly string[] | undefined;
-  /** The epoch in which one of the lists changed last; 0 if none ever did. */
+  /** The epoch in which either list last changed; 0 if never. */
   readonly changedAt: number;
-  /** By node: the epoch in which each of them became a replica, if that was not the first. */
+  /** The epoch in which each node became a replica. Replicas from the initial ring are omitted. */
   readonly enteredAt: Readonly<Record<string, number>>;
 }
 
 /**
- * An operator's wish: other owners. The tokens take their new places a few at a time, and nobody
- * needs the operator any more.
+ * A reassignment of tokens requested by an operator. The cluster completes it unattended, a few
+ * tokens at a time.
  */
 export interface RingChange {
-  /** The id of the plan that the operator has agreed to. */
+  /** The id of the confirmed plan. */
   readonly id: string;
-  /** The command in the operator's words. */
+  /** The request in command-line syntax. */
   readonly command: string;
-  /** The owner of each token when all is done. */
+  /** The owner of each token after the change. */
   readonly owners: readonly string[];
-  /** Whether no further tokens begin to move. */
+  /** While paused, no further tokens become joint. */
   readonly isPaused: boolean;
-  /** Nodes that the operator has given up: nobody waits for what only they hold. */
+  /** Nodes that the operator declared lost. The change does not wait for their data. */
   readonly without: readonly string[];
-  /** The node that leaves the ring with this change. It stays until nobody needs it any more. */
+  /** The node being decommissioned. It remains a member until its handoff completes. */
   readonly leaver?: string | undefined;
   /** All zone labels after the change, if it relabels nodes. */
   readonly zones?: Zones | undefined;
@@ -72,24 +66,31 @@ export interface RingView {
   readonly current: Ring;
 }
 
-/** Keeps the current ring, and gets to know newer ones. */
+/** Holds the current ring and adopts newer epochs. */
 export interface RingKeeper extends RingView {
   /**
-   * Takes a newer ring for the current one as soon as it is durable: a node that forgot it in a crash
-   * would answer requests again that the others refuse.
+   * Persists a newer ring and only then makes it current. A node that lost the ring in a crash
+   * would otherwise accept stale requests that its peers reject.
    *
-   * @returns when it is the current one; `undefined` if it is already, or if a newer one is.
+   * @returns a promise for the adoption; `undefined` if the ring is not newer than the current one.
    */
   adopt(ring: Ring): Promise<void> | undefined;
-  /** Calls back, in the order of the calls, with each ring that becomes the current one. */
+  /** Subscribes to ring changes. Listeners run in registration order. */
   onChange(listener: (ring: Ring, before: Ring) => void): void;
 }
 
+/**
+ * An immutable assignment of 256 tokens to nodes, versioned by an epoch. Operators change it; node
+ * failures never do. Initially node i of n owns tokens floor(256·i/n) to floor(256·(i+1)/n)−1.
+ *
+ * A key's replicas follow clockwise from the owner, as in Dynamo (DeCandia et al., 2007), but
+ * without virtual nodes: there are few enough tokens for an operator to name them.
+ */
 export class Ring {
   readonly epoch: number;
   readonly partitioner: Partitioner;
   readonly replicationFactor: number;
-  /** All nodes, in the order in which they came. */
+  /** All nodes, in join order. */
   readonly nodes: readonly string[];
   readonly addresses: readonly NodeAddress[];
   /** The owner of each token; during a change those from before it. */
@@ -97,17 +98,17 @@ export class Ring {
   readonly change: RingChange | undefined;
   readonly places: readonly TokenPlace[];
   /**
-   * The first ring of the cluster as text. It never changes, so two nodes that show different ones
-   * belong to different clusters, however their rings have changed since.
+   * The digest of the cluster's initial ring. It never changes, so nodes with different origins
+   * belong to different clusters.
    */
   readonly origin: string;
-  /** The epoch in which a token changed its replicas last: who knows it has missed nothing. */
+  /** The last epoch in which any placement changed. Later epochs route requests identically. */
   readonly lastMove: number;
   /** The hybrid clock of the latest restore, or 0; see `version-baseline.ts`. */
   readonly versionBaseline: bigint;
   /** The zone labels; during a change, those from before it. */
   readonly zones: Zones;
-  /** By node, as far as somebody has asked. */
+  /** Caches {@link tokensHeld} by node. */
   readonly #held = new Map<string, TokenSet>();
 
   constructor(init: RingInit) {
@@ -156,7 +157,7 @@ export class Ring {
     return owner;
   }
 
-  /** Who holds a token, with all that is known of it. */
+  /** The placement of a token. */
   placeOf(token: Token): TokenPlace {
     const place = this.places[token];
     assert(place !== undefined, 'a token is 0 to 255');
@@ -171,19 +172,19 @@ export class Ring {
     return this.placeOf(token).replicas;
   }
 
-  /** The nodes that hold a token, with those that are about to. */
+  /** The replicas of a token, both old and new if it is joint. */
   holdersOf(token: Token): readonly string[] {
     const { replicas, next } = this.placeOf(token);
     return next === undefined ? replicas : [...new Set([...replicas, ...next])];
   }
 
-  /** Whether a node holds a token, or is about to. */
+  /** Whether a node is a current or pending replica of a token. */
   holds(node: string, token: Token): boolean {
     const { replicas, next } = this.placeOf(token);
     return replicas.includes(node) || next?.includes(node) === true;
   }
 
-  /** The tokens that a node holds, with those that it is about to. */
+  /** The tokens of which a node is a current or pending replica. */
   tokensHeld(node: string): TokenSet {
     const known = this.#held.get(node);
     if (known !== undefined) return known;
@@ -192,7 +193,7 @@ export class Ring {
     return held;
   }
 
-  /** The tokens that are on their way from one list of replicas to another. */
+  /** The tokens that are moving between replica sets. */
   get jointTokens(): TokenSet {
     return TokenSet.of(
       [...this.places.keys()].filter((token) => this.places[token]?.next !== undefined),
@@ -204,7 +205,7 @@ export class Ring {
     return this.places.filter(({ replicas: [owner] }) => owner === node).length;
   }
 
-  /** The ring as text, without addresses, changes and what they have led to so far. */
+  /** The ring's settings and ownership as text, without addresses or change state. */
   digest(): string {
     const parts = this.ranges().map(({ owner, first, last }) => `${first}-${last}:${owner}`);
     const zones = this.zones.size === 0 ? '' : ` zones=${formatZones(this.zones)}`;
@@ -223,16 +224,16 @@ export class Ring {
     return ranges;
   }
 
-  /** The same with all nodes that hold them, split further where those differ. */
+  /** Runs of consecutive tokens with identical replica lists. */
   heldRanges(): readonly HeldRange[] {
     const ranges: (HeldRange & { last: Token })[] = [];
     const isSame = (left: readonly string[], right: readonly string[]) =>
       left.join() === right.join();
     for (const [token, { replicas: preferenceList, next = [] }] of this.places.entries()) {
       const current = ranges.at(-1);
-      const isOne =
+      const extendsRange =
         current && isSame(current.preferenceList, preferenceList) && isSame(current.next, next);
-      if (isOne) current.last = token;
+      if (extendsRange) current.last = token;
       else ranges.push({ preferenceList, next, first: token, last: token });
     }
     return ranges;
@@ -250,11 +251,11 @@ export interface TokenRange {
 export interface HeldRange extends Pick<TokenRange, 'first' | 'last'> {
   /** The owner first, then clockwise. */
   readonly preferenceList: readonly string[];
-  /** The nodes that are about to take their place; none if the tokens are not joint. */
+  /** The new replicas; empty unless the tokens are joint. */
   readonly next: readonly string[];
 }
 
-/** The owners of an even ring: 256 tokens dealt to the nodes (1 to 256) in order, in equal arcs. */
+/** Assigns the 256 tokens to 1 to 256 nodes, in order and in equal contiguous ranges. */
 export function evenOwners(nodes: readonly string[]): readonly string[] {
   assert(nodes.length >= 1 && nodes.length <= tokenCount, 'a ring has 1 to 256 nodes');
   return nodes.flatMap((node, index) => {

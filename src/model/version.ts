@@ -2,8 +2,8 @@
  * The total order of writes: a 64-bit hybrid logical clock, then the name of the node that made it,
  * then a number. No two writes ever have the same version.
  *
- * Only conditional writes have a number. Each takes the version directly after the one that it was
- * judged by, its base, so no write can ever come between the two (Burke et al., "Gryff", 2020).
+ * Only conditional writes have a number. Each takes the immediate successor of the version against
+ * which its condition was evaluated, so no write can come between them (Burke et al., "Gryff", 2020).
  *
  * Hybrid logical clocks: Kulkarni et al., "Logical Physical Clocks" (2014). The upper 48 bits are
  * milliseconds since 1970, the lower 16 a counter. That does not fit into a double, so it is a
@@ -12,7 +12,7 @@
 export interface Version {
   readonly clock: bigint;
   readonly node: string;
-  /** How many conditional writes it is after the write with this clock and node; left out if 0. */
+  /** Counts the conditional writes since the write with this clock and node; omitted if 0. */
   readonly number?: number;
   /**
    * Marks the intermediate version of a batched increment: this many increments followed it in the batch that was
@@ -64,9 +64,9 @@ export function versionWith(clock: bigint, node: string, number: number): Versio
   return number === 0 ? { clock, node } : { clock, node, number };
 }
 
-/** The version directly after another; after "never written" the first that there is. */
+/** The immediate successor of a version, or the lowest version if the key was never written. */
 export function versionAfter(base: Version | undefined): Version {
-  const { clock, node, number = 0 } = base ?? { clock: 0n, node: floorNode };
+  const { clock, node, number = 0 } = base ?? { clock: 0n, node: thresholdNode };
   return { clock, node, number: number + 1 };
 }
 
@@ -88,19 +88,19 @@ export function newerVersion(
 }
 
 /**
- * The node name in the versions of floors. No node can have it, and it sorts before all names that
- * nodes have, so a floor is older than every write with the same clock.
+ * The node name in GC threshold versions. It is not a valid name and sorts before all valid ones,
+ * so a threshold is older than every write with the same clock.
  */
-const floorNode = '!';
+const thresholdNode = '!';
 
-/** The version that a replica with this floor answers for an absent key; none for the floor 0. */
+/** The version that a replica reports for an absent key under this GC threshold; none for 0. */
 export function thresholdVersion(clock: bigint): Version | undefined {
-  return clock === 0n ? undefined : { clock, node: floorNode };
+  return clock === 0n ? undefined : { clock, node: thresholdNode };
 }
 
-/** Whether a version comes from a floor: it means "absent", and nobody wrote it. */
+/** Whether a version is synthesized from a GC threshold. It marks an absent key, not a write. */
 export function isThresholdVersion(version: Version | undefined): boolean {
-  return version?.node === floorNode && version.number === undefined;
+  return version?.node === thresholdNode && version.number === undefined;
 }
 
 /** Parses the version in a client's condition. An intermediate version is valid, but has always been replaced. */
@@ -121,8 +121,8 @@ export function parseVersion(text: string): Version | undefined {
 }
 
 /**
- * Formats a version so that newer ones sort later as text; empty for "never written". A number comes
- * after a `!`, which sorts before all that names may have, and begins with how many digits it has.
+ * Formats a version so that text order matches version order; empty for "never written". The number
+ * is prefixed by `!`, which sorts before every character of a node name, and by its digit count.
  */
 export function formatVersion(version: Version | undefined): string {
   if (version === undefined) return '';

@@ -9,7 +9,7 @@ import {
   type Version,
 } from './version.ts';
 
-/** What a client wrote, so that it gets the same kind back. JSON is stored as text. */
+/** The type in which a client wrote a value and reads it back. JSON is stored as text. */
 export type ValueKind = 'text' | 'bytes' | 'json';
 
 /** A client's value. */
@@ -21,7 +21,7 @@ export interface Value {
    * with the version, and copied wherever the value goes.
    */
   readonly expireTimeMs?: number;
-  /** Its bytes are gone: it expired so long ago that no request can show it any more. */
+  /** The bytes were discarded because the value expired too long ago for any request to read it. */
   readonly isDropped?: true;
 }
 
@@ -36,7 +36,7 @@ export function expiringValue(value: Value, expireTimeMs: number | undefined): V
 export interface VersionedValue {
   readonly version: Version;
   readonly value: Value | undefined;
-  /** Only of a conditional write. */
+  /** Set only for conditional writes. */
   readonly origin?: Origin | undefined;
 }
 
@@ -46,20 +46,20 @@ export interface KeyedRecord {
   readonly record: VersionedValue;
 }
 
-/** What has to be known of a conditional write, since its version tells only what it came after. */
+/** Metadata of a conditional write, whose version identifies only its predecessor. */
 export interface Origin {
-  /** The hybrid clock at which it was made, later than that of the record before it. */
+  /** The hybrid clock at creation; later than that of the preceding record. */
   readonly madeAt: bigint;
-  /** Tells it from all other requests. */
+  /** The unique id of the request. */
   readonly requestId: string;
-  /** Since when the key had been absent, if the write relied on that. */
+  /** The hybrid clock since which the key had been absent, if the write depended on its absence. */
   readonly restsOn: bigint | undefined;
 }
 
-/** Longer values are left out of what is kept or sent only to judge a record. */
+/** Longer values are omitted where a record is cached or sent only to evaluate a condition. */
 const shortValueBytesMax = 1_024;
 
-/** A record without its value if that is long, and whether it still has it. */
+/** Strips a long value from a record. `isWhole` reports whether the record is unchanged. */
 export function abridged(record: VersionedValue | undefined): {
   readonly record: VersionedValue | undefined;
   readonly isWhole: boolean;
@@ -68,11 +68,11 @@ export function abridged(record: VersionedValue | undefined): {
   if (record === undefined || value === undefined || value.bytes.length <= shortValueBytesMax) {
     return { record, isWhole: true };
   }
-  return { record: outlineOf(record), isWhole: false };
+  return { record: withoutValueBytes(record), isWhole: false };
 }
 
 /** A record without the bytes of its value. */
-function outlineOf(record: VersionedValue): VersionedValue {
+function withoutValueBytes(record: VersionedValue): VersionedValue {
   const { value } = record;
   return value === undefined ? record : { ...record, value: { ...value, bytes: noBytes } };
 }
@@ -80,8 +80,8 @@ function outlineOf(record: VersionedValue): VersionedValue {
 const noBytes = new Uint8Array();
 
 /**
- * A record without the bytes of its expired value. It stands for the same record in every comparison: its
- * version, and since when it says "absent", are the same.
+ * Discards the bytes of an expired value. The version and {@link absentSince} are unchanged, so the
+ * result equals the original in every comparison.
  */
 export function dropped(record: VersionedValue): VersionedValue {
   const { value } = record;
@@ -89,19 +89,19 @@ export function dropped(record: VersionedValue): VersionedValue {
   return { ...record, value: droppedValue(value.expireTimeMs) };
 }
 
-/** What is left of a value that has expired. */
+/** The placeholder for an expired value whose bytes were discarded. */
 export function droppedValue(expireTimeMs: number): Value {
   return { kind: 'text', bytes: noBytes, expireTimeMs, isDropped: true };
 }
 
-/** The hybrid clock at which a record was made. Of a conditional write its version does not tell. */
+/** The hybrid clock at which a record was created. A conditional write stores it in its origin. */
 export function madeAt({ version, origin }: VersionedValue): bigint {
   return origin === undefined ? version.clock : origin.madeAt;
 }
 
 /**
- * Since when a record says that its key is absent: a tombstone since it was made, a value from its
- * time of expiry on, even if that is still to come. `undefined` for a value that never expires.
+ * The hybrid clock from which a record makes its key absent: a tombstone's creation, or a value's
+ * expiry, which may be in the future. `undefined` for a value without a TTL.
  */
 export function absentSince(record: VersionedValue): bigint | undefined {
   const { value } = record;
@@ -111,22 +111,22 @@ export function absentSince(record: VersionedValue): bigint | undefined {
   return laterClock(clockAtMs(Math.min(expireTimeMs, lastMs)), madeAt(record));
 }
 
-/** Imported values may expire after the last moment that a hybrid clock can tell. */
+/** Imported values may expire after the last time that a hybrid clock can represent. */
 const lastMs = clockToMs(clockMax);
 
 /**
- * Whether a record has said "absent" since before a clock. Below the floor of its token it is as good as
- * gone: a replica answers as if it did not hold it, so it makes no difference when it leaves the disk.
+ * Whether a record became absent before `clock`. Replicas ignore records that became absent below
+ * the token's GC threshold, so the moment of physical deletion is not observable.
  *
- * No clock of a node is asked: two replicas that judged an expiry by theirs could disagree, and a
- * conditional write made on the one answer would contradict the other.
+ * Local time is deliberately not consulted. Replicas that used their own clocks could disagree
+ * about an expiry, and a conditional write based on one response would contradict the other.
  */
 export function isAbsentBefore(record: VersionedValue, clock: bigint): boolean {
   const since = absentSince(record);
   return since !== undefined && since < clock;
 }
 
-/** The tombstone that a floor's version stands for; `undefined` for any other version. */
+/** The implicit tombstone of a GC threshold version; `undefined` for any other version. */
 export function recordOfFloor(version: Version | undefined): VersionedValue | undefined {
   if (version === undefined || !isThresholdVersion(version)) return undefined;
   return { version, value: undefined };

@@ -1,8 +1,8 @@
 import type { ClockReading } from '../model/clock-reading.ts';
 
 /**
- * All that the code outside `runtime/` knows of time. It is passed to constructors, so that the
- * simulator can run hours of a cluster in a second and replay them from a seed.
+ * The only source of time outside `runtime/`. It is injected so that the simulator can run hours of
+ * cluster time in a second and replay them from a seed.
  */
 
 /** Cancels a scheduled call that has not run yet; does nothing after that. */
@@ -13,7 +13,7 @@ export interface Timer {
 export interface Clock {
   /** Milliseconds since some start; never goes back. For deadlines and durations. */
   monotonicMs(): number;
-  /** Milliseconds since 1970; may step either way. For versions and for people. */
+  /** Milliseconds since 1970; may step either way. For versions and display. */
   realtimeMs(): number;
   /** Calls back once after `delayMs`; 0 means once the current turn of the event loop is over. */
   schedule(delayMs: number, callback: () => void): Timer;
@@ -24,7 +24,7 @@ export function readClock(clock: Clock): ClockReading {
   return { realtimeMs: clock.realtimeMs(), monotonicMs: clock.monotonicMs() };
 }
 
-/** Settles after a while. What has to end earlier rests with `Pause`. */
+/** Resolves after a delay. Use `Pause` for an interruptible sleep. */
 export function sleep(clock: Clock, delayMs: number): Promise<void> {
   return new Promise((resolve) => clock.schedule(delayMs, resolve));
 }

@@ -24,7 +24,7 @@ export class Deadlines<Item> {
     this.#onDue = onDue;
   }
 
-  /** @returns what {@link remove} takes. */
+  /** @returns a handle for {@link remove}. */
   add(item: Item, atMs: number): Deadline<Item> {
     const step = Math.ceil(atMs / this.#stepMs);
     const bucket = this.#buckets.get(step) ?? this.#openBucket(step);

@@ -10,12 +10,12 @@ export function parseTime(text: string): number | undefined {
   return formatTime(realtimeMs) === text ? realtimeMs : undefined;
 }
 
-/** Reads a time as certificates show it: `Dec 17 15:37:09 2027 GMT`. */
+/** Parses a certificate time such as `Dec 17 15:37:09 2027 GMT`. */
 export function momentOf(text: string): number {
   return Date.parse(text);
 }
 
-/** A moment as the Date that other libraries ask for. */
+/** Converts a time to a Date, for libraries that require one. */
 export function dateAt(realtimeMs: number): Date {
   return new Date(realtimeMs);
 }

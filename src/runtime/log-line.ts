@@ -1,4 +1,4 @@
-/** From the least to the most severe; a log has its level and all that are more severe. */
+/** In ascending severity. A logger emits its configured level and above. */
 export const logLevels = ['debug', 'info', 'warn', 'error'] as const;
 
 export type LogLevel = (typeof logLevels)[number];
@@ -15,17 +15,17 @@ export function formatLogLine(line: string, isColoured: boolean): string | undef
   const { time, level, event, data } = parsed;
   const paint = (text: string, code: number) =>
     isColoured ? `\u001b[${code}m${text}\u001b[0m` : text;
-  const facts = Object.entries(data ?? {}).map(([name, value]) => `${name}=${quote(value)}`);
+  const fields = Object.entries(data ?? {}).map(([name, value]) => `${name}=${quote(value)}`);
   const columns = [
     paint(time.slice(11, 23), 90),
     paint(level.padEnd(5), colours[level] ?? 0),
     event,
-    ...(facts.length === 0 ? [] : [paint(facts.join(' '), 90)]),
+    ...(fields.length === 0 ? [] : [paint(fields.join(' '), 90)]),
   ];
   return `${columns.join(' ')}\n`;
 }
 
-/** Whether nobody has to act on a line. */
+/** Whether a line is below warning level. */
 export function isRoutine(line: string): boolean {
   const level = parseLine(line)?.level;
   return level === 'debug' || level === 'info';

@@ -1,7 +1,4 @@
-/**
- * The log of a node: each line is an event in words, with data. Client values are never logged, and
- * keys only at debug.
- */
+/** The structured fields of a log event. Client values are never logged, and keys only at debug. */
 export type LogData = Readonly<Record<string, string | number | boolean | undefined>>;
 
 export interface Logger {

@@ -12,7 +12,7 @@ export function drawId(random: Random): string {
   return halves.map((half) => half.toString(16).padStart(16, '0')).join('');
 }
 
-/** The start of an id: enough to tell ids apart, too little to pass for a node that knows it. */
+/** A prefix of an id: long enough to tell ids apart, too short to impersonate a node with. */
 export function shortId(id: string): string {
   return id.slice(0, 8);
 }

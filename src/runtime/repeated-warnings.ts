@@ -4,7 +4,7 @@ import type { LogData, Logger } from './logger.ts';
 /** One fault may cause the same warning thousands of times. */
 const repeatMs = 60_000;
 
-/** Warnings that are logged once a minute each. */
+/** Rate-limits each warning to once a minute. */
 export class RepeatedWarnings {
   readonly #clock: Clock;
   readonly #logger: Logger;
@@ -15,7 +15,7 @@ export class RepeatedWarnings {
     this.#logger = logger;
   }
 
-  /** @param event one of a few sentences. */
+  /** @param event must come from a small fixed set, because entries are never evicted. */
   warn(event: string, data: LogData): void {
     const nowMs = this.#clock.monotonicMs();
     const lastMs = this.#loggedAtMs.get(event);

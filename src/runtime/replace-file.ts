@@ -3,7 +3,7 @@ import { dirname } from 'node:path';
 import { QuorateError } from '../base/quorate-error.ts';
 
 /**
- * Writes a file in the place of the one that is there: whoever reads it at this moment sees one or the other.
+ * Replaces a file atomically: a concurrent reader sees either the old or the new content.
  *
  * @throws QuorateError CONFIGURATION
  */

@@ -3,7 +3,7 @@ import type { Random } from './random.ts';
 
 /** Randomness from the operating system. */
 export class SystemRandom implements Random {
-  /** Asking for a few bytes costs as much as for many. */
+  /** Buffered, because fetching a few random bytes costs as much as fetching many. */
   readonly #bytes = Buffer.alloc(1_024);
   #used = this.#bytes.length;
 

@@ -2,8 +2,8 @@ import { decodeText, encodeText, formatHex, parseHex } from '../../base/bytes.ts
 import { QuorateError } from '../../base/quorate-error.ts';
 
 /**
- * How people write keys on the command line and in the console: as text, numbers included, or as
- * `hex:00ff` where the key is not printable text. A formatted key always parses to the same key.
+ * Key syntax for the command line and the console: text (including numbers), or `hex:00ff` for a
+ * key that is not printable. Formatting and parsing round-trip.
  */
 
 /** Text, or bytes. */
@@ -12,16 +12,16 @@ export type KeySpelling = string | Uint8Array;
 const hexPrefix = 'hex:';
 
 /**
- * Parses a key as people write it.
+ * Parses a key entered by a user.
  *
  * @throws QuorateError CONFIGURATION if it is empty or not hexadecimal after `hex:`.
  */
 export function parseKey(spelling: string): KeySpelling {
-  if (spelling === '') throw refused('a key cannot be empty: write text, or hex: and digits');
+  if (spelling === '') throw invalidKey('a key cannot be empty: write text, or hex: and digits');
   if (!spelling.startsWith(hexPrefix)) return spelling;
   const bytes = parseHex(spelling.slice(hexPrefix.length));
   if (bytes !== undefined && bytes.length > 0) return bytes;
-  throw refused(
+  throw invalidKey(
     `"${spelling}" is not hexadecimal: write pairs of 0-9 a-f after hex:; the text itself is ${formatHexKey(spelling)}`,
   );
 }
@@ -42,6 +42,6 @@ export function formatHexKey(key: KeySpelling): string {
   return `${hexPrefix}${formatHex(typeof key === 'string' ? encodeText(key) : key)}`;
 }
 
-function refused(message: string): QuorateError {
+function invalidKey(message: string): QuorateError {
   return new QuorateError('CONFIGURATION', { field: 'key' }, message);
 }

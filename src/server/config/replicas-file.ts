@@ -49,34 +49,40 @@ export function parseReplicas(text: string, path: string): readonly NodeAddress[
     ])) {
       const first = lineOf.get(taken);
       if (first !== undefined) {
-        throw refused(place, `the ${taken} is on line ${first} already; give each node its own`);
+        throw invalidLine(
+          place,
+          `the ${taken} is on line ${first} already; give each node its own`,
+        );
       }
       lineOf.set(taken, place.line);
     }
     replicas.push(replica);
     if (replicas.length > nodesMax) {
-      throw refused(place, `there are more than ${nodesMax} nodes, the most that a ring can have`);
+      throw invalidLine(
+        place,
+        `there are more than ${nodesMax} nodes, the most that a ring can have`,
+      );
     }
   }
   if (replicas.length > 0) return replicas;
-  throw refused({ path, line: 1 }, 'there are no nodes; write one "name host port" a line');
+  throw invalidLine({ path, line: 1 }, 'there are no nodes; write one "name host port" a line');
 }
 
 function parseRow({ text: line, cells, source: place, zone }: ReplicaRow): NodeAddress {
   const zoneProblem = zone === undefined ? undefined : zoneNameProblem(zone);
-  if (zoneProblem !== undefined) throw refused(place, zoneProblem);
+  if (zoneProblem !== undefined) throw invalidLine(place, zoneProblem);
   if (cells.some((cell) => /\bzone=/i.test(cell))) {
-    throw refused(place, `zone=NAME must appear once, as the last field of ${quote(line)}`);
+    throw invalidLine(place, `zone=NAME must appear once, as the last field of ${quote(line)}`);
   }
   const [name = '', host = '', portText = '', peerPortText, ...rest] = cells;
   if (portText === '' || rest.length > 0) {
-    throw refused(
+    throw invalidLine(
       place,
       `${quote(line)} is not "name host port", "name host:port" or "name host port peer-port"`,
     );
   }
   if (!isNodeName(name)) {
-    throw refused(
+    throw invalidLine(
       place,
       `${quote(name)} cannot be the name of a node; use 1 to 63 of the characters A-Z a-z 0-9 . _ -`,
     );
@@ -85,7 +91,7 @@ function parseRow({ text: line, cells, source: place, zone }: ReplicaRow): NodeA
   const peerPort = peerPortText === undefined ? undefined : readPort(peerPortText, place);
   const bare = parseHost(host);
   if (bare === undefined) {
-    throw refused(
+    throw invalidLine(
       place,
       `${quote(host)} is not a host; use a name or an address, the port after it`,
     );
@@ -102,9 +108,9 @@ function parseRow({ text: line, cells, source: place, zone }: ReplicaRow): NodeA
 function readPort(text: string, place: SourceLine): number {
   const port = parsePort(text);
   if (port !== undefined) return port;
-  throw refused(place, `${quote(text)} is not a port; use a number from 1 to ${portMax}`);
+  throw invalidLine(place, `${quote(text)} is not a port; use a number from 1 to ${portMax}`);
 }
 
-function refused(place: SourceLine, message: string): QuorateError {
+function invalidLine(place: SourceLine, message: string): QuorateError {
   return errorAt(place, `${message}.`);
 }

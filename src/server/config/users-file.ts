@@ -4,24 +4,24 @@ import { builtInRoles, type Grant, type KeyVerb, parseRole } from './role-line.t
 import { errorAt, type SourceLine, type Warn } from './source-line.ts';
 
 /**
- * The file that says who may do what:
+ * A user from the users file, which defines roles and assigns them:
  *
  *     role shop      read,write  cart:
  *     role shop      read        price:
  *     user checkout  shop        sha256:2c26b4…
  *     user ada       status      sha256:fcde2b…
- *     user ops       admin                       # no secret: only with the certificate of this name
+ *     user ops       admin                       # no API token: client certificate only
  *
- * A role has a line for each prefix, or none of them for all keys. Every user may see the state of the
- * cluster: clients need it. The role `status` allows no more than that, and `admin` allows everything.
+ * A role has one line per key prefix; a line without a prefix covers all keys. Every user may read the
+ * cluster status, which clients need. The role `status` allows only that; `admin` allows everything.
  */
 export interface User {
   readonly name: string;
   readonly roles: readonly string[];
   readonly isAdmin: boolean;
-  /** What the keys begin with that the user may read, and write. */
+  /** The key prefixes that the user may read and write. */
   readonly prefixes: Readonly<Record<KeyVerb, readonly Uint8Array[]>>;
-  /** The SHA-256 of the user's secret, in hexadecimal; `undefined` if there is none. */
+  /** The SHA-256 of the user's API token in hexadecimal, if the user has one. */
   readonly secretHash: string | undefined;
 }
 
@@ -136,17 +136,17 @@ function parseUser(words: readonly string[], source: SourceLine): UserLine {
   return { name, roles: roleList.split(','), secretHash, source };
 }
 
-/** A users file with one more user. @throws QuorateError CONFIGURATION if it would be wrong. */
+/** Appends a user. @throws QuorateError CONFIGURATION if the resulting file is invalid. */
 export function withUser(
   text: string,
   path: string,
   { name, roles, secretHash }: Pick<User, 'name' | 'secretHash'> & { readonly roles: string },
 ): string {
   const hash = secretHash === undefined ? '' : ` sha256:${secretHash}`;
-  const begun = text === '' || text.endsWith('\n') ? text : `${text}\n`;
+  const terminated = text === '' || text.endsWith('\n') ? text : `${text}\n`;
   // Checked as separate words: whitespace in either could otherwise add a role or a line.
-  parseUser([name, roles], { path, line: begun.split('\n').length });
-  const added = `${begun}user ${name} ${roles}${hash}\n`;
+  parseUser([name, roles], { path, line: terminated.split('\n').length });
+  const added = `${terminated}user ${name} ${roles}${hash}\n`;
   parseUsers(added, path);
   return added;
 }

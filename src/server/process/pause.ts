@@ -1,26 +1,26 @@
 import { type Clock, sleep } from '../../runtime/clock.ts';
 
-const restMsMax = 50;
-/** Timers are up to 2 ms late by themselves. What is more was spent waiting for others. */
-const punctualMs = 2;
-const waitingPatience = 20;
-const waitedMsMax = 25;
+const stepMsMax = 50;
+/** Normal timer jitter. Any further delay indicates CPU contention. */
+const timerJitterMs = 2;
+const lagBackoffFactor = 20;
+const lagMsMax = 25;
 
 /**
- * Rests for as long as a step took, or some times as long: clients' requests come first. Where processors are
- * busy the end of the rest comes late, and then it goes on for many times as long as that; but not for whoever
- * rests no longer than a step took, since that is urgent.
+ * Throttles background work in favour of client requests: sleeps for `times` the duration of the
+ * step that started at `beganMs`. If the timer fires late, the CPU is contended, and the sleep is
+ * extended by a multiple of the lag. Urgent work (`times` of 1) skips the extension.
  */
 export async function restAfter(clock: Clock, beganMs: number, times = 1): Promise<void> {
-  const restsMs = clock.monotonicMs();
-  const restMs = Math.min(restMsMax, restsMs - beganMs) * times;
-  await sleep(clock, restMs);
-  const waitedMs = clock.monotonicMs() - restsMs - restMs;
-  if (waitedMs <= punctualMs || times === 1) return;
-  await sleep(clock, Math.min(waitedMsMax, waitedMs) * waitingPatience);
+  const sleepStartMs = clock.monotonicMs();
+  const sleepMs = Math.min(stepMsMax, sleepStartMs - beganMs) * times;
+  await sleep(clock, sleepMs);
+  const lagMs = clock.monotonicMs() - sleepStartMs - sleepMs;
+  if (lagMs <= timerJitterMs || times === 1) return;
+  await sleep(clock, Math.min(lagMsMax, lagMs) * lagBackoffFactor);
 }
 
-/** Lets a background task rest between its steps, and cuts the rest short when it is to stop. */
+/** An interruptible sleep between the steps of a background task. */
 export class Pause {
   readonly #clock: Clock;
   #wake: (() => void) | undefined;
@@ -30,12 +30,12 @@ export class Pause {
     this.#clock = clock;
   }
 
-  /** Whether the task is to stop. */
+  /** Whether the task has been told to stop. */
   get isEnded(): boolean {
     return this.#isEnded;
   }
 
-  /** Settles after the delay, or at once when the task is to stop. One rest at a time. */
+  /** Resolves after the delay, or early if woken or stopped. Calls must not overlap. */
   rest(delayMs: number): Promise<void> {
     if (this.#isEnded) return Promise.resolve();
     return new Promise((resolve) => {
@@ -47,7 +47,7 @@ export class Pause {
     });
   }
 
-  /** Ends the rest that is going on. */
+  /** Interrupts the current sleep. */
   cut(): void {
     this.#wake?.();
   }

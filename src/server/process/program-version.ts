@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 
-/** The version of this program, as its package has it. */
+/** The version in package.json. */
 export function programVersion(): string {
   const manifest = readFileSync(new URL('../../../../package.json', import.meta.url), 'utf8');
   return (JSON.parse(manifest) as { version: string }).version;

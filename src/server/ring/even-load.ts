@@ -4,42 +4,42 @@ import type { Zones } from '../../model/zones.ts';
 import { addLoads, noLoad, type TokenLoad } from './token-loads.ts';
 
 /**
- * Evens out what the nodes carry. A token weighs as much as its part of all bytes and its part of all calls
- * together, and each of its replicas carries that.
+ * Balances load across nodes. A token's weight is its share of all bytes plus its share of all
+ * requests, and each of its replicas bears that weight.
  *
- * It moves one run of tokens after the other, from an end of what a node owns in a row, and takes of all such
- * moves the one that helps most, until no node carries much more than the average. So there are few moves, and
- * what a node owns stays in few pieces. Who holds a token follows from the owners, as ever: always different nodes.
+ * The search is greedy: it repeatedly applies the best reassignment of a run of tokens at either
+ * end of an owned range, until no node is far above the average. This keeps moves few and ranges
+ * mostly contiguous. Replicas are still derived from the owners, so they remain distinct nodes.
  */
 export function ownersByLoad(ring: Ring, loads: readonly TokenLoad[]): readonly string[] {
   const weights = weightsOf(loads);
   if (weights === undefined) return ring.owners;
-  const scale = new Scale(ring, weights);
+  const model = new LoadModel(ring, weights);
   let owners = ring.owners;
   for (let moves = 0; moves < movesMax; moves++) {
-    const carried = scale.weigh(owners);
-    if (Math.max(...carried.values()) <= scale.average * (1 + tolerance)) return owners;
-    const better = bestMove(owners, scale, carried);
+    const nodeWeights = model.weigh(owners);
+    if (Math.max(...nodeWeights.values()) <= model.average * (1 + tolerance)) return owners;
+    const better = bestMove(owners, model, nodeWeights);
     if (better === undefined) return owners;
     owners = better;
   }
   return owners;
 }
 
-/** What a node carries. */
+/** The total load of the tokens that a node replicates. */
 export interface NodeLoad extends TokenLoad {
-  /** Its part of what all nodes carry, from 0 to 1. */
+  /** The node's share of the cluster's load, from 0 to 1. */
   readonly part: number;
 }
 
-/** What each node carries if the tokens have certain owners. */
+/** The load of each node under the given token owners. */
 export function carriedLoads(
   ring: Ring,
   owners: readonly string[],
   loads: readonly TokenLoad[],
 ): ReadonlyMap<string, NodeLoad> {
-  const scale = new Scale(ring, weightsOf(loads) ?? []);
-  const weights = scale.weigh(owners);
+  const model = new LoadModel(ring, weightsOf(loads) ?? []);
+  const weights = model.weigh(owners);
   const all = [...weights.values()].reduce((sum, weight) => sum + weight, 0);
   const lists = preferenceLists(owners, ring.replicationFactor, ring.zones);
   const sumOf = (node: string) =>
@@ -49,17 +49,17 @@ export function carriedLoads(
   );
 }
 
-/** How much more than the average a node may carry. */
+/** The fraction by which a node may exceed the average load. */
 const tolerance = 0.1;
-/** By which part each token that moves has to make the sum of squares smaller: none moves for next to nothing. */
+/** Minimum relative drop in the sum of squares per moved token; rules out marginal moves. */
 const gainPerToken = 0.000_2;
 const movesMax = 32;
-/** How many nodes may get a run: those that carry the least. */
-const heirsMax = 4;
-/** With fewer keys, or fewer calls, chance decides which token has more. */
+/** How many of the least loaded nodes are considered as recipients of a run. */
+const recipientsMax = 4;
+/** Below this many keys or requests, differences between tokens are noise. */
 const countMin = 10_000;
 
-/** Whether enough is known of the loads to go by them. */
+/** Whether the sample is large enough to balance by load. */
 export function isTelling(loads: readonly TokenLoad[]): boolean {
   return weightsOf(loads) !== undefined;
 }
@@ -73,8 +73,8 @@ function weightsOf(loads: readonly TokenLoad[]): readonly number[] | undefined {
   });
 }
 
-/** Says what each node carries if the tokens have certain owners. */
-class Scale {
+/** Computes each node's weight under a candidate assignment of owners. */
+class LoadModel {
   readonly average: number;
   readonly #replicationFactor: number;
   readonly #zones: Zones;
@@ -89,39 +89,41 @@ class Scale {
   }
 
   weigh(owners: readonly string[]): ReadonlyMap<string, number> {
-    const carried = new Map<string, number>();
+    const nodeWeights = new Map<string, number>();
     const lists = preferenceLists(owners, this.#replicationFactor, this.#zones);
     let sum = 0;
-    // Neighbours with one owner share their list: added up first, they take a tenth of the time.
+    // Adjacent tokens of one owner share a preference list. Summing them first is ten times faster.
     for (let token = 0; token < lists.length; token++) {
       sum += this.#weights[token] ?? 0;
       const list = lists[token] ?? [];
       if (list === lists[token + 1]) continue;
-      for (const node of list) carried.set(node, (carried.get(node) ?? 0) + sum);
+      for (const node of list) nodeWeights.set(node, (nodeWeights.get(node) ?? 0) + sum);
       sum = 0;
     }
-    return carried;
+    return nodeWeights;
   }
 }
 
 /** The owners after the move that helps most; `undefined` if none helps. */
 function bestMove(
   owners: readonly string[],
-  scale: Scale,
-  carried: ReadonlyMap<string, number>,
+  model: LoadModel,
+  nodeWeights: ReadonlyMap<string, number>,
 ): readonly string[] | undefined {
-  const heirs = [...carried].sort(([, left], [, right]) => left - right).slice(0, heirsMax);
-  const before = squaresOf(carried);
+  const recipients = [...nodeWeights]
+    .sort(([, left], [, right]) => left - right)
+    .slice(0, recipientsMax);
+  const before = squaresOf(nodeWeights);
   let best: readonly string[] | undefined;
   let least = before;
   for (const { first, last } of runsAtEnds(owners)) {
-    for (const [heir] of heirs) {
-      if (heir === owners[first]) continue;
-      const moved = owners.slice().fill(heir, first, last + 1);
-      const after = scale.weigh(moved);
+    for (const [recipient] of recipients) {
+      if (recipient === owners[first]) continue;
+      const moved = owners.slice().fill(recipient, first, last + 1);
+      const after = model.weigh(moved);
       const cost = squaresOf(after) + before * gainPerToken * (last + 1 - first);
-      // Nobody is to own nothing.
-      if (cost >= least || after.size < carried.size) continue;
+      // Every node must keep at least one token.
+      if (cost >= least || after.size < nodeWeights.size) continue;
       best = moved;
       least = cost;
     }
@@ -129,11 +131,11 @@ function bestMove(
   return best;
 }
 
-function squaresOf(carried: ReadonlyMap<string, number>): number {
-  return [...carried.values()].reduce((sum, weight) => sum + weight * weight, 0);
+function squaresOf(nodeWeights: ReadonlyMap<string, number>): number {
+  return [...nodeWeights.values()].reduce((sum, weight) => sum + weight * weight, 0);
 }
 
-/** Runs of tokens that begin or end where the owner changes. Of the long ones some lengths are enough. */
+/** Runs of tokens at either end of an owned range. Long runs are sampled at increasing steps. */
 function* runsAtEnds(owners: readonly string[]): Iterable<{ first: number; last: number }> {
   for (let start = 0; start < owners.length; ) {
     let end = start;

@@ -4,16 +4,17 @@ import { evenOwners, type Ring } from '../../model/ring.ts';
 import type { Zones } from '../../model/zones.ts';
 
 /**
- * The owners of a ring in which a further node has as many tokens as the others, each one run of them.
+ * The token owners after a node joins, with one contiguous range of equal size per node.
  *
- * A node that took some tokens of everybody would be a replica of nearly all keys, since replicas follow
- * clockwise. So the tokens are dealt anew, and of all places for the newcomer, and all ways to turn the ring so
- * that one of the others keeps its first token, the one counts that has the fewest tokens copied.
+ * Replicas follow clockwise, so a node that took a few tokens from every other node would replicate
+ * nearly all keys. All ranges are therefore reassigned. The search tries each position for the new
+ * node and each rotation in which an existing node keeps its first token, and picks the one that
+ * streams the fewest tokens.
  */
 export function evenOwnersWith(ring: Ring, node: string): readonly string[] {
   const others = [...new Set(ring.owners)].filter((owner) => owner !== node);
   const orders = others
-    .slice(0, placesMax)
+    .slice(0, positionsMax)
     .map((_, place) => [...others.slice(0, place + 1), node, ...others.slice(place + 1)]);
   const { zones } = ring;
   if (zones.size === 0) return cheapestOwners(ring, orders, zones);
@@ -71,10 +72,10 @@ function cheapestOwners(
   return best;
 }
 
-/** With more nodes than that the place hardly matters, and the search takes long. */
-const placesMax = 8;
+/** Limits the search time. In larger rings the new node's position hardly matters. */
+const positionsMax = 8;
 
-/** How many tokens all nodes together have to copy until a ring has these owners. */
+/** The number of token replicas that must be streamed to reach the given owners. */
 function copiesFor(ring: Ring, owners: readonly string[], zones: Zones): number {
   return preferenceLists(owners, ring.replicationFactor, zones).reduce(
     (sum, list, token) => sum + list.filter((node) => !ring.holds(node, token)).length,
@@ -83,8 +84,8 @@ function copiesFor(ring: Ring, owners: readonly string[], zones: Zones): number 
 }
 
 /**
- * The owners of a ring in which every node that has tokens has as many as the others, give or take one. The
- * fewest tokens change their owner, and of all ways to choose them this takes one of those with the fewest copies.
+ * Token owners such that the owners' token counts differ by at most one. Reassigns as few tokens as
+ * possible, and prefers the candidate that streams the fewest.
  */
 export function balancedOwners(ring: Ring): readonly string[] {
   const tokensOf = new Map<string, number[]>();
@@ -93,33 +94,33 @@ export function balancedOwners(ring: Ring): readonly string[] {
   }
   const part = Math.floor(tokenCount / tokensOf.size);
   const larger = tokenCount - part * tokensOf.size;
-  // Where parts cannot be equal, those that have too much keep one more, the nearest to that first.
+  // The remainder goes to nodes with a surplus, smallest surplus first.
   const byCount = [...tokensOf].sort(([, left], [, right]) => left.length - right.length);
-  const rich = byCount.filter(([, { length }]) => length > part);
+  const withSurplus = byCount.filter(([, { length }]) => length > part);
   const others = byCount.filter(([, { length }]) => length <= part);
-  const goals = new Map(
-    [...rich, ...others].map(([node], rank) => [node, part + (rank < larger ? 1 : 0)]),
+  const targets = new Map(
+    [...withSurplus, ...others].map(([node], rank) => [node, part + (rank < larger ? 1 : 0)]),
   );
   const missing = [...tokensOf].flatMap(([node, tokens]) =>
-    Array<string>(Math.max(0, (goals.get(node) ?? 0) - tokens.length)).fill(node),
+    Array<string>(Math.max(0, (targets.get(node) ?? 0) - tokens.length)).fill(node),
   );
-  const waysToGive = [true, false].map((isFromStart) =>
+  const releaseOptions = [true, false].map((isFromStart) =>
     [...tokensOf].flatMap(([node, tokens]) => {
-      const kept = Math.min(tokens.length, goals.get(node) ?? 0);
+      const kept = Math.min(tokens.length, targets.get(node) ?? 0);
       return isFromStart ? tokens.slice(0, tokens.length - kept) : tokens.slice(kept);
     }),
   );
-  const ways = waysToGive.flatMap((given) =>
+  const candidates = releaseOptions.flatMap((given) =>
     [...new Set(missing)].map((first) => {
       const start = missing.indexOf(first);
-      const heirs = [...missing.slice(start), ...missing.slice(0, start)];
+      const recipients = [...missing.slice(start), ...missing.slice(0, start)];
       const owners = [...ring.owners];
       for (const token of given.sort((left, right) => left - right)) {
-        owners[token] = heirs.shift() ?? ring.ownerOf(token);
+        owners[token] = recipients.shift() ?? ring.ownerOf(token);
       }
       return { owners, copies: copiesFor(ring, owners, ring.zones) };
     }),
   );
-  const best = ways.sort((left, right) => left.copies - right.copies)[0];
+  const best = candidates.sort((left, right) => left.copies - right.copies)[0];
   return best?.owners ?? ring.owners;
 }

@@ -5,12 +5,13 @@ import { preferenceLists } from '../../model/placement.ts';
 import { Ring, type RingChange, type RingInit, type TokenPlace } from '../../model/ring.ts';
 
 /**
- * How a ring changes while it serves, as pure functions from one epoch to the next.
+ * Online ring changes, as pure functions from one epoch to the next.
  *
- * Each token goes from its **old** replicas to its **next** ones through a stage in which it is
- * **joint**: requests need a majority of both, and who enters copies what the old ones hold. So requests
- * planned one stage apart always meet, and a replica refuses what was planned before that. No token ever
- * skips the joint stage, in either direction.
+ * Each token passes from its **old** replicas to its **next** replicas through a **joint** stage,
+ * as in Raft's joint consensus. While it is joint, requests need a majority of both sets and the
+ * new replicas stream from the old ones. The quorums of adjacent stages therefore intersect, and
+ * replicas reject requests planned in earlier stages. No token skips the joint stage, in either
+ * direction.
  */
 
 /** Begins a change; no token moves yet. */
@@ -20,12 +21,12 @@ export function beginChange(ring: Ring, change: RingChange): Ring {
 }
 
 /**
- * Takes the next step of the change that is under way. If a node leaves with it, the last one is
- * {@link endChange}, once that node has handed over what others may lack.
+ * Advances the current change by one epoch. If a node is leaving, the caller finishes with {@link
+ * endChange} after that node has handed off its repair backlog.
  *
  * @param jointMax how many tokens may be joint at the same time.
- * @param isCopied whether all that enter a joint token hold what its old replicas held.
- * @returns `undefined` if there is nothing to do before more is copied.
+ * @param isCopied whether all new replicas of a joint token have finished bootstrapping it.
+ * @returns `undefined` if no step is possible until more data is streamed.
  */
 export function moveOn(
   ring: Ring,
@@ -34,7 +35,7 @@ export function moveOn(
 ): Ring | undefined {
   const { change } = ring;
   if (change === undefined) return undefined;
-  const goals = preferenceLists(change.owners, ring.replicationFactor, ring.targetZones);
+  const targets = preferenceLists(change.owners, ring.replicationFactor, ring.targetZones);
   const epoch = ring.epoch + 1;
   let joint = 0;
   const settled = ring.places.map((place, token) => {
@@ -44,25 +45,26 @@ export function moveOn(
     return place;
   });
   const places = settled.map((place, token) => {
-    const goal = goals[token] ?? [];
-    const isThere = place.next !== undefined || isSame(place.replicas, goal);
-    if (isThere || change.isPaused || ring.placeOf(token).next !== undefined) return place;
-    // Only the order differs: nobody enters.
-    if (isSame([...place.replicas].sort(), [...goal].sort())) return { ...place, replicas: goal };
-    return joint++ < jointMax ? placeOf(place.replicas, goal, place, epoch) : place;
+    const target = targets[token] ?? [];
+    const isJointOrDone = place.next !== undefined || isSame(place.replicas, target);
+    if (isJointOrDone || change.isPaused || ring.placeOf(token).next !== undefined) return place;
+    // Only the order differs, so no replica needs to bootstrap.
+    if (isSame([...place.replicas].sort(), [...target].sort()))
+      return { ...place, replicas: target };
+    return joint++ < jointMax ? placeOf(place.replicas, target, place, epoch) : place;
   });
   if (places.some((place, token) => place !== ring.placeOf(token))) {
     return nextEpoch(ring, { change, places });
   }
-  const isOver = places.every(({ replicas }, token) => isSame(replicas, goals[token] ?? []));
-  if (!isOver) return undefined;
+  const isComplete = places.every(({ replicas }, token) => isSame(replicas, targets[token] ?? []));
+  if (!isComplete) return undefined;
   if (change.leaver === undefined) return endChange(ring);
   return areTokensSettled(ring) ? undefined : nextEpoch(ring, { owners: change.owners, change });
 }
 
-/** Ends a change whose tokens are where they are to be. Who leaves is no node of the ring any more. */
+/** Completes a change whose tokens have all moved, and removes the leaving node from the ring. */
 export function endChange(ring: Ring): Ring {
-  assert(ring.change !== undefined, 'there is a change');
+  assert(ring.change !== undefined, 'a ring change is in progress');
   const { leaver, owners } = ring.change;
   const addresses = ring.addresses.filter(({ name }) => name !== leaver);
   const zones = new Map([...ring.targetZones].filter(([node]) => node !== leaver));
@@ -70,8 +72,8 @@ export function endChange(ring: Ring): Ring {
 }
 
 /**
- * Whether every token is where it stays: no abort can bring it back. A node that leaves still hands over then
- * what others may lack.
+ * Whether token placement is final, so that an abort cannot move a token back. A leaving node may
+ * still be handing off its repair backlog.
  */
 export function areTokensSettled(ring: Ring): boolean {
   const { change, owners } = ring;
@@ -79,78 +81,78 @@ export function areTokensSettled(ring: Ring): boolean {
   return change === undefined || (isSame(change.owners, owners) && tokensLeft(ring) === 0);
 }
 
-/** Whether a node has nothing to do any more but to hand over what others may lack. */
+/** Whether a node is leaving and only has its repair backlog left to hand off. */
 export function isDeparting(ring: Ring, node: string): boolean {
   return ring.change?.leaver === node && areTokensSettled(ring);
 }
 
 /**
- * Turns a change back. Joint tokens return to their old replicas at once, for these hold whatever was
- * completed; those that have moved take the same way back, copies included.
+ * Rolls a change back. Joint tokens revert immediately, because their old replicas hold every
+ * completed write. Tokens that have already moved return through the joint stage and are streamed.
  */
 export function abortChange(ring: Ring): Ring {
   const { change } = ring;
-  assert(change !== undefined, 'there is a change');
+  assert(change !== undefined, 'a ring change is in progress');
   const places = ring.places.map((place) => {
     return place.next === undefined
       ? place
       : placeOf(place.replicas, undefined, place, ring.epoch + 1);
   });
-  const back = {
+  const rollback = {
     ...change,
     owners: ring.owners,
     isPaused: false,
     leaver: undefined,
     zones: undefined,
   };
-  return nextEpoch(ring, { change: back, places });
+  return nextEpoch(ring, { change: rollback, places });
 }
 
 /**
- * Whether a change can end although a node is gone for good: it enters no token, and of those that have yet
- * to be copied a majority of the old replicas is left.
+ * Whether the change can complete if a node is permanently lost: the node is not a new replica of
+ * any token, and every token still to be streamed keeps a majority of its old replicas.
  */
 export function canDoWithout(ring: Ring, node: string): boolean {
   const { change, places, replicationFactor, targetZones } = ring;
   if (change === undefined) return false;
   const gone = [...change.without, node];
-  const goals = preferenceLists(change.owners, replicationFactor, targetZones);
+  const targets = preferenceLists(change.owners, replicationFactor, targetZones);
   return places.every(({ replicas }, token) => {
-    const goal = goals[token] ?? [];
-    if (goal.every((each) => replicas.includes(each))) return true;
+    const target = targets[token] ?? [];
+    if (target.every((each) => replicas.includes(each))) return true;
     const left = replicas.filter((each) => !gone.includes(each));
-    const isEntering = goal.includes(node) && !replicas.includes(node);
+    const isEntering = target.includes(node) && !replicas.includes(node);
     return !isEntering && left.length >= requiredAcks('QUORUM', replicas.length);
   });
 }
 
-/** Lets no further tokens begin to move. */
+/** Stops further tokens from becoming joint. */
 export function pauseChange(ring: Ring): Ring | undefined {
   const { change } = ring;
-  assert(change !== undefined, 'there is a change');
+  assert(change !== undefined, 'a ring change is in progress');
   return change.isPaused ? undefined : nextEpoch(ring, { change: { ...change, isPaused: true } });
 }
 
-/** Goes on after a pause, or without a node: nobody waits for what only that one has. */
+/** Resumes a change. If `gone` is given, the change stops waiting for that node's data. */
 export function resumeChange(ring: Ring, gone?: string): Ring | undefined {
   const { change } = ring;
-  assert(change !== undefined, 'there is a change');
+  assert(change !== undefined, 'a ring change is in progress');
   const isKnown = gone === undefined || change.without.includes(gone);
   if (isKnown && !change.isPaused) return undefined;
   const without = isKnown ? change.without : [...change.without, gone];
   return nextEpoch(ring, { change: { ...change, isPaused: false, without } });
 }
 
-/** How many tokens have yet to get the replicas that the change gives them. */
+/** The number of tokens that have not reached their target replicas. */
 export function tokensLeft({ change, places, replicationFactor, targetZones }: Ring): number {
   if (change === undefined) return 0;
-  const goals = preferenceLists(change.owners, replicationFactor, targetZones);
+  const targets = preferenceLists(change.owners, replicationFactor, targetZones);
   return places.filter(
-    ({ next, replicas }, token) => next !== undefined || !isSame(replicas, goals[token] ?? []),
+    ({ next, replicas }, token) => next !== undefined || !isSame(replicas, targets[token] ?? []),
   ).length;
 }
 
-/** How many tokens get other replicas with the change that is under way; 0 when it leads back. */
+/** The total number of tokens whose replicas the change alters; 0 during a rollback. */
 export function tokensMoving({
   change,
   owners,
@@ -164,13 +166,13 @@ export function tokensMoving({
   return before.filter((list, token) => !isSame(list, after[token] ?? [])).length;
 }
 
-/** Whether the change that is under way leads back to where it began. */
+/** Whether the current change is a rollback. */
 export function isTurnedBack({ change, owners }: Ring): boolean {
   if (change?.zones !== undefined) return false;
   return change !== undefined && change.leaver === undefined && isSame(change.owners, owners);
 }
 
-/** The next epoch of a ring, in which all that is not named is as before. */
+/** A copy of the ring with the given fields replaced and the epoch incremented. */
 export function nextEpoch(
   ring: Ring,
   changed: Partial<
@@ -180,7 +182,7 @@ export function nextEpoch(
   return new Ring({ ...ring, ...changed, epoch: ring.epoch + 1 });
 }
 
-/** A place with other lists, in which those that hold the token already stay what they are. */
+/** A placement with new replica lists. Existing replicas keep their entry epoch. */
 function placeOf(
   replicas: readonly string[],
   next: readonly string[] | undefined,

@@ -3,19 +3,19 @@ import type { Ring } from '../../model/ring.ts';
 import { nextEpoch } from './ring-change.ts';
 
 /**
- * The next epoch, in which a node belongs to the ring, at this address. It owns nothing yet, but coordinates
- * requests, and an operator can give it tokens at any time.
+ * The next epoch, with a node added or its address updated. A new node coordinates requests, but
+ * owns no tokens until an operator assigns some.
  *
- * @param known where all nodes are now.
+ * @param known the current addresses of all nodes.
  */
 export function withNode(
   ring: Ring,
   address: NodeAddress,
   known: readonly NodeAddress[] = ring.addresses,
 ): Ring {
-  const isIt = ({ name }: NodeAddress) => name === address.name;
-  const addresses = known.some(isIt)
-    ? known.map((each) => (isIt(each) ? address : each))
+  const isSameNode = ({ name }: NodeAddress) => name === address.name;
+  const addresses = known.some(isSameNode)
+    ? known.map((each) => (isSameNode(each) ? address : each))
     : [...known, address];
   const { name, zone } = address;
   // Relabelling a member can move replicas, so it takes a ring change.

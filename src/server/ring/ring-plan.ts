@@ -10,14 +10,14 @@ import { balancedOwners, evenOwnersWith, spreadWithinZones } from './even-ring.t
 import type { TokenLoad } from './token-loads.ts';
 
 /**
- * What a change of the ring would do, worked out before anybody agrees to it. The same wish on the same ring
- * always has the same id, so nothing has to be kept between the plan and the word to carry it out.
+ * A preview of a ring change, for the operator to confirm. The id is a function of the command and
+ * the ring, so the server keeps no state between the preview and the confirmation.
  */
 export interface RingPlan {
   readonly id: string;
-  /** The wish in the words of the command line. */
+  /** The request in command-line syntax. */
   readonly command: string;
-  /** The owner of each token when all is done. */
+  /** The owner of each token after the change. */
   readonly owners: readonly string[];
   /** The node that leaves the ring, if one does. */
   readonly leaver: string | undefined;
@@ -26,20 +26,20 @@ export interface RingPlan {
   readonly shares: readonly NodeShare[];
 }
 
-/** What a change means for a node. */
+/** The effect of a change on one node. */
 interface NodeShare {
   readonly node: string;
   readonly tokensOwned: number;
   readonly tokensOwnedAfter: number;
-  /** How many tokens it has to copy from others. */
+  /** How many tokens the node must stream from other nodes. */
   readonly tokensCopied: number;
-  /** What it carries now, and then, if the plan goes by that. */
+  /** The load before and after the change, if the plan balances by load. */
   readonly load?: NodeLoad | undefined;
   readonly loadAfter?: NodeLoad | undefined;
 }
 
-/** Tokens that are to have another owner, both ends included. */
-interface MoveWish {
+/** An inclusive token range and its new owner. */
+interface MoveRequest {
   readonly first: Token;
   readonly last: Token;
   readonly node: string;
@@ -50,7 +50,7 @@ interface MoveWish {
  *
  * @throws QuorateError INVALID_ARGUMENT if the ring does not know the node, or nothing would change.
  */
-export function planMove(ring: Ring, { first, last, node }: MoveWish): RingPlan {
+export function planMove(ring: Ring, { first, last, node }: MoveRequest): RingPlan {
   if (first > last || last >= tokenCount) {
     throw QuorateError.invalid('first', `tokens are 0 to 255, and ${first}-${last} are none`);
   }
@@ -71,63 +71,66 @@ export function planMove(ring: Ring, { first, last, node }: MoveWish): RingPlan 
 }
 
 /**
- * Plans that a node leaves the ring. Its tokens go to the others, so that these own as equal parts as that
- * allows; no other token gets another owner.
+ * Plans a decommission. The node's tokens go to the nodes that own the fewest; no other token
+ * changes owner.
  *
- * One node leaves at a time. So whatever majority of its old replicas holds a write, each majority of the next
- * ones has one of them, and those that stay have nothing to copy.
+ * Only one node leaves at a time, so every majority of the old replicas intersects every majority
+ * of the next ones, and the replicas that stay need not stream anything.
  *
- * @throws QuorateError INVALID_ARGUMENT if the ring does not know the node, or has no other.
+ * @throws QuorateError INVALID_ARGUMENT if the node is unknown or is the only owner.
  */
 export function planLeave(ring: Ring, node: string): RingPlan {
   requireNode(ring, node);
   const before = ring.owners.at(ring.owners.indexOf(node) - 1) ?? node;
   const others = [...new Set(ring.owners)].filter((owner) => owner !== node);
-  // Clockwise from the node before: in that order the fewest tokens have to be copied.
+  // Assigning clockwise from the predecessor streams the fewest tokens.
   const start = Math.max(0, others.indexOf(before));
-  const heirs = [...others.slice(start), ...others.slice(0, start)];
-  if (heirs.length === 0) {
+  const recipients = [...others.slice(start), ...others.slice(0, start)];
+  if (recipients.length === 0) {
     throw QuorateError.invalid('node', `${node} is the only node: nobody could take its keys`);
   }
   const left = ring.owners.filter((owner) => owner === node).length;
-  const gifts = evenGifts(ring, heirs, left);
-  const owners = ring.owners.map((owner) => (owner === node ? (gifts.shift() ?? owner) : owner));
+  const assignments = assignEvenly(ring, recipients, left);
+  const owners = ring.owners.map((owner) =>
+    owner === node ? (assignments.shift() ?? owner) : owner,
+  );
   return planOf(ring, `leave ${node}`, owners, { leaver: node });
 }
 
 /**
- * Plans that a node which owns nothing gets an equal part.
+ * Plans to give an equal share of the ring to a node that owns no tokens.
  *
- * @throws QuorateError INVALID_ARGUMENT if the ring does not know the node, or if it owns tokens.
+ * @throws QuorateError INVALID_ARGUMENT if the node is unknown or already owns tokens.
  */
 export function planJoin(ring: Ring, node: string): RingPlan {
-  requireNewcomer(ring, node);
+  requireTokenlessNode(ring, node);
   return planOf(ring, `join ${node}`, evenOwnersWith(ring, node));
 }
 
 /**
- * Plans that a node which owns nothing gets exactly the tokens of another, which leaves the ring.
+ * Plans to give all tokens of `replaced`, which leaves the ring, to a node that owns none.
  *
- * @throws QuorateError INVALID_ARGUMENT if the ring does not know one of them, or the newcomer owns tokens.
+ * @throws QuorateError INVALID_ARGUMENT if either node is unknown or `node` already owns tokens.
  */
 export function planReplace(ring: Ring, replaced: string, node: string): RingPlan {
   requireNode(ring, replaced);
-  requireNewcomer(ring, node);
+  requireTokenlessNode(ring, node);
   const owners = ring.owners.map((owner) => (owner === replaced ? node : owner));
   return planOf(ring, `replace ${replaced} ${node}`, owners, { leaver: replaced });
 }
 
 /**
- * Plans that all nodes which own tokens carry about as much, with few moves. As long as too little is known of
- * the loads, they get equally many tokens.
+ * Plans to equalize the load of the token owners with few moves. With too little load data, it
+ * equalizes their token counts instead.
  *
- * @param loads of all tokens.
- * @param planId of the plan that is to be made again. Loads change all the time, so it names the moves.
+ * @param loads indexed by token.
+ * @param planId the id of a plan to reproduce. Loads change constantly, so the id encodes the
+ * moves.
  * @throws QuorateError INVALID_ARGUMENT if there is nothing to do.
  */
 export function planBalance(ring: Ring, loads: readonly TokenLoad[], planId = ''): RingPlan {
   const isByLoad = isTelling(loads);
-  const planned = movesIn(planId, ring);
+  const planned = parseMoves(planId, ring);
   const owners =
     planned ??
     (isByLoad
@@ -135,10 +138,10 @@ export function planBalance(ring: Ring, loads: readonly TokenLoad[], planId = ''
       : spreadWithinZones(ring, balancedOwners(ring), ring.zones));
   const moves = formatMoves(ring, owners);
   if (moves === '') {
-    const sentence = isByLoad
+    const message = isByLoad
       ? 'no move would make the load much more even'
       : 'all nodes own equally many tokens already';
-    throw QuorateError.invalid('action', sentence);
+    throw QuorateError.invalid('action', message);
   }
   const plan = planOf(ring, 'balance', owners);
   const id = `${plan.id}-${moves}`;
@@ -150,7 +153,7 @@ export function planBalance(ring: Ring, loads: readonly TokenLoad[], planId = ''
   return { ...plan, id, shares };
 }
 
-/** The tokens that get another owner: for each run of them its first, its last and the number of the node. */
+/** Encodes each reassigned run as three bytes in hex: first token, last token, node index. */
 function formatMoves(ring: Ring, owners: readonly string[]): string {
   const moves: [first: Token, last: Token, node: number][] = [];
   for (const [token, owner] of owners.entries()) {
@@ -163,7 +166,7 @@ function formatMoves(ring: Ring, owners: readonly string[]): string {
   return formatHex(Uint8Array.from(moves.flat()));
 }
 
-function movesIn(planId: string, ring: Ring): readonly string[] | undefined {
+function parseMoves(planId: string, ring: Ring): readonly string[] | undefined {
   const moves = parseHex(planId.split('-')[1] ?? '');
   if (moves === undefined || moves.length === 0) return undefined;
   const owners = [...ring.owners];
@@ -175,7 +178,7 @@ function movesIn(planId: string, ring: Ring): readonly string[] | undefined {
 }
 
 /** @throws QuorateError INVALID_ARGUMENT if a node has not joined the ring, or owns tokens already. */
-function requireNewcomer(ring: Ring, node: string): void {
+function requireTokenlessNode(ring: Ring, node: string): void {
   if (!ring.nodes.includes(node)) {
     const message = `the ring has no node "${node}": start it first, with quorate replica ${node} --join host:port`;
     throw QuorateError.invalid('node', message);
@@ -188,18 +191,18 @@ function requireNewcomer(ring: Ring, node: string): void {
   );
 }
 
-/** Who gets each of some tokens, so that those who own the fewest get the most. */
-function evenGifts(ring: Ring, heirs: readonly string[], count: number): string[] {
-  const owned = new Map(heirs.map((heir) => [heir, ring.tokensOwned(heir)]));
-  const given = new Map(heirs.map((heir) => [heir, 0]));
+/** Picks a recipient for each of `count` tokens, favouring the nodes that own the fewest. */
+function assignEvenly(ring: Ring, recipients: readonly string[], count: number): string[] {
+  const owned = new Map(recipients.map((recipient) => [recipient, ring.tokensOwned(recipient)]));
+  const given = new Map(recipients.map((recipient) => [recipient, 0]));
   for (let each = 0; each < count; each++) {
-    const poorest = heirs.reduce((left, right) =>
+    const smallest = recipients.reduce((left, right) =>
       (owned.get(right) ?? 0) < (owned.get(left) ?? 0) ? right : left,
     );
-    owned.set(poorest, (owned.get(poorest) ?? 0) + 1);
-    given.set(poorest, (given.get(poorest) ?? 0) + 1);
+    owned.set(smallest, (owned.get(smallest) ?? 0) + 1);
+    given.set(smallest, (given.get(smallest) ?? 0) + 1);
   }
-  return [...given].flatMap(([heir, tokens]) => Array<string>(tokens).fill(heir));
+  return [...given].flatMap(([recipient, tokens]) => Array<string>(tokens).fill(recipient));
 }
 
 /** @throws QuorateError INVALID_ARGUMENT, which names the field, if the ring does not know a node. */

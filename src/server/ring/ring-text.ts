@@ -54,15 +54,15 @@ export function formatRing(ring: Ring): string {
     replicationFactor: ring.replicationFactor,
     origin: ring.origin,
     addresses: ring.addresses.map(encodeAddress),
-    owners: runsOf(ring.owners),
+    owners: encodeRuns(ring.owners),
     change: ring.change && encodeChange(ring.change),
-    places: runsOf(ring.places.map(encodePlace)),
+    places: encodeRuns(ring.places.map(encodePlace)),
     versionBaseline: ring.versionBaseline === 0n ? undefined : String(ring.versionBaseline),
     zones: ring.zones.size === 0 ? undefined : [...ring.zones],
   } satisfies StoredRing);
 }
 
-/** The ring in a text of {@link formatRing}; `undefined` if it is anything else. */
+/** Decodes the output of {@link formatRing}; `undefined` if the text is malformed. */
 export function parseRing(text: string): Ring | undefined {
   try {
     const stored: StoredRing = JSON.parse(text);
@@ -74,8 +74,8 @@ export function parseRing(text: string): Ring | undefined {
       replicationFactor: Number(stored.replicationFactor),
       origin: String(stored.origin),
       addresses: (stored.addresses ?? []).map(decodeAddress),
-      owners: itemsIn(stored.owners),
-      places: itemsIn(stored.places.map(([place, count]) => [decodePlace(place), count])),
+      owners: decodeRuns(stored.owners),
+      places: decodeRuns(stored.places.map(([place, count]) => [decodePlace(place), count])),
       change: stored.change && decodeChange(stored.change),
       zones: new Map(stored.zones),
       versionBaseline: BigInt(stored.versionBaseline ?? 0),
@@ -98,7 +98,7 @@ function encodeChange(change: RingChange): StoredChange {
   return {
     id: change.id,
     command: change.command,
-    owners: runsOf(change.owners),
+    owners: encodeRuns(change.owners),
     isPaused: change.isPaused,
     without: change.without,
     leaver: change.leaver,
@@ -110,7 +110,7 @@ function decodeChange(stored: StoredChange): RingChange {
   const change: RingChange = {
     id: stored.id,
     command: stored.command,
-    owners: itemsIn(stored.owners),
+    owners: decodeRuns(stored.owners),
     isPaused: stored.isPaused,
     without: stored.without,
     ...(stored.zones && { zones: new Map(stored.zones) }),
@@ -136,10 +136,10 @@ function decodePlace(stored: StoredPlace): TokenPlace {
   };
 }
 
-/** Equal neighbours, and how many there are. */
+/** An item and its number of consecutive repetitions. */
 type Run<Item> = readonly [item: Item, count: number];
 
-function runsOf<Item>(items: readonly Item[]): readonly Run<Item>[] {
+function encodeRuns<Item>(items: readonly Item[]): readonly Run<Item>[] {
   const runs: { item: Item; text: string; count: number }[] = [];
   for (const item of items) {
     const last = runs.at(-1);
@@ -150,7 +150,7 @@ function runsOf<Item>(items: readonly Item[]): readonly Run<Item>[] {
   return runs.map(({ item, count }) => [item, count]);
 }
 
-function itemsIn<Item>(runs: readonly Run<Item>[]): readonly Item[] {
+function decodeRuns<Item>(runs: readonly Run<Item>[]): readonly Item[] {
   const items = runs.flatMap(([item, count]) => {
     return Array<Item>(Math.min(count, tokenCount)).fill(item);
   });

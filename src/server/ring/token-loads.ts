@@ -1,6 +1,6 @@
 import { tokenCount } from '../../model/partitioner.ts';
 
-/** What there is of a token or of several, and how often it was called lately. */
+/** The data size and recent request count of one or more tokens. */
 export interface TokenLoad {
   readonly keys: number;
   readonly bytes: number;
@@ -10,15 +10,15 @@ export interface TokenLoad {
 export const noLoad: TokenLoad = { keys: 0, bytes: 0, calls: 0 };
 
 /**
- * Packs the loads of all tokens, as nodes tell them each other with every ping. Each number takes one byte, a
- * logarithm: it may be a twentieth off, which does not matter where loads are weighed against each other.
+ * Encodes the loads of all tokens for heartbeats. Each number is one byte on a logarithmic scale.
+ * The error of about 5% is irrelevant for comparing loads.
  */
 export function packLoads(loads: readonly TokenLoad[]): Uint8Array {
   const numbers = loads.flatMap(({ keys, bytes, calls }) => [keys, bytes, calls]);
   return Uint8Array.from(numbers, (number) => Math.round(Math.log2(1 + number) * stepsToDouble));
 }
 
-/** @returns nothing for what is no load of all tokens. */
+/** Decodes the output of {@link packLoads}; empty if the length is wrong. */
 export function unpackLoads(packed: Uint8Array): readonly TokenLoad[] {
   if (packed.length !== 3 * tokenCount) return [];
   const numberAt = (at: number) => 2 ** ((packed[at] ?? 0) / stepsToDouble) - 1;
@@ -28,10 +28,13 @@ export function unpackLoads(packed: Uint8Array): readonly TokenLoad[] {
   });
 }
 
-/** Up to 2^42 fits into a byte. */
+/** With this resolution a byte covers values up to 2^42. */
 const stepsToDouble = 6;
 
-/** The loads of the tokens of a cluster: each replica counts the same keys, and each coordinator its own calls. */
+/**
+ * Merges per-node loads. Sizes take the maximum, because replicas count the same keys. Requests are
+ * summed, because each coordinator counts only its own.
+ */
 export function mergeLoads(ofNodes: readonly (readonly TokenLoad[])[]): readonly TokenLoad[] {
   return Array.from({ length: tokenCount }, (_, token) =>
     ofNodes.reduce<TokenLoad>((all, loads) => {

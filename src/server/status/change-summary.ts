@@ -1,31 +1,31 @@
-/** A change of the ring, as far as people want to know about it. */
+/** The progress of a ring change, as shown to operators. */
 export interface ChangeSight {
   readonly command: string;
   readonly tokensLeft: number;
-  /** 0 if it goes back. */
+  /** 0 during a rollback. */
   readonly tokensTotal: number;
   readonly isPaused: boolean;
   readonly isAborted: boolean;
-  /** The node that leaves with it; empty if none does. */
+  /** The node being decommissioned, or empty. */
   readonly leaver: string;
-  /** The nodes that hold it up. */
+  /** The unreachable nodes that block the change. */
   readonly waitsFor: readonly string[];
-  /** Those of them that may be given up. */
+  /** The subset of `waitsFor` without which the change could complete. */
   readonly dispensable: readonly string[];
 }
 
-/** Says what is done and how far it is, for the command line and the dashboard. */
+/** Describes a change and its progress, for the command line and the dashboard. */
 export function changeSummary(change: ChangeSight): string {
   const { command, isAborted, leaver, tokensLeft, tokensTotal } = change;
   if (isAborted) return `aborting ${command}: ${tokensLeft} tokens have yet to go back`;
   if (tokensLeft > 0) {
     return `${command}: ${tokensTotal - tokensLeft} of ${tokensTotal} tokens have moved`;
   }
-  const rest = leaver === '' ? '' : `, ${leaver} hands over what others may lack`;
-  return `${command}: all tokens have moved${rest}`;
+  const handoff = leaver === '' ? '' : `, ${leaver} hands over what others may lack`;
+  return `${command}: all tokens have moved${handoff}`;
 }
 
-/** Says what keeps a change from going on, and what to do; `undefined` if nothing does. */
+/** Describes what blocks a change and how to resolve it; `undefined` if it is not blocked. */
 export function changeObstacle(change: ChangeSight): string | undefined {
   const { dispensable, isPaused, waitsFor } = change;
   if (isPaused) return 'paused; to go on: quorate ring resume';

@@ -3,17 +3,17 @@ import type { HeldRange } from '../../model/ring.ts';
 import type { ClockVerdict } from '../protocol/clock-monitor.ts';
 
 /**
- * The state of a cluster in one sentence: is all well, and if not, what still works? What stops
- * requests comes first, then what could be the next thing to stop them, then what heals by itself.
+ * A one-sentence health summary. Outages take priority over risks, and risks over conditions that
+ * the cluster repairs automatically.
  */
 export interface Headline {
-  /** `bad`: some requests fail. `warning`: somebody should look. `healing`: it mends by itself. */
+  /** `bad`: some requests fail. `warning`: needs an operator. `healing`: recovers automatically. */
   readonly tone: 'good' | 'healing' | 'warning' | 'bad';
-  /** What happened. */
+  /** The condition, such as a node being down. */
   readonly state: string;
-  /** What that means for requests. */
+  /** The effect on requests. */
   readonly effect: string;
-  /** What somebody has to do about it, if that does not go without saying. */
+  /** The recommended operator action, if any. */
   readonly advice?: string | undefined;
 }
 
@@ -21,11 +21,11 @@ export interface Headline {
 export interface ClusterSight {
   readonly node: string;
   readonly status: 'initializing' | 'ready' | 'draining';
-  /** What the others' clocks say about this node's. */
+  /** How this node's clock compares with its peers' clocks. */
   readonly clock: ClockVerdict;
   readonly partitioner: string;
   readonly rebuild: RebuildSight | undefined;
-  /** How many keys of this node wait to be healed. */
+  /** The number of corrupt keys on this node that await repair. */
   readonly damagedKeys: number;
   /** All tokens, with the nodes that hold them. */
   readonly tokenRanges: readonly HeldRange[];
@@ -42,11 +42,11 @@ export interface NodeSight {
   readonly name: string;
   readonly zone?: string | undefined;
   readonly liveness: 'up' | 'down' | 'unknown';
-  /** Not while it rebuilds a lost disk. */
+  /** False while the node rebuilds a lost disk. */
   readonly servesReads: boolean;
-  /** Not while its disk is full. */
+  /** False while the node's disk is full. */
   readonly takesWrites: boolean;
-  /** How many writes it has missed that are kept for it. */
+  /** The number of hints stored for the node. */
   readonly missedWrites: number;
   /** How many of its tokens have to be copied from other nodes. */
   readonly dirtyTokens: number;

@@ -6,21 +6,21 @@ import { clockApartMsMax } from '../protocol/clock-monitor.ts';
 import type { ClusterSight, Headline, NodeSight } from './cluster-sight.ts';
 import { failureHeadline } from './request-failures.ts';
 
-/** Finds the sentence for what a node sees. */
+/** Summarizes cluster health from one node's view, reporting the most urgent condition. */
 export function headlineOf(sight: ClusterSight): Headline {
   return (
-    ownStart(sight) ??
+    notReady(sight) ??
     outage(sight) ??
-    wrongClock(sight) ??
+    clockSkew(sight) ??
     failureHeadline(sight) ??
-    absence(sight) ??
+    degraded(sight) ??
     healing(sight) ??
     allWell(sight)
   );
 }
 
-/** This node serves nobody: what it sees of the others matters less. */
-function ownStart({ node, status, nodes }: ClusterSight): Headline | undefined {
+/** This node is starting or draining, which takes priority over its view of its peers. */
+function notReady({ node, status, nodes }: ClusterSight): Headline | undefined {
   if (status === 'ready') return undefined;
   if (status === 'draining') {
     return { tone: 'warning', state: `${node} is stopping`, effect: 'it takes no new requests' };
@@ -58,13 +58,13 @@ function outage(sight: ClusterSight): Headline | undefined {
   return { tone: 'bad', state: causes(sight), effect, advice: remedy(sight) };
 }
 
-/** Which calls at QUORUM enough replicas can take: reads and writes, reads alone, or none. */
+/** The QUORUM requests for which enough replicas are available. */
 export type QuorumReach = 'all' | 'reads' | 'none';
 
 /** The requests that a token range can serve. */
 export function quorumReach(range: HeldRange, nodes: readonly NodeSight[]): QuorumReach {
   const { readers, writers } = sparesOfRange(range, nodes);
-  // Such a write begins with a question to a quorum, so what cannot be read cannot be written.
+  // A QUORUM write first reads versions from a quorum, so an unreadable range is also unwritable.
   if (readers < 0) return 'none';
   return writers < 0 ? 'reads' : 'all';
 }
@@ -76,7 +76,7 @@ function sparesOfRange({ preferenceList, next }: HeldRange, nodes: readonly Node
   return { readers: Math.min(old.readers, readers), writers: Math.min(old.writers, writers) };
 }
 
-/** How many more of some nodes can be read, and written, than QUORUM needs. */
+/** The number of readable and of writable replicas in excess of a quorum. */
 function sparesOf(holders: readonly string[], nodes: readonly NodeSight[]) {
   const up = nodes.filter(({ name, liveness }) => holders.includes(name) && liveness === 'up');
   const required = requiredAcks('QUORUM', holders.length);
@@ -102,7 +102,7 @@ const portions: readonly (readonly [number, string])[] = [
   [3 / 4, 'three quarters'],
 ];
 
-/** The nodes that do not answer. One that was just added holds nothing, and may have yet to come. */
+/** Unreachable peers, ignoring nodes that hold no tokens and have never connected. */
 function absentNodes({ node, nodes, tokenRanges }: ClusterSight): readonly NodeSight[] {
   const holds = (name: string) =>
     tokenRanges.some(({ preferenceList, next }) => [...preferenceList, ...next].includes(name));
@@ -112,17 +112,17 @@ function absentNodes({ node, nodes, tokenRanges }: ClusterSight): readonly NodeS
   );
 }
 
-/** A node that hears nobody is more likely to be cut off than the only one left. */
-function isAlone({ node, nodes }: ClusterSight): boolean {
+/** A node that reaches no peer is more likely partitioned than the sole survivor. */
+function isIsolated({ node, nodes }: ClusterSight): boolean {
   const others = nodes.filter(({ name }) => name !== node);
   return others.length > 1 && others.every(({ liveness }) => liveness !== 'up');
 }
 
-/** All that keeps nodes from doing their part, as one clause. */
+/** Lists the nodes that are down, rebuilding or out of disk space. */
 function causes(sight: ClusterSight): string {
   const { node, nodes } = sight;
   const down = absentNodes(sight);
-  if (isAlone(sight)) return `${node} reaches no other node`;
+  if (isIsolated(sight)) return `${node} reaches no other node`;
   const up = nodes.filter(({ liveness }) => liveness === 'up');
   const rebuilding = up.filter((each) => !each.servesReads);
   const full = up.filter((each) => !each.takesWrites);
@@ -134,13 +134,13 @@ function causes(sight: ClusterSight): string {
   return clauses.join(', ');
 }
 
-/** Clocks are wrong so seldom, and do so much harm, that a node that is down comes second. */
-function wrongClock({ node, nodes, clock }: ClusterSight): Headline | undefined {
+/** Clock skew is rare and harmful enough to take priority over a node being down. */
+function clockSkew({ node, nodes, clock }: ClusterSight): Headline | undefined {
   const aheadMs = nodes.map((each) => (each.name === node ? 0 : each.clockAheadMs));
   const known = aheadMs.filter((ms) => ms !== undefined).sort((left, right) => left - right);
   const medianMs = known[Math.floor(known.length / 2)] ?? 0;
   if (clock === 'apart') return clockHeadline(node, -medianMs);
-  // Of two clocks nobody can tell which one is wrong.
+  // With only two clocks there is no way to tell which is wrong.
   if (known.length < 3) return undefined;
   const wrong = nodes.find(({ health }, index) => {
     // Offsets are imprecise on slow links, so the node's own report takes precedence.
@@ -164,8 +164,8 @@ function formatSpan(ms: number): string {
   return `${Math.round(ms / 3_600_000)} h`;
 }
 
-/** Nodes are missing, and no request fails for it. */
-function absence(sight: ClusterSight): Headline | undefined {
+/** Some nodes are unavailable, but every range has a quorum. */
+function degraded(sight: ClusterSight): Headline | undefined {
   const rebuild = ownRebuild(sight);
   if (rebuild !== undefined) return rebuild;
   const state = causes(sight);
@@ -181,7 +181,7 @@ function remedy(sight: ClusterSight): string | undefined {
   const down = absentNodes(sight);
   const full = nodes.filter(({ liveness, takesWrites }) => liveness === 'up' && !takesWrites);
   const steps: string[] = [];
-  if (isAlone(sight)) {
+  if (isIsolated(sight)) {
     steps.push(`See whether the others run: if they do, mend the network of ${node}.`);
   } else if (down.length === 1) {
     steps.push('Start it again or mend its network; if its disk is lost, start it with --rebuild.');
@@ -194,7 +194,7 @@ function remedy(sight: ClusterSight): string | undefined {
   return steps.join(' ');
 }
 
-/** How many more nodes may fail, whichever they are, before some keys are out of reach at QUORUM. */
+/** How many more node failures every range can tolerate at QUORUM. */
 function spareNodes({ tokenRanges, nodes }: ClusterSight): number {
   const spares = tokenRanges.map((range) => sparesOfRange(range, nodes));
   return Math.min(...spares.flatMap(({ readers, writers }) => [readers, writers]));
@@ -207,7 +207,7 @@ function ownRebuild({ node, rebuild, nodes }: ClusterSight): Headline | undefine
   return { tone: 'healing', state: `${node} is rebuilding`, effect };
 }
 
-/** All nodes are there, and some still lack what they missed. */
+/** All nodes are up, but some are catching up or repairing corrupt keys. */
 function healing({ node, nodes, damagedKeys }: ClusterSight): Headline | undefined {
   const tone = 'healing';
   const behind = nodes.filter((each) => each.missedWrites > 0 || each.dirtyTokens > 0);
