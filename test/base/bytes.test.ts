@@ -26,7 +26,7 @@ describe('bytes', () => {
     }
   });
 
-  it('keep their order and come back as map keys', () => {
+  it('round-trip through map keys and keep their order', () => {
     fc.assert(
       fc.property(fc.uint8Array(), fc.uint8Array(), (left, right) => {
         const ofTexts = compareTexts(bytesToMapKey(left), bytesToMapKey(right));
@@ -36,7 +36,7 @@ describe('bytes', () => {
     );
   });
 
-  it('come back from hexadecimal digits of either case', () => {
+  it('round-trip through hexadecimal digits of either case', () => {
     fc.assert(
       fc.property(fc.uint8Array(), (bytes) => {
         const text = formatHex(bytes);
@@ -48,7 +48,7 @@ describe('bytes', () => {
     for (const text of ['0', '0g', '0x00', ' 00', '00 ']) assert.equal(parseHex(text), undefined);
   });
 
-  it('are the same memory as a Buffer of a part of an array', () => {
+  it('share memory with a Buffer view of a subarray', () => {
     const whole = Uint8Array.of(1, 2, 3, 4);
     const part = asBuffer(whole.subarray(1, 3));
     whole[1] = 9;

@@ -33,7 +33,7 @@ describe('latencies', () => {
     }
   });
 
-  it('count each call within exactly the bounds that it kept', () => {
+  it('count each call in exactly the cumulative buckets that cover it', () => {
     const random = new SeededRandom(2);
     const all = [0, 0.2499, 0.25, 0.9999, 1, 32_767, 32_768, 65_536, 1e9];
     for (let more = 0; more < 1_000; more++) all.push(sampleMs(random));

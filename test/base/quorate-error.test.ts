@@ -12,12 +12,12 @@ describe('QuorateError', () => {
     assert.equal(new QuorateError('WRITE_TIMEOUT', { mayHaveApplied: true }).mayHaveApplied, true);
   });
 
-  it('names the numbers behind it for people', () => {
+  it('includes its details in the default message', () => {
     const { message } = new QuorateError('NOT_ENOUGH_REPLICAS', { required: 2, alive: 1 });
     assert.equal(message, 'Not enough replicas are reachable (required=2, alive=1)');
   });
 
-  it('refuses what is too much without the cost of a stack, and leaves other errors theirs', () => {
+  it('omits the stack trace for OVERLOADED only', () => {
     const error = QuorateError.overloaded({ inFlight: 9 });
     assert.deepEqual(
       [error.code, error.mayHaveApplied, error.retryable],
@@ -28,7 +28,7 @@ describe('QuorateError', () => {
     assert.match(new QuorateError('INTERNAL').stack ?? '', /\n +at /);
   });
 
-  it('keeps an error of ours and wraps all else with its cause', () => {
+  it('passes a QuorateError through and wraps anything else as the cause', () => {
     const own = new QuorateError('CLOCK_SKEW');
     assert.equal(QuorateError.from(own), own);
     const cause = new TypeError('no such thing');
@@ -44,7 +44,7 @@ describe('QuorateError', () => {
     assert.equal(new QuorateError('INVALID_KEY').retryable, false);
   });
 
-  it('knows its codes and nothing that every object has', () => {
+  it('recognizes its codes but not inherited object properties', () => {
     assert.equal(isQuorateErrorCode('OVERLOADED'), true);
     for (const text of ['toString', '__proto__', 'overloaded', '']) {
       assert.equal(isQuorateErrorCode(text), false, text);

@@ -4,7 +4,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { RequestCoalescer } from '../../src/base/request-coalescer.ts';
 
 describe('RequestCoalescer', () => {
-  it('gives everybody an answer that was begun after they had asked', async () => {
+  it('serves each request from a call that started after it arrived', async () => {
     const ends: (() => void)[] = [];
     let begun = 0;
     const call = async () => {
@@ -25,7 +25,7 @@ describe('RequestCoalescer', () => {
     assert.deepEqual(await Promise.all([...answers, late]), [1, 3, 3, 2, 4]);
   });
 
-  it('does not wait for ever for the call before', async () => {
+  it('bounds the wait for the previous call', async () => {
     let impatient: () => void = () => undefined;
     const patience = new Promise<void>((resolve) => {
       impatient = resolve;

@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { SequenceMap } from '../../src/base/sequence-map.ts';
 
 describe('SequenceMap', () => {
-  it('holds what a Map would, whatever is taken out and whenever it begins anew', () => {
+  it('behaves like a Map under arbitrary deletes and restarts', () => {
     const step = fc.record({
       gap: fc.integer({ min: 1, max: 3 }),
       taken: fc.nat(5),
@@ -40,7 +40,7 @@ describe('SequenceMap', () => {
     );
   });
 
-  it('goes on for a million numbers beside one that stays', () => {
+  it('handles a million keys while one old entry remains', () => {
     const map = new SequenceMap<string>();
     map.set(1, 'stays');
     for (let number = 2; number <= 1_000_000; number++) {

@@ -105,7 +105,7 @@ describe('quorate replica with a data directory', () => {
     assert.equal(rebuilding.isReady, false);
     await ready(otherFlags, 'replica1');
     await rebuilding.until('ready', () => rebuilding.isReady);
-    assert.match(rebuilding.stderr, /rebuilding: answers no reads/);
+    assert.match(rebuilding.stderr, /rebuilding: reads are disabled/);
     assert.ok(readdirSync(directory).some((name) => name.startsWith('discarded-')));
     await rebuilding.kill();
   });

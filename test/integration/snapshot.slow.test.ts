@@ -163,6 +163,6 @@ describe('a snapshot', () => {
     );
     putBack('replica1');
     await cluster.restart('replica1', '--rebuild');
-    assert.match(cluster.node('replica1').stderr, /rebuilding: answers no reads until/);
+    assert.match(cluster.node('replica1').stderr, /rebuilding: reads are disabled until/);
   });
 });

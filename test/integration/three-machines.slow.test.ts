@@ -68,7 +68,7 @@ it('serves without a lost disk, and rebuilds it', { skip }, async () => {
   await asOperator(script('Rebuild a lost disk'));
   assert.match(
     await machines.run("ssh root@db2 'cat /var/lib/quorate.log'"),
-    /rebuilt: answers reads again/,
+    /rebuilt: serving reads again/,
   );
   assert.match(await asOperator('quorate entries -s 10.0.0.2:9090'), /greeting.*price:tea/s);
 });

@@ -34,7 +34,7 @@ const attempts = fc.record(
 );
 
 describe('an attempt', () => {
-  it('comes back from its text', () => {
+  it('round-trips through text', () => {
     fc.assert(
       fc.property(attempts, (attempt) => {
         assert.deepEqual(parseAttempt(formatAttempt(attempt)), attempt);
@@ -42,10 +42,10 @@ describe('an attempt', () => {
     );
   });
 
-  it('is in no other text', () => {
+  it('is not parsed from malformed text', () => {
     const root = '0000000000000001-a';
     const wrong = ['', 'x', `${root}/2////r`, `${root}!11/2////r s`];
-    // Nodes could not tell each other of these, and no answer in JSON could show the last.
+    // The peer protocol cannot encode these, and JSON cannot represent the last.
     const endless = [
       `${root}!e1fffffffffffff/2////r`,
       `${root}!11/2//9999999999999999//r`,

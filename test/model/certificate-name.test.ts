@@ -12,7 +12,7 @@ describe('the name in a certificate', () => {
     });
   });
 
-  it('is nobody if there are several, or if it is not whole', () => {
+  it('is undefined if ambiguous or incomplete', () => {
     for (const names of [
       undefined,
       'DNS:replica0',

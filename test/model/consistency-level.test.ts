@@ -8,7 +8,7 @@ import {
 } from '../../src/model/consistency-level.ts';
 import { keepsHints, repairsReads } from '../../src/model/repair-mode.ts';
 
-/** Answers needed of 1, 2, 3, 4 and 5 replicas. */
+/** Responses required from 1, 2, 3, 4 and 5 replicas. */
 const table = {
   ONE: [1, 1, 1, 1, 1],
   TWO: [2, 2, 2, 2, 2],
@@ -25,7 +25,7 @@ describe('requiredAcks', () => {
     });
   }
 
-  it('makes any two linearizable requests meet in a replica', () => {
+  it('makes the quorums of any two linearizable requests intersect', () => {
     const levels = consistencyLevels.filter(isLinearizable);
     assert.deepEqual(levels, ['QUORUM', 'ALL']);
     for (let replicas = 1; replicas <= 256; replicas++) {
@@ -45,7 +45,7 @@ describe('levels and modes', () => {
     assert.equal(parseConsistencyLevel('MOST'), undefined);
   });
 
-  it('say what heals', () => {
+  it('select read repair and hinted handoff', () => {
     const heals = (mode: Parameters<typeof keepsHints>[0]) => [
       repairsReads(mode),
       keepsHints(mode),

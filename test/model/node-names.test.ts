@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import { nodeNameAt, nodeNameBytes } from '../../src/model/node-names.ts';
 
 describe('node names', () => {
-  it('come out of bytes and go into bytes, however many there are and however often', () => {
+  it('round-trip through bytes, within and beyond the cache size', () => {
     const names = [
       ...'abc',
       'ab',
@@ -20,7 +20,7 @@ describe('node names', () => {
     }
   });
 
-  it('stay when the message that they were first met in is used again', () => {
+  it('survive reuse of the buffer from which they were first decoded', () => {
     const message = Buffer.from('first-met');
     assert.equal(nodeNameAt(message, 0, message.length), 'first-met');
     message.write('other-met');

@@ -81,7 +81,7 @@ describe('the byte-ordered partitioner', () => {
     }
   });
 
-  it('leaps over keys whose tokens are not wanted, but not over numbers', () => {
+  it('skips the keys of other tokens, but not number keys', () => {
     const starts = (tokens: readonly number[], from: string) => {
       const range = { start: encodeText(from), end: undefined };
       const parts = partsOf(byteOrderedPartitioner, tokens, range);

@@ -80,7 +80,7 @@ const arbitraryRing = fc.record({
   epoch: fc.integer({ min: 1, max: 3 }),
   partitioner: fc.constantFrom(...partitionerNames.map(partitionerNamed)),
   replicationFactor: fc.integer({ min: 1, max: 5 }),
-  // Few long arcs, so that equal rings and rings with one other owner are both met.
+  // Few long arcs, to generate both equal rings and rings that differ in one owner.
   owners: fc
     .array(fc.tuple(fc.constantFrom('a', 'b', 'c'), fc.constantFrom(64, 128)), {
       minLength: 4,
@@ -108,7 +108,7 @@ describe('a ring of any owners', () => {
     );
   });
 
-  it('has the digest of another exactly if nothing differs', () => {
+  it('has the same digest as another if and only if they are equal', () => {
     const text = (init: ConstructorParameters<typeof Ring>[0]) =>
       JSON.stringify([init.epoch, init.partitioner.name, init.replicationFactor, init.owners]);
     fc.assert(

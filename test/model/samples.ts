@@ -9,7 +9,7 @@ import {
   type VersionedValue,
 } from '../../src/model/versioned-value.ts';
 
-/** Versions and records for tests, by hand and at random. */
+/** Fixed and random versions and records for tests. */
 
 const startMs = 1_767_225_600_000;
 
@@ -33,7 +33,7 @@ const arbitraryNumber = fc.oneof(
   fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER }),
 );
 
-/** Versions; a few clocks come often, so that equal ones with other nodes are met. */
+/** Versions, biased towards a few clocks so that ties between nodes occur. */
 export const arbitraryVersion: fc.Arbitrary<Version> = fc
   .tuple(
     fc.oneof(fc.bigInt({ min: 0n, max: clockMax }), fc.bigInt({ min: 8n, max: 17n })),
@@ -67,7 +67,7 @@ export const arbitraryRecord: fc.Arbitrary<VersionedValue> = fc
     version.number === undefined ? { version, value } : { version, value, origin },
   );
 
-/** Keys; short ones of few bytes come often, so that the same are met again. */
+/** Keys, biased towards short ones so that duplicates occur. */
 export const arbitraryKey: fc.Arbitrary<Uint8Array> = fc.oneof(
   fc.uint8Array({ minLength: 1, maxLength: 1_024 }),
   fc

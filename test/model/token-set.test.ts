@@ -6,7 +6,7 @@ import { noTokens, TokenSet } from '../../src/model/token-set.ts';
 const ascending = (tokens: Iterable<number>) => [...tokens].sort((left, right) => left - right);
 
 describe('TokenSet', () => {
-  it('holds what sets of numbers hold', () => {
+  it('behaves like a Set of numbers', () => {
     const tokens = fc.array(fc.nat({ max: 255 }));
     fc.assert(
       fc.property(tokens, tokens, (left, right) => {
@@ -30,7 +30,7 @@ describe('TokenSet', () => {
     assert.equal(noTokens.union(noTokens), noTokens);
   });
 
-  it('shares no bits with the bytes it was made of', () => {
+  it('copies the bytes from which it is decoded', () => {
     const bytes = new Uint8Array(32);
     const set = TokenSet.fromBytes(bytes);
     bytes.fill(255);
@@ -38,7 +38,7 @@ describe('TokenSet', () => {
     assert.deepEqual([...TokenSet.of([0, 255]).toBytes()].filter(Boolean), [1, 128]);
   });
 
-  it('takes nothing that is no token', () => {
+  it('rejects invalid tokens', () => {
     for (const token of [-1, 256, 0.5]) assert.throws(() => TokenSet.of([token]));
     assert.throws(() => TokenSet.fromBytes(new Uint8Array(31)));
   });

@@ -42,7 +42,7 @@ describe('versions', () => {
     }
   });
 
-  it('compare as texts as they compare as versions', () => {
+  it('keep their order when formatted as text', () => {
     fc.assert(
       fc.property(maybeVersion, maybeVersion, (left, right) => {
         const ofTexts = compareTexts(formatVersion(left), formatVersion(right));
@@ -51,7 +51,7 @@ describe('versions', () => {
     );
   });
 
-  it('come back from their text, and nothing else does', () => {
+  it('round-trip through text, and malformed text is rejected', () => {
     fc.assert(
       fc.property(arbitraryVersion, (version) => {
         assert.deepEqual(parseVersion(formatVersion(version)), version);
@@ -77,7 +77,7 @@ describe('versions', () => {
     assert.equal(clockToMs(clockAtMs(2 ** 48 - 1)), 2 ** 48 - 1);
   });
 
-  it('have one newer of two, whichever is named first', () => {
+  it('yield the same newer version in either argument order', () => {
     const [older, newer] = [versionAt(1), versionAt(2)];
     assert.equal(newerVersion(older, newer), newer);
     assert.equal(newerVersion(newer, older), newer);

@@ -410,8 +410,8 @@ export const mutants: readonly Mutant[] = [
       },
       {
         file: 'src/server/repair/range-streamer.js',
-        find: 'if (!this.#misses(entry))',
-        replace: 'if (entry.record.value === undefined || !this.#misses(entry))',
+        find: 'if (!this.#isNewerThanLocal(entry))',
+        replace: 'if (entry.record.value === undefined || !this.#isNewerThanLocal(entry))',
       },
     ],
     profile: { ...beyondTheLimit, deletes: 0.8, faults: 6 },
@@ -703,7 +703,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     ],
     test: [
       'test/server/repair/range-comparison.test.js',
-      'finds every key that either has alone or in a newer version',
+      'finds every missing or stale key on either side',
     ],
   },
   {
@@ -715,10 +715,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'cached.number > 0',
       },
     ],
-    test: [
-      'test/server/repair/copy-rounds.test.js',
-      'bring every node what any had before it asked',
-    ],
+    test: ['test/server/repair/copy-rounds.test.js', 'deliver all earlier writes to every node'],
   },
   {
     name: 'takes a copy for whole that has joined another one halfway',
@@ -731,7 +728,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     ],
     test: [
       'test/server/repair/copy-rounds.test.js',
-      'brings whoever joins a walk also what it had passed',
+      'covers the keys that the scan passed before a round joined',
     ],
   },
   {
@@ -776,13 +773,13 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: 'src/server/repair/rebuild.js',
-        find: 'if (this.#waitsFor().length > 0)',
-        replace: 'if (this.#waitsFor().length === this.#sources.size)',
+        find: 'if (this.#pendingSources().length > 0)',
+        replace: 'if (this.#pendingSources().length === this.#sources.size)',
       },
       {
         file: 'src/server/repair/rebuild.js',
-        find: 'for (const source of this.#waitsFor()) {',
-        replace: 'for (const source of this.#waitsFor().slice(0, 1)) {',
+        find: 'for (const source of this.#pendingSources()) {',
+        replace: 'for (const source of this.#pendingSources().slice(0, 1)) {',
       },
     ],
     test: [
@@ -1010,7 +1007,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: '0n',
       },
     ],
-    test: ['test/server/repair/rebuild.test.js', 'copies what a source has accepted'],
+    test: ['test/server/repair/rebuild.test.js', 'copies accepted proposals before records'],
   },
   {
     name: 'forgets values that have expired by the clock of one replica',
@@ -1028,7 +1025,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: 'src/server/gc/tombstone-gc.js',
-        find: 'if (isSealed && (await this.#askAll(replicas, settle)) !== undefined)',
+        find: 'if (isSealed && (await this.#broadcast(replicas, settle)) !== undefined)',
         replace: 'if (isSealed)',
       },
     ],
@@ -1039,7 +1036,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: 'src/server/gc/gc-participant.js',
-        find: 'round.noted.push(bytesToMapKey(key));',
+        find: 'round.trackedKeys.push(bytesToMapKey(key));',
         replace: '',
       },
     ],
@@ -1054,7 +1051,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: '',
       },
     ],
-    test: ['test/server/gc/gc-participant.test.js', 'names only what is on the disk'],
+    test: ['test/server/gc/gc-participant.test.js', 'lists only durable writes'],
   },
   {
     name: 'cannot tell what became of a create that a floor has passed',
@@ -1098,7 +1095,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'false',
       },
     ],
-    test: ['test/server/gc/gc-participant.test.js', 'raises alone when the leader is silent'],
+    test: ['test/server/gc/gc-participant.test.js', 'raises its threshold after a leader timeout'],
   },
   {
     name: 'drops values as soon as they expire',

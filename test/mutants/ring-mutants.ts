@@ -38,7 +38,7 @@ export const ringMutants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: 'src/server/topology/ring-changes.js',
-        find: 'return areThere.every(Boolean) ? ring.jointTokens : noTokens;',
+        find: 'return areBootstrapped.every(Boolean) ? ring.jointTokens : noTokens;',
         replace: 'return ring.jointTokens;',
       },
     ],
@@ -52,7 +52,7 @@ export const ringMutants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: 'src/server/topology/range-handoff.js',
-        find: 'if (!(isKnown || (await this.#haveAll(some))) ||',
+        find: 'if (!(isInSync || (await this.#transferToAll(batch))) ||',
         replace: 'if (',
       },
     ],
@@ -66,7 +66,7 @@ export const ringMutants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: 'src/server/topology/decommission.js',
-        find: '&& !this.#owesAnything()',
+        find: '&& !this.#hasRepairBacklog()',
         replace: '',
       },
     ],

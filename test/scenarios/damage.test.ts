@@ -11,7 +11,7 @@ import {
 
 /** Tokens 0 to 63 are held by the nodes 0, 1 and 2 of four. */
 const holders = ['replica0', 'replica1', 'replica2'] as const;
-const alarm = 'damaged record: no answer for its key until all other replicas were asked';
+const alarm = 'corrupt record: its key is not served here until repaired from all other replicas';
 /** Long before this the scrub finds nothing. */
 const neverMs = 1e9;
 

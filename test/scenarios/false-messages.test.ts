@@ -67,7 +67,7 @@ describe('a false message', () => {
       assert.deepEqual(outdated, []);
       await cluster.put('replica3', 7, 'after');
       for (const node of cluster.names) assert.equal(await cluster.get(node, 7, 'ALL'), 'after');
-      assert.match(warnings.join(), /data of this node is an older copy, and none of the other/);
+      assert.match(warnings.join(), /data of this node is an older copy: no peer confirms it/);
     });
   }
 });

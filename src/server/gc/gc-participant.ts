@@ -21,27 +21,19 @@ import type { Storage } from '../storage/records/storage.ts';
 import { castVote, isDecisiveCommit } from './gc-consensus.ts';
 import { GcRecovery, type GcRecoveryContext } from './gc-recovery.ts';
 
-/**
- * A node's part in the rounds that raise floors; TombstoneGc leads them and explains them. The
- * state of a round ends with the process, and the round with it.
- *
- * From its seal to the end of a round a replica has to refuse what it could take before and after: for
- * some milliseconds, and whoever is refused may wait for that end. If the leader falls silent in between,
- * the replica leaves the round and GcRecovery resolves it. A round that includes a 0.1.0 node has no vote:
- * the replica commits if another follower has committed, and aborts once all followers have left.
- */
+/** Dependencies of {@link GcParticipant}. */
 export interface GcParticipantContext extends GcRecoveryContext {
   readonly storage: Pick<Storage, 'versionOf' | 'doubtedKeys'>;
   /** The node's replica. */
   readonly replica: { readonly standing: ReplicaStatus };
   readonly copier: Pick<RangeStreamer, 'copyNoted'>;
   readonly ledger: Pick<RepairBacklog, 'isClear'>;
-  /** Told when floors were raised. */
+  /** Called after GC thresholds were raised. */
   readonly onRaised: () => void;
-  /** Settles when the own floors have been compared with those of all peers that answer. */
+  /** Compares the local GC thresholds with those of all reachable peers. */
   readonly compareFloors: () => Promise<void>;
   readonly tombstoneAgeMs: number;
-  /** Whether floors outlive the process; if not, the node takes no part. */
+  /** Whether GC thresholds survive a restart. If not, the replica refuses to join rounds. */
   readonly isDurable: boolean;
 }
 
@@ -50,28 +42,38 @@ interface Round {
   readonly tokens: TokenSet;
   readonly clock: bigint;
   state: 'joined' | 'open' | 'overrun' | 'sealed' | 'left';
-  /** The floors that all replicas had when it was opened. */
+  /** The GC thresholds that all replicas adopted when the round was opened. */
   before: GcThresholds;
-  /** The keys of what was stored below its clock since then. */
-  readonly noted: string[];
-  /** By source: how far this replica has copied what the others have noted. */
-  readonly copied: Map<string, Uint8Array>;
-  /** Settles when it is over, or has taken too long. */
+  /** The keys written below `clock` since the round was opened. */
+  readonly trackedKeys: string[];
+  /** This replica's cursor in each peer's list of tracked keys. */
+  readonly cursors: Map<string, Uint8Array>;
+  /** Blocked writes wait on this. It resolves when the round ends or the wait times out. */
   wait: Promise<void> | undefined;
   endWait: () => void;
 }
 
-/** Some 30 MiB. A round in which more is written has to begin again. */
-const notedMax = 250_000;
-/** Not longer than what requests may live beyond their deadlines. */
+/** About 30 MiB. A round that tracks more keys must restart. */
+const trackedKeysMax = 250_000;
+/** Must not exceed the time by which a request may outlive its deadline. */
 const waitMsMax = 500;
-/** How long a leader may be silent. */
-const silenceMsMax = 3_000;
+/** How long a replica waits for the leader after closing its timestamp. */
+const leaderTimeoutMs = 3_000;
 
+/**
+ * A node's side of a tombstone GC round; TombstoneGc leads rounds and documents the protocol. Round
+ * state is held in memory, so a restart takes the node out of the round.
+ *
+ * From closing ("sealing") its timestamp until the round ends, a replica must reject writes that it
+ * would accept before and after. This normally lasts milliseconds, and those writes may wait. If
+ * the leader times out in this window, the replica leaves the round and GcRecovery resolves it. A
+ * round that includes a 0.1.0 node has no vote: the replica commits if another follower has
+ * committed, and aborts once all followers have left.
+ */
 export class GcParticipant {
   readonly recovery: GcRecovery;
   readonly #context: GcParticipantContext;
-  /** By id; no two have a token in common. */
+  /** Active rounds by id. Their token sets are disjoint. */
   readonly #rounds = new Map<bigint, Round>();
 
   constructor(context: GcParticipantContext) {
@@ -83,12 +85,12 @@ export class GcParticipant {
     );
     context.ring.onChange((ring, before) => {
       if (ring.lastMove === before.lastMove) return;
-      // The replicas of its tokens are others now, which know nothing of it.
+      // Tokens have moved, and their new replicas have not taken part in these rounds.
       for (const round of [...this.#rounds.values()]) this.#forget(round);
     });
   }
 
-  /** Takes a step of a round; settles when it is durable. */
+  /** Executes one step of a round and resolves once it is durable. */
   async answer(request: GcRequest): Promise<ReplicaReply> {
     try {
       if (request.operation === 'list-reclaim') return await this.#list(request.round, request.key);
@@ -103,7 +105,7 @@ export class GcParticipant {
     }
   }
 
-  /** Stores of a token below this clock must be noted; 0 if it is not watched. */
+  /** The clock below which writes to a token must be tracked; 0 if no round is open. */
   watchedBelow(token: Token): bigint {
     let clock = 0n;
     for (const round of this.#rounds.values()) {
@@ -112,16 +114,18 @@ export class GcParticipant {
     return clock;
   }
 
-  /** Notes that something new is being stored below the watched clock. */
+  /** Tracks a key that is being written below {@link watchedBelow}. */
   noteStored(token: Token, key: Uint8Array): void {
     for (const round of this.#rounds.values()) {
       if (round.state !== 'open' || !round.tokens.has(token)) continue;
-      round.noted.push(bytesToMapKey(key));
-      if (round.noted.length > notedMax) round.state = 'overrun';
+      round.trackedKeys.push(bytesToMapKey(key));
+      if (round.trackedKeys.length > trackedKeysMax) round.state = 'overrun';
     }
   }
 
-  /** What is refused below the seal of a token may be taken when this settles; else `undefined`. */
+  /**
+   * Resolves when a write blocked by the closed timestamp may retry; `undefined` if none can wait.
+   */
   untilReopened(token: Token): Promise<void> | undefined {
     for (const round of this.#rounds.values()) {
       if (round.wait !== undefined && round.tokens.has(token)) return round.wait;
@@ -130,15 +134,16 @@ export class GcParticipant {
   }
 
   /**
-   * Follows a replica of a token that has raised its floor, which it did only after all had sealed.
+   * Adopts a peer's GC threshold. This is safe because the peer raised it only after all replicas
+   * had closed that timestamp.
    *
-   * @returns whether this one has raised its own.
+   * @returns whether the local threshold is now at least `clock`.
    */
   async raiseTo(token: Token, clock: bigint): Promise<boolean> {
     const { floors, replica } = this.#context;
     if (clock <= floors.gcThresholdOf(token)) return true;
     if (!replica.standing.servesReads) return false;
-    if (clock > floors.closedTimestampOf(token)) return this.#doubt();
+    if (clock > floors.closedTimestampOf(token)) return this.#rejectUnknownThreshold();
     await floors.raise([token], () => clock);
     return true;
   }
@@ -161,7 +166,7 @@ export class GcParticipant {
       return Promise.resolve(this.#join(round, TokenSet.fromBytes(tokens), clock));
     }
     const round = this.#rounds.get(request.round);
-    // Whoever does not know a round can take no step of it any more.
+    // Leaving an unknown round succeeds, since this node can take no further step in it.
     if (request.operation === 'leave-reclaim') return this.#leave(round);
     if (round === undefined) return Promise.resolve(false);
     switch (request.operation) {
@@ -171,11 +176,11 @@ export class GcParticipant {
         return this.#settle(round);
       case 'seal-reclaim':
       case 'prepare-reclaim':
-        return this.#seal(round, request.operation === 'prepare-reclaim');
+        return this.#closeTimestamp(round, request.operation === 'prepare-reclaim');
       case 'raise-reclaim':
         return this.#raise(round);
       case 'end-reclaim':
-        return this.#takeBack(round);
+        return this.#abort(round);
     }
   }
 
@@ -189,19 +194,22 @@ export class GcParticipant {
     if (clock > thresholdClock(time.realtimeMs() + clockDriftMsMax, ageMs)) return false;
     const isReplica = tokens.tokens().some((token) => ring.current.holds(node, token));
     const { standing } = replica;
-    const isSure = this.#context.storage.doubtedKeys().length === 0;
-    const isAble =
-      this.#context.isDurable && standing.servesReads && canStore(standing, true) && isSure;
+    const hasNoKeysInDoubt = this.#context.storage.doubtedKeys().length === 0;
+    const canParticipate =
+      this.#context.isDurable &&
+      standing.servesReads &&
+      canStore(standing, true) &&
+      hasNoKeysInDoubt;
     if (ring.current.change !== undefined) return false;
-    if ((isReplica && !isAble) || !ledger.isClear(tokens, clock)) return false;
+    if ((isReplica && !canParticipate) || !ledger.isClear(tokens, clock)) return false;
     this.#rounds.set(id, {
       id,
       tokens,
       clock,
       state: 'joined',
       before: noThresholds,
-      noted: [],
-      copied: new Map(),
+      trackedKeys: [],
+      cursors: new Map(),
       wait: undefined,
       endWait: () => undefined,
     });
@@ -212,44 +220,48 @@ export class GcParticipant {
     const { floors } = this.#context;
     const tokens = round.tokens.tokens();
     if (tokens.some((token) => before.of(token) > floors.closedTimestampOf(token)))
-      return this.#doubt();
+      return this.#rejectUnknownThreshold();
     round.state = 'open';
     round.before = before;
-    await Promise.all([this.#sealBefore(round), floors.raise(tokens, (token) => before.of(token))]);
+    await Promise.all([
+      this.#reopenTimestamp(round),
+      floors.raise(tokens, (token) => before.of(token)),
+    ]);
     return true;
   }
 
-  /** Takes the seals of a round back. */
-  #sealBefore({ before, tokens }: Round): Promise<void> {
+  /** Resets the closed timestamps to the thresholds at which the round was opened. */
+  #reopenTimestamp({ before, tokens }: Round): Promise<void> {
     const { floors } = this.#context;
-    // A seal below the own floor would make this node look like an old copy.
+    // A closed timestamp below the local threshold would make this disk look outdated.
     const clockOf = (token: Token) => laterClock(before.of(token), floors.newest.of(token));
     return floors.seal(tokens.tokens(), clockOf);
   }
 
   /**
-   * A floor that this node never agreed to: its disk is an old copy, or the message is false. Only
-   * what its peers answer when asked may end this node.
+   * Rejects a threshold that this node never closed. Either its disk is an old copy or the message
+   * is false, so it queries its peers: only their responses may shut it down.
    */
-  async #doubt(): Promise<false> {
+  async #rejectUnknownThreshold(): Promise<false> {
     await this.#context.compareFloors();
     return false;
   }
 
-  /** Names what was noted, once that is on the disk. */
+  /** Returns a page of the tracked keys, once their writes are durable. */
   async #list(id: bigint, from: Uint8Array): Promise<ReplicaReply> {
     const { floors, storage } = this.#context;
     const round = this.#rounds.get(id);
     if (round?.state !== 'open' && round?.state !== 'sealed') return refused('not-now');
-    let place = Number(decodeText(from) ?? 0);
-    const end = round.noted.length;
-    // What came in one batch with this request is stored when the whole batch was looked at.
+    let cursor = Number(decodeText(from) ?? 0);
+    const end = round.trackedKeys.length;
+    // Writes in the same batch as this request are submitted only after the batch is processed, so
+    // yield first. The empty write then acts as a durability barrier.
     await Promise.resolve();
     await floors.seal([], () => 0n);
     const keys: KeyedVersion[] = [];
     const damaged: Uint8Array[] = [];
-    for (; place < end && keys.length < notedAtOnce; place++) {
-      const key = mapKeyToBytes(round.noted[place] ?? '');
+    for (; cursor < end && keys.length < notedAtOnce; cursor++) {
+      const key = mapKeyToBytes(round.trackedKeys[cursor] ?? '');
       try {
         const version = storage.versionOf(key);
         if (version !== undefined) keys.push({ key, version });
@@ -258,24 +270,24 @@ export class GcParticipant {
         damaged.push(key);
       }
     }
-    return { outcome: 'listed', keys, damaged, next: encodeText(String(place)) };
+    return { outcome: 'listed', keys, damaged, next: encodeText(String(cursor)) };
   }
 
-  /** Copies what the other replicas have noted so far. */
+  /** Copies the keys that the other replicas have tracked so far. */
   async #settle(round: Round): Promise<boolean> {
     const sources = this.#replicasOf(round).filter((source) => source !== this.#context.node);
     const areCopied = await Promise.all(
       sources.map(async (source) => {
-        const from = round.copied.get(source) ?? new Uint8Array();
+        const from = round.cursors.get(source) ?? new Uint8Array();
         const next = await this.#context.copier.copyNoted(source, round.id, from);
-        if (next !== undefined) round.copied.set(source, next);
+        if (next !== undefined) round.cursors.set(source, next);
         return next !== undefined;
       }),
     );
     return areCopied.every(Boolean) && this.#rounds.get(round.id) === round;
   }
 
-  async #seal(round: Round, hasVote: boolean): Promise<boolean> {
+  async #closeTimestamp(round: Round, hasVote: boolean): Promise<boolean> {
     const { clock, floors, gcVotes } = this.#context;
     if (round.state !== 'open') return false;
     round.state = 'sealed';
@@ -286,8 +298,8 @@ export class GcParticipant {
       };
     });
     clock.schedule(waitMsMax, () => round.endWait());
-    clock.schedule(silenceMsMax, () =>
-      hasVote ? this.#forget(round) : void this.#endAlone(round),
+    clock.schedule(leaderTimeoutMs, () =>
+      hasVote ? this.#forget(round) : void this.#resolveWithoutLeader(round),
     );
     const tokens = round.tokens
       .tokens()
@@ -315,9 +327,9 @@ export class GcParticipant {
     return true;
   }
 
-  /** Nobody raises a floor in this round: what is below its clock may change again. */
-  async #takeBack(round: Round): Promise<boolean> {
-    if (round.state === 'sealed' || round.state === 'left') await this.#sealBefore(round);
+  /** Aborts a round in which no replica raises its threshold, and reopens the timestamp. */
+  async #abort(round: Round): Promise<boolean> {
+    if (round.state === 'sealed' || round.state === 'left') await this.#reopenTimestamp(round);
     this.#forget(round);
     return true;
   }
@@ -327,12 +339,14 @@ export class GcParticipant {
     return Promise.resolve(true);
   }
 
-  /** Ends a round of which nothing is heard any more, as soon as the other replicas can be asked. */
-  async #endAlone(round: Round): Promise<void> {
+  /**
+   * Resolves a round without a vote after a leader timeout. Retries until the followers respond.
+   */
+  async #resolveWithoutLeader(round: Round): Promise<void> {
     const { clock, node } = this.#context;
     if (this.#rounds.get(round.id) !== round) return;
     round.state = 'left';
-    // The leader raises its own floor only if another one has, so it need not be there.
+    // The leader raises its threshold only after a follower has, so it need not be reachable.
     const [leader, ...others] = this.#replicasOf(round);
     const asked = node === leader ? others : others.filter((other) => other !== node);
     const leave = { operation: 'leave-reclaim', round: round.id } as const;
@@ -349,13 +363,13 @@ export class GcParticipant {
         return;
       }
       if (floors.length === asked.length) {
-        await this.#takeBack(round);
+        await this.#abort(round);
         return;
       }
     } catch {
       // The disk is full or has failed, which is reported elsewhere.
     }
-    clock.schedule(silenceMsMax, () => void this.#endAlone(round));
+    clock.schedule(leaderTimeoutMs, () => void this.#resolveWithoutLeader(round));
   }
 
   #forget(round: Round): void {
@@ -363,21 +377,21 @@ export class GcParticipant {
     round.endWait();
   }
 
-  /** The replicas of its tokens, its leader first. */
+  /** The replicas of the round's tokens, leader first. */
   #replicasOf({ tokens }: Round): readonly string[] {
     return this.#context.ring.current.preferenceList(tokens.tokens()[0] ?? 0);
   }
 }
 
 /**
- * How old floors are at least that are raised for short-lived data: locks, sessions and the like would fill
- * the disks if they stayed for as long as other tombstones.
+ * The minimum age of a GC threshold raised for short-lived data. Locks and sessions would fill the
+ * disk if they were retained as long as other tombstones.
  */
 export function shortLivedAgeMs(tombstoneAgeMs: number): number {
   return Math.min(tombstoneAgeMs, 5 * 60 * 1_000);
 }
 
-/** The highest floor that may be raised at this time. */
+/** The highest GC threshold allowed at the given time. */
 export function thresholdClock(realtimeMs: number, ageMs: number): bigint {
   return clockAtMs(Math.max(0, realtimeMs - Math.max(requestLifeMsMax, ageMs)));
 }

@@ -18,14 +18,7 @@ import type { RecordStore } from '../storage/records/storage.ts';
 import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
 import { shortLivedAgeMs, thresholdClock } from './gc-participant.ts';
 
-/**
- * A walk through all records that removes those that are gone, drops the values of those that have
- * expired, and finds those that could go.
- *
- * A value may be dropped once no request can show it any more: on any node whose clock agrees with this
- * one it has expired, and whoever asked before that has ended. What is left of the record still takes part
- * in everything. So replicas need not drop a value at the same time, and nobody can tell whether they did.
- */
+/** Dependencies of {@link gcScan}. */
 export interface GcScanContext extends NodeContext {
   readonly clockMonitor: ClockMonitor;
   readonly floors: GcThresholdStore;
@@ -37,24 +30,31 @@ export interface GcScanResult {
   readonly removed: number;
   /** How many values were dropped. */
   readonly dropped: number;
-  /** The tokens of tombstones that could go if the floor were higher. */
+  /** Tokens with records that are old enough to collect once the GC threshold is raised. */
   readonly due: TokenSet;
-  /** Those of short-lived data, which goes sooner. */
+  /** The same for short-lived data, which is collected sooner. */
   readonly dueSoon: TokenSet;
 }
 
 const sliceRecords = 256;
 const sliceBytesMax = 256 * 1024;
-const skimmedAtOnce = 2_048;
-/** Clients' requests come first: it rests this many times as long as it works. */
-const restPerWork = 9;
-/** Dropping less is not worth a write. */
+const skipBatchSize = 2_048;
+/** The scan sleeps this many times as long as it works, to favour client requests. */
+const throttleFactor = 9;
+/** Dropping a smaller value is not worth the write. */
 const droppedBytesMin = 64;
 
 /**
- * Walks through everything; ends early if the pause is ended.
+ * Scans all records. Deletes those that became absent below the GC threshold, drops the bytes of
+ * expired values, and finds the tokens whose threshold is due to be raised. Returns early if
+ * `pause` is ended.
  *
- * @throws StorageError when the disk does not take a removal.
+ * A value is dropped only when no request can return it: it has expired on every node whose clock
+ * agrees with this one, and all requests from before the expiry have finished. The rest of the
+ * record still takes part in comparisons and repair. Dropping is thus unobservable, and replicas
+ * need not coordinate it.
+ *
+ * @throws StorageError if a deletion cannot be written.
  */
 export async function gcScan(context: GcScanContext, pause: Pause): Promise<GcScanResult> {
   const { clock, storage } = context;
@@ -63,79 +63,80 @@ export async function gcScan(context: GcScanContext, pause: Pause): Promise<GcSc
   let dropped = 0;
   for (let start: Uint8Array | undefined = new Uint8Array(); start && !pause.isEnded; ) {
     const beganMs = clock.monotonicMs();
-    const { next, isReached } = skipLasting(storage, start);
+    const { next, isCandidate } = skipPermanent(storage, start);
     const limits = { limit: sliceRecords, bytesMax: sliceBytesMax };
-    const slice = isReached && next ? storage.range({ start: next, ...limits }) : [];
+    const slice = isCandidate && next ? storage.range({ start: next, ...limits }) : [];
     const last = slice.at(-1)?.key;
-    const { gone, expired } = sort(context, slice, due);
+    const { collectable, expired } = classify(context, slice, due);
     const tookMs = clock.monotonicMs() - beganMs;
-    await Promise.all([storage.remove(gone), storage.dropValues(expired)]);
-    removed += gone.length;
+    await Promise.all([storage.remove(collectable), storage.dropValues(expired)]);
+    removed += collectable.length;
     dropped += expired.length;
-    start = isReached ? last && keyAfter(last) : next;
-    await pause.rest(Math.max(1, restPerWork * tookMs));
+    start = isCandidate ? last && keyAfter(last) : next;
+    await pause.rest(Math.max(1, throttleFactor * tookMs));
   }
   return { removed, dropped, due: TokenSet.of(due.all), dueSoon: TokenSet.of(due.soon) };
 }
 
 /**
- * Passes records whose values never expire, which most are: nothing here is about them, and to read them
- * would cost ten times as much.
+ * Skips values without a TTL. They are the majority, are never collected, and would cost ten times
+ * as much to decode.
  *
- * @returns where to go on, if anywhere, and whether a record of another kind is there.
+ * @returns the key at which to resume, if any, and whether it has a tombstone or an expiring value.
  */
-function skipLasting(storage: Pick<RecordStore, 'skim'>, start: Uint8Array) {
+function skipPermanent(storage: Pick<RecordStore, 'skim'>, start: Uint8Array) {
   let next: Uint8Array | undefined;
-  let isReached = false;
+  let isCandidate = false;
   let passed = 0;
   storage.skim({ start, end: undefined }, (key, record) => {
-    isReached = !isLasting(record);
-    if (!isReached && ++passed < skimmedAtOnce) return true;
-    next = isReached ? Uint8Array.from(key) : keyAfter(key);
+    isCandidate = !isLasting(record);
+    if (!isCandidate && ++passed < skipBatchSize) return true;
+    next = isCandidate ? Uint8Array.from(key) : keyAfter(key);
     return false;
   });
-  return { next, isReached };
+  return { next, isCandidate };
 }
 
-/** Finds the records that are gone, and those whose values can be dropped. */
-function sort(context: GcScanContext, slice: readonly KeyedRecord[], due: DueTokens) {
+/** Finds the records to delete and the records whose values can be dropped. */
+function classify(context: GcScanContext, slice: readonly KeyedRecord[], due: DueTokens) {
   const { floors, ring } = context;
   const droppedUntilMs = droppedUntil(context);
-  const gone: KeyedVersion[] = [];
+  const collectable: KeyedVersion[] = [];
   const expired: KeyedVersion[] = [];
   for (const { key, record } of slice) {
     const { version } = record;
     const token = ring.current.partitioner.tokenOf(key);
-    if (isAbsentBefore(record, floors.gcThresholdOf(token))) gone.push({ key, version });
+    if (isAbsentBefore(record, floors.gcThresholdOf(token))) collectable.push({ key, version });
     else {
       due.add(token, record);
       if (isWorthDropping(record, droppedUntilMs)) expired.push({ key, version });
     }
   }
-  return { gone, expired };
+  return { collectable, expired };
 }
 
-/** The tokens whose floors could be raised. */
+/** Collects the tokens whose GC thresholds are due to be raised. */
 class DueTokens {
   readonly all = new Set<Token>();
   readonly soon = new Set<Token>();
-  readonly #floor: bigint;
-  readonly #floorSoon: bigint;
+  readonly #threshold: bigint;
+  readonly #shortLivedThreshold: bigint;
 
   constructor({ clock, tombstoneAgeMs }: GcScanContext) {
     const nowMs = clock.realtimeMs();
-    this.#floor = thresholdClock(nowMs, tombstoneAgeMs);
-    // What is only half as old goes with it, so that there are fewer rounds.
-    this.#floorSoon = thresholdClock(nowMs, 2 * shortLivedAgeMs(tombstoneAgeMs));
+    this.#threshold = thresholdClock(nowMs, tombstoneAgeMs);
+    // Waiting for twice the minimum age lets each round collect more, so fewer rounds are needed.
+    this.#shortLivedThreshold = thresholdClock(nowMs, 2 * shortLivedAgeMs(tombstoneAgeMs));
   }
 
   add(token: Token, record: VersionedValue): void {
-    if (isAbsentBefore(record, this.#floor)) this.all.add(token);
-    if (isShortLived(record) && isAbsentBefore(record, this.#floorSoon)) this.soon.add(token);
+    if (isAbsentBefore(record, this.#threshold)) this.all.add(token);
+    if (isShortLived(record) && isAbsentBefore(record, this.#shortLivedThreshold))
+      this.soon.add(token);
   }
 }
 
-/** Whether a record has a time of expiry, or is what a conditional delete left: a lock that was let go. */
+/** Whether a record has a TTL or is the tombstone of a conditional delete, like a released lock. */
 function isShortLived({ value, origin }: VersionedValue): boolean {
   return value === undefined ? origin !== undefined : value.expireTimeMs !== undefined;
 }

@@ -18,49 +18,7 @@ import { shortLivedAgeMs, thresholdClock } from './gc-participant.ts';
 import type { GcRecovery } from './gc-recovery.ts';
 import { gcScan } from './gc-scan.ts';
 
-/**
- * Removes old tombstones, and values that have expired, without bringing back what they hide.
- *
- * A tombstone may go when no replica, no hint and no message can bring an older value any more, and
- * when an answer "absent" counts as much as the tombstone did. Both come from the **floor** of a
- * token: a clock in the past, below which nothing new is accepted, and which answers for absent
- * keys as if each had a tombstone of that version. Each node removes what is at or below its own
- * floor when it gets to it, and answers as if it had done so at once.
- *
- * The first node of a token's preference list leads rounds that raise its floor to F. A round needs every
- * node of the ring:
- *
- * 1. **join**: each node ends the other rounds for these tokens, says that no hint below F and no DIRTY
- *    mark of theirs is left, and tells its floors. G is the greatest of a token: no round under way
- *    can raise any floor above it from here on.
- * 2. **open**: each replica takes G as its floor and its seal, and begins to note the keys of what is
- *    stored below F. What was stored before that is on its disk when it answers.
- * 3. **copy**: each replica copies the tokens from all others, and then the keys that they have noted.
- * 4. **seal**: each replica promises, on its disk, to take nothing below F that it does not hold.
- * 5. **settle**: each replica copies from all others what they have noted since step 3. When all have, each
- *    has looked at all that the others held below F when that stood still, and missed nothing: below F
- *    they hold the same, for ever.
- * 6. **raise**: a majority votes to commit (gc-consensus.ts), and each replica takes F as its floor.
- *
- * So no step trusts a clock; the ages only make sure that nobody notices. Creates on absent keys get versions
- * below F all the time. They are noted, not refused, except in the milliseconds from step 4 to step 6, in
- * which they wait. If a round ends halfway:
- *
- * - Some have sealed, none was told to raise: the leader has them take the seal back, or they do so
- *   themselves when it falls silent; see GcParticipant. After a restart, GcRecovery resolves the round.
- * - Some have raised: "absent" is answered with F by these and with G, or a tombstone below F, by the
- *   others. A read that sees F writes it back like any newest version; a replica that is sent a floor
- *   takes it as its own, for it has sealed it. The next round finishes the rest.
- * - A replica restarts: it has forgotten the round, so no further step succeeds with it.
- *
- * A floor never takes the place of a live value: a replica that holds one below its own floor refuses
- * it (`damaged`), since then the one that answered "absent" has lost a record. A copy may bring such
- * a record back below the floor, from a source whose floor is as high as the own seal.
- *
- * A damaged record holds rounds up, since a copy from its replica fails. A rebuilding replica and
- * one whose disk reserve is exhausted take no part, nor does a node in memory. It works with any number of
- * replicas; one alone copies nothing.
- */
+/** Dependencies of {@link TombstoneGc}. */
 export interface TombstoneGcContext extends NodeContext {
   readonly ring: RingKeeper;
   readonly clockMonitor: ClockMonitor;
@@ -75,40 +33,86 @@ export interface TombstoneGcContext extends NodeContext {
 /** How long tombstones are kept after their deletes. */
 export const tombstoneAgeMsDefault = 10 * 24 * 60 * 60 * 1_000;
 
-const walkEveryMsMin = 1_000;
-const walkEveryMsMax = 20 * 60 * 1_000;
-/** Walks for each age of a tombstone. */
-const walksPerAge = 10;
-/** The next walk comes a minute after the last, and later if that took long: they take 1 % of the time. */
+const scanIntervalMsMin = 1_000;
+const scanIntervalMsMax = 20 * 60 * 1_000;
+/** The number of scans per tombstone retention period. */
+const scansPerAge = 10;
+/** Scans are a minute apart, or further if they are slow, so that they use about 1% of the time. */
 const idleMsMin = 60_000;
-const idlePerWalk = 10;
-const askEveryMs = 1_000;
-/** How often it looks whether an interrupted round can be made up for. */
+const idlePerScan = 10;
+const copyPollIntervalMs = 1_000;
+/** How often an interrupted round is retried. */
 const retryEveryMs = 5_000;
 /** A round gives up after this long, so that other tokens need not wait for it. */
 const copyMsMax = 60 * 60 * 1_000;
-/** How often a round may start over because too much was written meanwhile. */
+/** How often a round may restart because of too many concurrent writes. */
 const attemptsMax = 3;
-/** How often replicas are told to raise their floors. */
-const raisesMax = 4;
+/** How many times the raise request is sent to a replica. */
+const raiseAttemptsMax = 4;
 const raiseEveryMs = 500;
 
+/**
+ * Removes old tombstones and expired values without resurrecting the data that they shadow.
+ *
+ * A tombstone can be removed once no replica, hint or message can deliver an older value, and an
+ * "absent" response carries as much weight as the tombstone did. A token's **GC threshold**
+ * provides both. It is a past clock below which replicas accept nothing new, and every absent key
+ * is reported as a tombstone with that version. Each node deletes records below its threshold
+ * lazily, but responds as if they were already gone.
+ *
+ * The first node in a token's preference list leads the rounds that raise its threshold to F. A
+ * round needs every node in the ring. On the wire and on disk, a round is a "reclaim", a threshold
+ * is a "floor", and a closed timestamp is a "seal".
+ *
+ * 1. **Join**: each node ends other rounds for these tokens, confirms that it has no hint below F
+ *    and no dirty mark for them, and reports its thresholds. Let G be a token's highest threshold.
+ *    From now on, no earlier round can raise a threshold above G.
+ * 2. **Open**: each replica adopts G as its threshold and closed timestamp, and starts tracking the
+ *    keys written below F. All earlier writes are durable before it responds.
+ * 3. **Copy**: each replica streams the tokens from all others, and then their tracked keys.
+ * 4. **Close**: each replica durably promises to accept no record below F that it does not hold.
+ * 5. **Settle**: each replica copies the keys that the others have tracked since step 3. Each has
+ *    then seen everything that the others held below F at a time when that could no longer change.
+ *    Below F the replicas are now identical, and remain so.
+ * 6. **Raise**: a majority votes to commit (gc-consensus.ts), and each replica adopts F.
+ *
+ * No step relies on clocks for safety; the minimum ages only keep GC from disturbing clients.
+ * Creates of absent keys routinely get versions below F. They are tracked rather than rejected, and
+ * wait only during the milliseconds from step 4 to step 6. If a round is interrupted:
+ *
+ * - Some replicas have closed F and none was told to raise: the leader tells them to reopen, or
+ *   they resolve the round themselves when it times out (see GcParticipant). After a restart,
+ *   GcRecovery resolves the round.
+ * - Some replicas have raised: they report absent keys at F, and the others report G or a tombstone
+ *   below F. A read that sees F writes it back like any newest version, and the receiving replica
+ *   adopts F, which it has already closed. The next round completes the rest.
+ * - A replica restarts: it has forgotten the round, so it fails every further step.
+ *
+ * A threshold never overwrites a live value. A replica that holds one below its own threshold
+ * rejects the write-back as `damaged`, because the replica that reported "absent" must have lost a
+ * record. Repair may restore such a record below the threshold, from a source whose threshold is at
+ * least the local closed timestamp.
+ *
+ * A corrupt record blocks rounds, because streaming from its replica fails. A replica refuses to
+ * join while it is rebuilding, if its disk reserve is exhausted, or if it is in-memory. The
+ * protocol works with any number of replicas; a single replica has nothing to copy.
+ */
 export class TombstoneGc {
   readonly #context: TombstoneGcContext;
   readonly #pause: Pause;
-  readonly #everyMs: number;
+  readonly #scanIntervalMs: number;
   #timer: Timer | undefined;
   #running: Promise<void> | undefined;
-  #walkAtMs = 0;
+  #nextScanMs = 0;
   #removed = 0;
-  /** Tokens of rounds that ended after a seal: some replicas may still refuse what they need not. */
+  /** Tokens of rounds interrupted after step 4, whose replicas may still be rejecting creates. */
   #interrupted = noTokens;
 
   constructor(context: TombstoneGcContext) {
     this.#context = context;
     this.#pause = new Pause(context.clock);
-    const everyMs = context.tombstoneAgeMs / walksPerAge;
-    this.#everyMs = Math.min(walkEveryMsMax, Math.max(walkEveryMsMin, everyMs));
+    const intervalMs = context.tombstoneAgeMs / scansPerAge;
+    this.#scanIntervalMs = Math.min(scanIntervalMsMax, Math.max(scanIntervalMsMin, intervalMs));
   }
 
   start(): void {
@@ -118,28 +122,29 @@ export class TombstoneGc {
     ring.onChange(({ change }) => {
       if (change === undefined) this.#findInterrupted();
     });
-    this.#walkIn(random.fraction() * Math.min(this.#everyMs, idleMsMin));
-    if (this.#walkAtMs - clock.monotonicMs() > walkEveryMsMin) this.#lookIn(walkEveryMsMin);
+    this.#scheduleScan(random.fraction() * Math.min(this.#scanIntervalMs, idleMsMin));
+    if (this.#nextScanMs - clock.monotonicMs() > scanIntervalMsMin)
+      this.#scheduleTick(scanIntervalMsMin);
   }
 
   #findInterrupted(): void {
     const { floors, node, ring } = this.#context;
     const held = ring.current.tokensHeld(node).tokens();
-    const isHalfway = (token: Token) =>
+    const isInDoubt = (token: Token) =>
       floors.closedTimestampOf(token) > floors.gcThresholdOf(token);
-    this.#interrupted = TokenSet.of(held.filter(isHalfway));
+    this.#interrupted = TokenSet.of(held.filter(isInDoubt));
   }
 
-  /** Settles when nothing is under way. */
+  /** Waits for the current scan or round, and for recovery. */
   async stop(): Promise<void> {
     this.#timer?.cancel();
     this.#pause.end();
     await Promise.all([this.#running, this.#context.recovery.stop()]);
   }
 
-  /** Looks soon, because floors were raised. */
+  /** Schedules an early scan, after GC thresholds were raised. */
   lookSoon(): void {
-    this.#walkIn(walkEveryMsMin);
+    this.#scheduleScan(scanIntervalMsMin);
   }
 
   /** How many records were removed since the start. */
@@ -147,55 +152,57 @@ export class TombstoneGc {
     return this.#removed;
   }
 
-  #walkIn(delayMs: number): void {
-    this.#walkAtMs = this.#context.clock.monotonicMs() + delayMs;
-    if (this.#running === undefined) this.#lookIn(delayMs);
+  #scheduleScan(delayMs: number): void {
+    this.#nextScanMs = this.#context.clock.monotonicMs() + delayMs;
+    if (this.#running === undefined) this.#scheduleTick(delayMs);
   }
 
-  #lookIn(delayMs: number): void {
+  #scheduleTick(delayMs: number): void {
     this.#timer?.cancel();
     if (this.#pause.isEnded) return;
     this.#timer = this.#context.clock.schedule(delayMs, () => {
-      this.#running = this.#look().finally(() => {
+      this.#running = this.#tick().finally(() => {
         this.#running = undefined;
-        const walkInMs = Math.max(0, this.#walkAtMs - this.#context.clock.monotonicMs());
-        this.#lookIn(this.#interrupted.isEmpty ? walkInMs : Math.min(walkInMs, retryEveryMs));
+        const scanInMs = Math.max(0, this.#nextScanMs - this.#context.clock.monotonicMs());
+        this.#scheduleTick(this.#interrupted.isEmpty ? scanInMs : Math.min(scanInMs, retryEveryMs));
       });
     });
   }
 
-  async #look(): Promise<void> {
+  async #tick(): Promise<void> {
     const { clock, logger, tombstoneAgeMs } = this.#context;
     try {
-      if (!this.#interrupted.isEmpty && this.#areAllThere()) {
+      if (!this.#interrupted.isEmpty && this.#areAllAvailable()) {
         await this.#raiseAll(this.#interrupted, shortLivedAgeMs(tombstoneAgeMs));
       }
       const beganMs = clock.monotonicMs();
-      if (beganMs < this.#walkAtMs) return;
-      this.#walkAtMs = beganMs + this.#everyMs;
+      if (beganMs < this.#nextScanMs) return;
+      this.#nextScanMs = beganMs + this.#scanIntervalMs;
       const { removed, dropped, due, dueSoon } = await gcScan(this.#context, this.#pause);
       this.#removed += removed;
       if (removed > 0) logger.info('old tombstones and expired values removed', { removed });
       if (dropped > 0) logger.info('expired values dropped', { dropped });
-      const idleMs = Math.max(idleMsMin, idlePerWalk * (clock.monotonicMs() - beganMs));
-      this.#walkAtMs = clock.monotonicMs() + Math.min(this.#everyMs, idleMs);
+      const idleMs = Math.max(idleMsMin, idlePerScan * (clock.monotonicMs() - beganMs));
+      this.#nextScanMs = clock.monotonicMs() + Math.min(this.#scanIntervalMs, idleMs);
       await this.#raiseAll(dueSoon, shortLivedAgeMs(tombstoneAgeMs));
       await this.#raiseAll(due.without(dueSoon), tombstoneAgeMs);
     } catch (error: unknown) {
-      logger.warn('old tombstones stay for now', { reason: QuorateError.from(error).message });
+      logger.warn('tombstone GC failed; retrying later', {
+        reason: QuorateError.from(error).message,
+      });
     }
   }
 
   async #raiseAll(tokens: TokenSet, ageMs: number): Promise<void> {
-    // The replicas have to stay what they are, from the first step to the last.
+    // The replica sets must stay fixed for the whole round.
     if (this.#context.ring.current.change !== undefined) return;
-    for (const group of this.#led(tokens)) {
+    for (const group of this.#ledGroups(tokens)) {
       if (await this.#raise(group, ageMs)) this.#interrupted = this.#interrupted.without(group);
     }
   }
 
   /** The tokens that this node leads, in groups with the same replicas. */
-  #led(tokens: TokenSet): readonly TokenSet[] {
+  #ledGroups(tokens: TokenSet): readonly TokenSet[] {
     const { node, ring } = this.#context;
     const groups = new Map<readonly string[], Token[]>();
     const keys = new Map<string, readonly string[]>();
@@ -215,11 +222,11 @@ export class TombstoneGc {
       if (!clockMonitor.mayJudgeTimes(readClock(clock))) return false;
       // Leases outlive their stored expiry times by the size of a forward clock step.
       const steppedMs = clockMonitor.forwardSteps(readClock(clock)).totalMs;
-      const floor = thresholdClock(clock.realtimeMs(), Math.max(ageMs, steppedMs));
-      const outcome = await this.#round(tokens, floor);
-      if (outcome === 'held-up') return false;
+      const threshold = thresholdClock(clock.realtimeMs(), Math.max(ageMs, steppedMs));
+      const outcome = await this.#round(tokens, threshold);
+      if (outcome === 'blocked') return false;
       if (outcome === 'raised') {
-        logger.info('deletes that are old enough are forgotten', {
+        logger.info('tombstone GC threshold raised', {
           tokens: tokens.tokens().length,
         });
         return true;
@@ -228,69 +235,72 @@ export class TombstoneGc {
     return false;
   }
 
-  async #round(tokens: TokenSet, clock: bigint): Promise<'raised' | 'held-up' | 'disturbed'> {
+  async #round(tokens: TokenSet, clock: bigint): Promise<'raised' | 'blocked' | 'aborted'> {
     const ring = this.#context.ring.current;
     const round = this.#context.random.uint64();
     const replicas = ring.preferenceList(tokens.tokens()[0] ?? 0);
     const join = { operation: 'join-reclaim', round, tokens: tokens.toBytes(), clock } as const;
-    const joined = await this.#askAll(ring.nodes, join);
-    if (joined === undefined) return 'held-up';
+    const joined = await this.#broadcast(ring.nodes, join);
+    if (joined === undefined) return 'blocked';
     const before = ring.nodes
       .map((node, index) => (replicas.includes(node) ? joined[index] : undefined) ?? noThresholds)
       .reduce((left, right) => left.latest(right));
     if (tokens.tokens().every((token) => before.of(token) >= clock)) return 'raised';
     const open = { operation: 'open-reclaim', round, floors: before.toBytes() } as const;
-    if ((await this.#askAll(replicas, open)) === undefined) return 'held-up';
-    if (!(await this.#copyAll(replicas, tokens, round))) return 'held-up';
+    if ((await this.#broadcast(replicas, open)) === undefined) return 'blocked';
+    if (!(await this.#copyAll(replicas, tokens, round))) return 'blocked';
     const settle = { operation: 'settle-reclaim', round } as const;
-    if ((await this.#askAll(replicas, settle)) === undefined) return 'held-up';
+    if ((await this.#broadcast(replicas, settle)) === undefined) return 'blocked';
     const hasVote = this.#context.capabilities.allSupport('gc-consensus');
     const seal = { operation: hasVote ? 'prepare-reclaim' : 'seal-reclaim', round } as const;
-    const isSealed = (await this.#askAll(replicas, seal)) !== undefined;
-    if (isSealed && (await this.#askAll(replicas, settle)) !== undefined) {
-      return hasVote ? this.#commit(replicas, round) : this.#tellToRaise(replicas, tokens, round);
+    const isSealed = (await this.#broadcast(replicas, seal)) !== undefined;
+    if (isSealed && (await this.#broadcast(replicas, settle)) !== undefined) {
+      return hasVote
+        ? this.#commit(replicas, round)
+        : this.#commitWithoutVote(replicas, tokens, round);
     }
     const end = { operation: 'end-reclaim', round } as const;
-    if ((await this.#askAll(replicas, end)) === undefined) {
+    if ((await this.#broadcast(replicas, end)) === undefined) {
       this.#interrupted = this.#interrupted.union(tokens);
     }
-    return 'disturbed';
+    return 'aborted';
   }
 
   /** A replica that misses the outcome learns it through GcRecovery. */
-  async #commit(replicas: readonly string[], round: bigint): Promise<'raised' | 'held-up'> {
-    if (!(await proposeCommit(this.#context, round, replicas))) return 'held-up';
-    await this.#askAll(replicas, { operation: 'raise-reclaim', round });
+  async #commit(replicas: readonly string[], round: bigint): Promise<'raised' | 'blocked'> {
+    if (!(await proposeCommit(this.#context, round, replicas))) return 'blocked';
+    await this.#broadcast(replicas, { operation: 'raise-reclaim', round });
     return 'raised';
   }
 
   /**
-   * Commits without a vote, which 0.1.0 nodes do not support.
+   * Commits without a vote, because 0.1.0 nodes cannot vote.
    *
-   * Has all replicas raise their floors, now that all have sealed and settled. This node comes last, and only
-   * if another has done it: should it fail in between, the others can find out without it.
+   * All replicas have closed and settled, and are now told to raise their thresholds. The leader
+   * raises last, and only if a follower has, so the followers can determine the outcome if it
+   * fails.
    */
-  async #tellToRaise(
+  async #commitWithoutVote(
     replicas: readonly string[],
     tokens: TokenSet,
     round: bigint,
-  ): Promise<'raised' | 'held-up'> {
+  ): Promise<'raised' | 'blocked'> {
     const raise = { operation: 'raise-reclaim', round } as const;
     const others = replicas.filter((node) => node !== this.#context.node);
     let left = others;
-    for (let told = 0; told < raisesMax && left.length > 0; told++) {
-      if (told > 0) await this.#pause.rest(raiseEveryMs);
+    for (let attempt = 0; attempt < raiseAttemptsMax && left.length > 0; attempt++) {
+      if (attempt > 0) await this.#pause.rest(raiseEveryMs);
       const replies = await Promise.all(left.map((node) => askReplica(this.#context, node, raise)));
       left = left.filter((_, index) => replies[index]?.outcome !== 'floors');
     }
-    const isHeard = others.length === 0 || left.length < others.length;
-    const own = isHeard ? await this.#askAll([this.#context.node], raise) : undefined;
+    const mayLeaderRaise = others.length === 0 || left.length < others.length;
+    const own = mayLeaderRaise ? await this.#broadcast([this.#context.node], raise) : undefined;
     if (own !== undefined && left.length === 0) return 'raised';
     this.#interrupted = this.#interrupted.union(tokens);
-    return 'held-up';
+    return 'blocked';
   }
 
-  /** Has each replica copy the tokens from all others. @returns whether all have. */
+  /** Makes each replica stream the tokens from all others. @returns whether all succeeded. */
   async #copyAll(replicas: readonly string[], tokens: TokenSet, round: bigint): Promise<boolean> {
     const { clock } = this.#context;
     const untilMs = clock.monotonicMs() + copyMsMax;
@@ -302,22 +312,22 @@ export class TombstoneGc {
         reply?.outcome === 'copying' && reply.isDone;
       left = left.filter((_, index) => !isDone(replies[index]));
       if (left.length === 0) return true;
-      await this.#pause.rest(askEveryMs);
+      await this.#pause.rest(copyPollIntervalMs);
       const isOver = this.#pause.isEnded || clock.monotonicMs() >= untilMs;
-      if (isOver || !this.#areAllThere()) return false;
+      if (isOver || !this.#areAllAvailable()) return false;
     }
   }
 
-  /** Whether every node of the ring can be reached and do its part. */
-  #areAllThere(): boolean {
+  /** Whether every node in the ring is reachable, serves reads and can write. */
+  #areAllAvailable(): boolean {
     const { replicas, ring } = this.#context;
     return ring.current.nodes.every(
       (node) => replicas.servesReads(node) && replicas.takesWrites(node, true),
     );
   }
 
-  /** The floors of each node; `undefined` if one of them did not do what was asked. */
-  async #askAll(
+  /** Sends a step to all nodes. @returns their GC thresholds, or `undefined` if any failed. */
+  async #broadcast(
     nodes: readonly string[],
     request: ReplicaRequest,
   ): Promise<readonly GcThresholds[] | undefined> {

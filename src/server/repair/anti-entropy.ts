@@ -6,25 +6,26 @@ import type { StoredTimestamps } from '../storage/state/stored-timestamps.ts';
 import type { CopyProgress, RangeStreamer } from './range-streamer.ts';
 import type { SplitDetector } from './split-detector.ts';
 
-/**
- * Compares everything that this node holds with each other replica once a day, and copies what it lacks.
- * Requests, hints and marks see to all differences that somebody knows of; this finds the others, also
- * among keys that nobody reads. Each node does so for itself, so a difference is mended from both sides.
- *
- * It takes a replica at a time, whenever that is there, and rests nine times as long as it works. A restart
- * begins with the replicas whose day is over.
- */
+/** Dependencies of {@link AntiEntropy}. */
 export interface AntiEntropyContext extends NodeContext {
   readonly replicas: ReplicaDirectory;
   readonly splits: Pick<SplitDetector, 'scan'>;
   readonly copier: Pick<RangeStreamer, 'copyFrom' | 'sourcesOf'>;
-  /** When the last comparison with each node began that came to its end. */
+  /** The start time of the last completed comparison with each peer. */
   readonly comparedAt: StoredTimestamps;
 }
 
-const everyMs = 24 * 60 * 60 * 1_000;
-const lookEveryMs = 10 * 60 * 1_000;
+const intervalMs = 24 * 60 * 60 * 1_000;
+const pollIntervalMs = 10 * 60 * 1_000;
 
+/**
+ * Compares all local data with every other replica once a day and pulls newer records. Read repair,
+ * hints and dirty tokens fix known divergence; anti-entropy finds the rest, including keys that are
+ * never read. Every node pulls for itself, so repair works in both directions.
+ *
+ * Peers are compared one at a time, when available, at a 10% duty cycle. Comparison times are
+ * persisted, so a restart resumes with the peers that are due.
+ */
 export class AntiEntropy {
   /** When the last value scan with each node completed. A restart forgets splits, so it scans again. */
   readonly #scannedAtMs = new Map<string, number>();
@@ -41,49 +42,49 @@ export class AntiEntropy {
     this.#running = this.#run();
   }
 
-  /** Settles when nothing is under way; the copier has to stop first. */
+  /** Waits for the current comparison. Stop the range streamer first. */
   async stop(): Promise<void> {
     this.#pause.end();
     await this.#running;
   }
 
-  /** Since when this node is known to have had all that the others held; `undefined` if never yet. */
+  /** The latest time as of which this node is known to have all its peers' data, if any. */
   get lastMs(): number | undefined {
-    const times = this.#others().map((source) => this.#context.comparedAt.of(source));
+    const times = this.#peers().map((source) => this.#context.comparedAt.of(source));
     if (times.length === 0 || times.includes(undefined)) return undefined;
     return Math.min(...times.map((time) => time ?? 0));
   }
 
-  #others(): readonly string[] {
+  #peers(): readonly string[] {
     const { copier, node, ring } = this.#context;
     return [...copier.sourcesOf(ring.current.tokensHeld(node)).keys()];
   }
 
   async #run(): Promise<void> {
     const { random } = this.#context;
-    // Not all nodes of a cluster at once, and not what an unclean stop has them compare anyway.
-    await this.#pause.rest((1 + random.fraction()) * lookEveryMs);
+    // The delay staggers the nodes and avoids duplicating the repair after an unclean shutdown.
+    await this.#pause.rest((1 + random.fraction()) * pollIntervalMs);
     while (!this.#pause.isEnded) {
-      for (const source of this.#others()) {
+      for (const source of this.#peers()) {
         if (this.#isDue(source) && !this.#pause.isEnded) await this.#compare(source);
         await this.#scanForSplits(source);
       }
-      await this.#pause.rest(lookEveryMs);
+      await this.#pause.rest(pollIntervalMs);
     }
   }
 
   #isDue(source: string): boolean {
     const { clock, comparedAt } = this.#context;
     const agoMs = clock.realtimeMs() - (comparedAt.of(source) ?? Number.NEGATIVE_INFINITY);
-    // A clock that was wrong may have noted a moment that is still to come.
-    return agoMs >= everyMs || agoMs < 0;
+    // A wrong clock may have recorded a time in the future.
+    return agoMs >= intervalMs || agoMs < 0;
   }
 
   async #scanForSplits(source: string): Promise<void> {
     const { clock, splits } = this.#context;
     const agoMs = clock.monotonicMs() - (this.#scannedAtMs.get(source) ?? Number.NEGATIVE_INFINITY);
     const tokens = this.#comparableTokens(source);
-    if (agoMs < everyMs || tokens === undefined) return;
+    if (agoMs < intervalMs || tokens === undefined) return;
     const isDone = await splits.scan({ source, tokens, isStopped: () => this.#pause.isEnded });
     if (isDone) this.#scannedAtMs.set(source, clock.monotonicMs());
   }
@@ -106,15 +107,19 @@ export class AntiEntropy {
       total.copied += copied;
       total.damaged += damaged.length;
     };
-    const isWhole = await copier.copyFrom(source, tokens, { onProgress, isPatient: true });
+    const isComplete = await copier.copyFrom(source, tokens, { onProgress, isPatient: true });
     if (total.copied > 0) {
-      logger.info('a comparison has found keys that were missing here', {
+      logger.info('anti-entropy repaired missing or stale keys', {
         source,
         keys: total.copied,
       });
     }
-    // Whoever became a replica meanwhile has not been compared.
-    if (isWhole && total.damaged === 0 && this.#context.ring.current.lastMove === ring.lastMove) {
+    // If tokens moved in the meantime, their new replicas have not been compared.
+    if (
+      isComplete &&
+      total.damaged === 0 &&
+      this.#context.ring.current.lastMove === ring.lastMove
+    ) {
       comparedAt.set(source, beganMs);
     }
   }

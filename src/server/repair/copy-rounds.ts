@@ -9,21 +9,13 @@ import {
   type GroupSlice,
 } from './group-comparison.ts';
 
-/**
- * Copies tokens from all their other replicas for whoever asks: those that know of an unclean stop, and those
- * that lead a round which raises floors.
- *
- * All share one walk through the keys, which begins again at the first key as long as somebody needs that.
- * Whoever asks while it is under way joins it at the next slice, and has everything when it gets there again.
- * So when all nodes have stopped uncleanly, and each asks all of them for a copy within a second or two, that
- * costs little more than one copy.
- */
+/** Dependencies of {@link CopyRounds}. */
 export interface CopyRoundsContext extends GroupComparisonContext {
-  /** See AntiEntropy. */
+  /** Shared with anti-entropy: the start time of the last full comparison with each peer. */
   readonly comparedAt: Pick<StoredTimestamps, 'set'>;
 }
 
-interface Copier {
+interface Streamer {
   copyFrom(
     source: string,
     tokens: TokenSet,
@@ -35,60 +27,68 @@ interface Copier {
 interface Round {
   readonly tokens: TokenSet;
   readonly beganMs: number;
-  /** The last change of replicas before it began. */
+  /** The ring's `lastMove` when the round began. */
   readonly lastMove: number;
-  /** Where it joined the walk; `undefined` before that. */
+  /** The key at which the round joined the scan; `undefined` until it has. */
   start: Uint8Array | undefined;
-  /** Whether the walk has passed the last key since. */
-  isBehindLast: boolean;
+  /** Whether the scan has wrapped around since the round joined. */
+  hasWrapped: boolean;
 }
 
-/** What the present slices are compared with. */
-interface Compared {
+/** The comparison in use, and the ring and peers for which it was built. */
+interface ActiveComparison {
   readonly ring: Ring;
   readonly sources: ReadonlyMap<string, TokenSet>;
   readonly comparison: GroupComparison;
 }
 
-const roundsKept = 256;
+const roundsMax = 256;
 
+/**
+ * On-demand repair: pulls tokens from all their other replicas. Peers request a round after an
+ * unclean shutdown, and as a step of tombstone GC.
+ *
+ * All rounds share one circular scan of the key space. A round joins at the next slice and
+ * completes when the scan returns to that key. After a cluster-wide crash every node requests a
+ * round from every other within seconds, and this costs little more than a single scan.
+ */
 export class CopyRounds {
   readonly #context: CopyRoundsContext;
-  readonly #copier: Copier;
+  readonly #streamer: Streamer;
   readonly #rounds = new Map<bigint, Round>();
   readonly #done = new Set<bigint>();
-  #compared: Compared | undefined;
-  #walk: Promise<void> | undefined;
+  #active: ActiveComparison | undefined;
+  #scan: Promise<void> | undefined;
   #isStopped = false;
 
-  constructor(context: CopyRoundsContext, copier: Copier) {
+  constructor(context: CopyRoundsContext, streamer: Streamer) {
     this.#context = context;
-    this.#copier = copier;
+    this.#streamer = streamer;
   }
 
-  /** Settles when nothing is under way. */
+  /** Waits for the current slice. */
   async stop(): Promise<void> {
     this.#isStopped = true;
-    await this.#walk;
+    await this.#scan;
   }
 
   /**
-   * Asks for a copy that begins after the first such call with this round.
+   * Starts or polls a round. The round covers all data written before the first call with its id.
    *
-   * @returns whether it is done. If it fails, it starts over when it is asked for again.
+   * @returns whether the round is complete. A failed round restarts on the next call.
    */
   want(round: bigint, tokens: TokenSet): boolean {
     if (this.#done.has(round)) return true;
-    if (!this.#rounds.has(round) && this.#rounds.size < roundsKept) {
+    if (!this.#rounds.has(round) && this.#rounds.size < roundsMax) {
       const { clock, ring } = this.#context;
       const began = { beganMs: clock.realtimeMs(), lastMove: ring.current.lastMove };
-      this.#rounds.set(round, { tokens, ...began, start: undefined, isBehindLast: false });
+      this.#rounds.set(round, { tokens, ...began, start: undefined, hasWrapped: false });
     }
-    this.#walk ??= this.#walkAround();
+    this.#scan ??= this.#scanUntilIdle();
     return false;
   }
 
-  async #walkAround(): Promise<void> {
+  async #scanUntilIdle(): Promise<void> {
     let start: Uint8Array = new Uint8Array();
     while (this.#rounds.size > 0 && !this.#isStopped) {
       const beganMs = this.#context.clock.monotonicMs();
@@ -96,69 +96,73 @@ export class CopyRounds {
       const slice = await this.#copySlice(this.#comparisonFor(rounds, start), start);
       for (const [id, round] of rounds) {
         if (slice === undefined) this.#rounds.delete(id);
-        else if (isRoundOver(round, slice)) this.#end(id, round);
+        else if (isRoundOver(round, slice)) this.#complete(id, round);
       }
       start = slice?.end ?? new Uint8Array();
       await restAfter(this.#context.clock, beganMs);
     }
-    this.#walk = undefined;
+    this.#scan = undefined;
   }
 
-  /** Begins another comparison if rounds join the walk here, or if the ring has changed. */
-  #comparisonFor(rounds: readonly (readonly [bigint, Round])[], start: Uint8Array): Compared {
+  /** Starts a new comparison if rounds join the scan here or the ring has changed. */
+  #comparisonFor(
+    rounds: readonly (readonly [bigint, Round])[],
+    start: Uint8Array,
+  ): ActiveComparison {
     const ring = this.#context.ring.current;
     const joining = rounds.filter(([, round]) => round.start === undefined);
     for (const [, round] of joining) round.start = start;
-    if (this.#compared?.ring === ring && joining.length === 0) return this.#compared;
+    if (this.#active?.ring === ring && joining.length === 0) return this.#active;
     const tokens = rounds.reduce((all, [, round]) => all.union(round.tokens), noTokens);
     const sources = this.#sourcesOf(tokens, ring);
-    this.#compared = { ring, sources, comparison: new GroupComparison(this.#context, sources) };
-    return this.#compared;
+    this.#active = { ring, sources, comparison: new GroupComparison(this.#context, sources) };
+    return this.#active;
   }
 
-  /** The replicas to compare with, each with what it shares with this node. */
+  /** The peers to compare with, and the tokens that each shares with this node. */
   #sourcesOf(tokens: TokenSet, { partitioner }: Ring): ReadonlyMap<string, TokenSet> {
-    const sources = this.#copier.sourcesOf(tokens);
+    const sources = this.#streamer.sourcesOf(tokens);
     if (partitioner.name !== 'hash') return sources;
-    // Keys of all tokens are mixed, so the others cost nothing, and the digests serve more nodes.
-    const all = this.#copier.sourcesOf(allTokens);
+    // A hash ring interleaves the keys of all tokens, so including every token costs nothing and
+    // lets more peers reuse the digests.
+    const all = this.#streamer.sourcesOf(allTokens);
     return new Map([...all].filter(([source]) => sources.has(source)));
   }
 
   /** @returns `undefined` if not everything could be copied. */
   async #copySlice(
-    { comparison, sources }: Compared,
+    { comparison, sources }: ActiveComparison,
     start: Uint8Array,
   ): Promise<GroupSlice | undefined> {
     const slice = await comparison.next(start);
     for (const source of slice?.differing ?? []) {
       const shared = sources.get(source) ?? noTokens;
       const range = { start, end: slice?.end };
-      if (!(await this.#copier.copyFrom(source, shared, range))) return undefined;
+      if (!(await this.#streamer.copyFrom(source, shared, range))) return undefined;
     }
     return slice;
   }
 
-  #end(id: bigint, { tokens, beganMs, lastMove }: Round): void {
+  #complete(id: bigint, { tokens, beganMs, lastMove }: Round): void {
     const { comparedAt, logger, node, ring } = this.#context;
     this.#rounds.delete(id);
     this.#done.add(id);
-    for (const round of [...this.#done].slice(0, -roundsKept)) this.#done.delete(round);
+    for (const round of [...this.#done].slice(0, -roundsMax)) this.#done.delete(round);
     logger.info('tokens copied from all their other replicas', { tokens: tokens.tokens().length });
-    // Whoever became a replica meanwhile has not been compared.
+    // If tokens moved in the meantime, their new replicas have not been compared.
     if (ring.current.lastMove !== lastMove) return;
-    const all = this.#copier.sourcesOf(ring.current.tokensHeld(node));
-    for (const [source, shared] of this.#copier.sourcesOf(tokens)) {
-      // That was all of today's work for the daily comparison.
+    const all = this.#streamer.sourcesOf(ring.current.tokensHeld(node));
+    for (const [source, shared] of this.#streamer.sourcesOf(tokens)) {
+      // A round that covered every shared token also counts as the daily anti-entropy run.
       if (all.get(source)?.without(shared).isEmpty) comparedAt.set(source, beganMs);
     }
   }
 }
 
-/** Whether the walk has been everywhere since a round joined it. */
+/** Whether the scan has covered all keys since the round joined. Records a wraparound. */
 function isRoundOver(round: Round, { end }: GroupSlice): boolean {
-  const { start = new Uint8Array(), isBehindLast } = round;
-  if (end !== undefined) return isBehindLast && compareBytes(end, start) >= 0;
-  round.isBehindLast = true;
-  return isBehindLast || start.length === 0;
+  const { start = new Uint8Array(), hasWrapped } = round;
+  if (end !== undefined) return hasWrapped && compareBytes(end, start) >= 0;
+  round.hasWrapped = true;
+  return hasWrapped || start.length === 0;
 }

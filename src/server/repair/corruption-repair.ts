@@ -13,43 +13,44 @@ import type { ReplicaDirectory } from '../protocol/ports.ts';
 import type { ReplicaReply } from '../protocol/replica-messages.ts';
 import type { CorruptionRegistry } from '../storage/records/storage.ts';
 
-/**
- * Heals records whose bytes do not match their checksum: each is a small lost disk. The newest
- * record of ALL other replicas takes its place, and what they have accepted of the key, no sooner than
- * 31 s after the damage was found: until then, requests in flight may count on what this replica
- * acknowledged.
- *
- * If no other replica knows the key, or this node does not hold its token, the damage may be in the
- * key itself: then some other key is missing here, nobody can say which, and all tokens of this
- * node become DIRTY for itself.
- *
- * A key without another replica stays damaged: "absent" would be a lie. So does a key that another
- * replica has damaged too, since its newest record may be lost, until an operator accepts that:
- * then the newest record left takes its place.
- */
+/** Dependencies of {@link CorruptionRepair}. */
 export interface CorruptionRepairContext extends NodeContext {
   readonly storage: CorruptionRegistry;
   readonly replicas: ReplicaDirectory;
   readonly ledger: Pick<RepairBacklog, 'mark'>;
-  /** Told of what is stored here. */
+  /** Notifies watches of repaired records. */
   readonly changes: { note(key: Uint8Array, version: Version): void };
-  /** Whether to treat another replica with a damaged record as one that holds nothing. */
+  /** Whether to treat a peer's corrupt record as absent (`--accept-lost-records`). */
   readonly acceptsLoss: boolean;
 }
 
 const retryEveryMs = 2_000;
-const tellEveryMs = 60_000;
-/** Each may bring a value of 1 MiB from every other replica. */
-const healedAtOnce = 8;
+const logIntervalMs = 60_000;
+/** Each repair may fetch a 1 MiB value from every other replica. */
+const concurrency = 8;
 
+/**
+ * Repairs records that fail their checksum, treating each as a lost disk for one key. The record is
+ * replaced by the newest record and accepted Paxos proposal of ALL other replicas. Repair waits 31
+ * s (the maximum request lifetime) after detection, because until then in-flight requests may count
+ * an acknowledgement from this replica.
+ *
+ * If no other replica has the key, or this node does not replicate its token, the key bytes
+ * themselves may be corrupt. Some unknown key is then missing locally, so the node marks all of its
+ * own tokens dirty.
+ *
+ * A key with no other replica stays corrupt, because reporting it absent would be wrong. So does a
+ * key that is also corrupt on a peer, since its newest version may be lost. Once an operator
+ * accepts that loss, the newest surviving record is used.
+ */
 export class CorruptionRepair {
   readonly #context: CorruptionRepairContext;
   readonly #pause: Pause;
-  /** When each damaged key was found. */
-  readonly #found = new Map<string, number>();
+  /** The monotonic time at which each corrupt key was detected. */
+  readonly #detectedAtMs = new Map<string, number>();
   #running: Promise<void> | undefined;
-  #healed = 0;
-  #toldAtMs = Number.NEGATIVE_INFINITY;
+  #repaired = 0;
+  #loggedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(context: CorruptionRepairContext) {
     this.#context = context;
@@ -58,70 +59,76 @@ export class CorruptionRepair {
 
   start(): void {
     const { storage } = this.#context;
-    for (const key of storage.damagedKeys()) this.#onFound(key);
-    storage.onCorruption((key) => this.#onFound(key));
+    for (const key of storage.damagedKeys()) this.#onDetected(key);
+    storage.onCorruption((key) => this.#onDetected(key));
   }
 
-  /** Settles when nothing is under way. */
+  /** Waits for the repairs in progress. */
   async stop(): Promise<void> {
     this.#pause.end();
     await this.#running;
   }
 
-  /** How many keys wait to be healed, and how many have been since the start. */
+  /** The numbers of keys awaiting repair and repaired since startup. */
   status(): { readonly waiting: number; readonly healed: number } {
-    return { waiting: this.#found.size, healed: this.#healed };
+    return { waiting: this.#detectedAtMs.size, healed: this.#repaired };
   }
 
-  #onFound(key: Uint8Array): void {
+  #onDetected(key: Uint8Array): void {
     const { clock, logger, ring } = this.#context;
     const mapKey = bytesToMapKey(key);
-    if (this.#found.has(mapKey)) return;
-    this.#found.set(mapKey, clock.monotonicMs());
-    logger.error('damaged record: no answer for its key until all other replicas were asked', {
-      token: ring.current.partitioner.tokenOf(key),
-    });
-    logger.debug('the key of the damaged record', { key: formatHex(key) });
+    if (this.#detectedAtMs.has(mapKey)) return;
+    this.#detectedAtMs.set(mapKey, clock.monotonicMs());
+    logger.error(
+      'corrupt record: its key is not served here until repaired from all other replicas',
+      {
+        token: ring.current.partitioner.tokenOf(key),
+      },
+    );
+    logger.debug('key of the corrupt record', { key: formatHex(key) });
     this.#running ??= this.#run();
   }
 
   async #run(): Promise<void> {
-    while (this.#found.size > 0 && !this.#pause.isEnded) {
+    while (this.#detectedAtMs.size > 0 && !this.#pause.isEnded) {
       const dueMs = this.#context.clock.monotonicMs() - requestLifeMsMax;
-      const due = [...this.#found].filter(([, foundMs]) => foundMs <= dueMs);
-      for (let from = 0; from < due.length && !this.#pause.isEnded; from += healedAtOnce) {
-        const some = due.slice(from, from + healedAtOnce);
-        await Promise.all(some.map(([mapKey]) => this.#tryToHeal(mapKey)));
+      const due = [...this.#detectedAtMs].filter(([, foundMs]) => foundMs <= dueMs);
+      for (let from = 0; from < due.length && !this.#pause.isEnded; from += concurrency) {
+        const batch = due.slice(from, from + concurrency);
+        await Promise.all(batch.map(([mapKey]) => this.#tryRepair(mapKey)));
       }
-      if (this.#found.size > 0) await this.#pause.rest(retryEveryMs);
+      if (this.#detectedAtMs.size > 0) await this.#pause.rest(retryEveryMs);
     }
     this.#running = undefined;
   }
 
-  async #tryToHeal(mapKey: string): Promise<void> {
+  async #tryRepair(mapKey: string): Promise<void> {
     const { logger, ring } = this.#context;
     const key = mapKeyToBytes(mapKey);
     const token = ring.current.partitioner.tokenOf(key);
     try {
-      if (!(await this.#heal(key))) return;
+      if (!(await this.#repair(key))) return;
     } catch (error: unknown) {
-      logger.warn('healing failed', { token, reason: QuorateError.from(error).message });
+      logger.warn('repair of a corrupt record failed', {
+        token,
+        reason: QuorateError.from(error).message,
+      });
       return;
     }
-    this.#found.delete(mapKey);
-    this.#healed++;
-    logger.info('damaged record healed from all other replicas', { token });
+    this.#detectedAtMs.delete(mapKey);
+    this.#repaired++;
+    logger.info('corrupt record repaired from all other replicas', { token });
   }
 
-  async #heal(key: Uint8Array): Promise<boolean> {
+  async #repair(key: Uint8Array): Promise<boolean> {
     const { node: own, acceptsLoss, storage } = this.#context;
     const ring = this.#context.ring.current;
     const token = ring.partitioner.tokenOf(key);
-    // Whoever is entering the token has acknowledged writes too; the old replicas have them all.
+    // A bootstrapping replica has acknowledged writes too. The old replicas hold all of them.
     const isHeld = ring.holds(own, token);
     const others = isHeld ? ring.preferenceList(token).filter((node) => node !== own) : [];
     if (isHeld && others.length === 0) return false;
-    // Before the records, or what is stored in between would be missed.
+    // Read proposals before records, or a proposal applied between the two reads would be missed.
     const accepted = await Promise.all(others.map((node) => this.#acceptedBy(node, key)));
     if (accepted.includes('unknown')) return false;
     const replies = await Promise.all(
@@ -131,7 +138,7 @@ export class CorruptionRepair {
     const lost = replies.filter(isCorrupt).length;
     if (held.length + lost < others.length || this.#pause.isEnded) return false;
     if (lost > 0 && !(acceptsLoss && held.length > 0)) {
-      this.#tellOfLoss(key, lost);
+      this.#logPossibleLoss(key, lost);
       return false;
     }
     const newest = held.reduce(
@@ -145,7 +152,7 @@ export class CorruptionRepair {
     return true;
   }
 
-  /** What another replica has accepted of a key; `unknown` if it does not say. */
+  /** A peer's accepted proposal for a key; `unknown` if the request fails. */
   async #acceptedBy(node: string, key: Uint8Array): Promise<Proposal | 'unknown' | undefined> {
     const token = this.#context.ring.current.partitioner.tokenOf(key);
     const tokens = TokenSet.of([token]).toBytes();
@@ -157,23 +164,23 @@ export class CorruptionRepair {
 
   async #markOwnTokens(): Promise<void> {
     const { ledger, logger, node, ring } = this.#context;
-    logger.error('a damaged key: another one is missing here, all tokens are to be copied');
+    logger.error('corrupt key: an unknown key is missing, so all local tokens will be repaired');
     await ledger.mark(node, ring.current.tokensHeld(node));
   }
 
-  /** Only an operator can end this, so it keeps saying so. */
-  #tellOfLoss(key: Uint8Array, lost: number): void {
+  /** Logs repeatedly, because only an operator can resolve the condition. */
+  #logPossibleLoss(key: Uint8Array, lost: number): void {
     const { clock, logger, ring } = this.#context;
-    if (clock.monotonicMs() < this.#toldAtMs + tellEveryMs) return;
-    this.#toldAtMs = clock.monotonicMs();
+    if (clock.monotonicMs() < this.#loggedAtMs + logIntervalMs) return;
+    this.#loggedAtMs = clock.monotonicMs();
     logger.error(
-      'a record is damaged on several replicas: its newest version may be lost; to go on with the newest that is left, start this node once with --accept-lost-records',
+      'a record is corrupt on several replicas and its newest version may be lost; to use the newest surviving version, start this node once with --accept-lost-records',
       { token: ring.current.partitioner.tokenOf(key), replicas: lost + 1 },
     );
   }
 }
 
-/** The proposal that may be chosen. */
+/** The latest accepted proposal: the only one that Paxos may have chosen. */
 function latestOf(accepted: readonly (Proposal | 'unknown' | undefined)[]): Proposal | undefined {
   let latest: Proposal | undefined;
   for (const proposal of accepted) {

@@ -10,38 +10,39 @@ import {
 } from '../storage/records/shared-digests.ts';
 import type { RangeComparisonContext } from './range-comparison.ts';
 
-/**
- * Compares this node with several other replicas at once, so that it looks through its own keys once for all of
- * them. Where replicas differ, RangeComparison finds out in which keys.
- *
- * All nodes that compare themselves at about the same time get by with the same digests, see SharedDigests. So
- * the first node of a group, by name, says where each range ends.
- */
+/** Dependencies of {@link GroupComparison}. */
 export interface GroupComparisonContext extends RangeComparisonContext {
   readonly sharedDigests: SharedDigests;
 }
 
-/** What was found out about the keys from one on. */
+/** The result of comparing one slice of the key space. */
 export interface GroupSlice {
   /** The key at which the next slice begins; `undefined` after the last. */
   readonly end: Uint8Array | undefined;
-  /** The replicas that hold something else than this node does, as far as anybody can tell. */
+  /** The peers whose digests differ from the local one or are inconclusive. */
   readonly differing: readonly string[];
 }
 
 type Source = readonly [node: string, shared: TokenSet];
 
-/** Nodes whose clocks show different hours share nothing, and are right all the same. */
+/** The digest seed changes hourly. Nodes that disagree on the hour only lose digest reuse. */
 const roundMs = 60 * 60 * 1_000;
 const roundFactor = 0x9e37_79b9_7f4a_7c15n;
 
+/**
+ * Compares this node with several peers in a single scan of its own keys. RangeComparison then
+ * narrows down any difference.
+ *
+ * Nodes that compare at about the same time reuse digests (see SharedDigests). That requires
+ * identical slice boundaries, so the node whose name sorts first chooses them.
+ */
 export class GroupComparison {
   readonly #context: GroupComparisonContext;
   readonly #sources: readonly Source[];
-  /** The one that says where ranges end; `undefined` if this node does. */
-  readonly #leading: Source | undefined;
+  /** The peer that chooses slice boundaries; `undefined` if this node does. */
+  readonly #leader: Source | undefined;
   readonly #round: bigint;
-  /** By node, the first digest that was made since this comparison began. */
+  /** The sequence number of each node's first digest in this comparison. Earlier ones are stale. */
   readonly #firstNumbers = new Map<string, number>();
 
   /** @param sources the other replicas, each with the tokens that it shares with this node. */
@@ -49,32 +50,35 @@ export class GroupComparison {
     this.#context = context;
     this.#sources = [...sources];
     const [first] = [context.node, ...sources.keys()].sort();
-    this.#leading = this.#sources.find(([source]) => source === first);
+    this.#leader = this.#sources.find(([source]) => source === first);
     const hour = Math.floor(context.clock.realtimeMs() / roundMs);
     this.#round = BigInt.asUintN(64, BigInt(hour) * roundFactor);
   }
 
-  /** Compares the next keys; `undefined` if a replica does not answer. */
+  /** Compares the slice that begins at `start`; `undefined` if a peer does not respond. */
   async next(start: Uint8Array): Promise<GroupSlice | undefined> {
-    const leading = this.#leading;
+    const leader = this.#leader;
     const open: KeyRange = { start, end: undefined };
-    const led = leading && (await this.#ask(leading, open));
-    if (leading !== undefined && led === undefined) return undefined;
-    for (let range: KeyRange = led === undefined ? open : { start, end: led.end }; ; ) {
-      const own = this.#own(range);
+    const leaderDigest = leader && (await this.#requestDigest(leader, open));
+    if (leader !== undefined && leaderDigest === undefined) return undefined;
+    for (
+      let range: KeyRange = leaderDigest === undefined ? open : { start, end: leaderDigest.end };
+      ;
+    ) {
+      const own = this.#localDigest(range);
       const { end } = own;
       const digests = await Promise.all(
         this.#sources.map((source) => {
-          return source === leading && isSameEnd(led?.end, end)
-            ? led
-            : this.#ask(source, { start, end });
+          return source === leader && isSameEnd(leaderDigest?.end, end)
+            ? leaderDigest
+            : this.#requestDigest(source, { start, end });
         }),
       );
       const theirs = digests.filter((digest) => digest !== undefined);
       if (theirs.length < digests.length) return undefined;
       const firstEnd = theirs.map((digest) => digest.end).reduce(earlierEnd, end);
       if (isSameEnd(firstEnd, end)) return { end, differing: this.#differing(own, theirs) };
-      // One of them holds far more keys there, and has looked at some of them only.
+      // A peer has far more keys in the range and digested only a prefix. Retry with that prefix.
       range = { start, end: firstEnd };
     }
   }
@@ -85,15 +89,15 @@ export class GroupComparison {
     return this.#sources.flatMap(([source], index) => (isSame(index) ? [] : [source]));
   }
 
-  #own(range: KeyRange): NumberedDigest {
+  #localDigest(range: KeyRange): NumberedDigest {
     const { node, sharedDigests } = this.#context;
     const sets = this.#sources.map(([, shared]) => shared);
     const digest = sharedDigests.make(range, sets, this.#round, this.#firstNumberOf(node));
-    this.#note(node, digest);
+    this.#recordFirstNumber(node, digest);
     return digest;
   }
 
-  async #ask(
+  async #requestDigest(
     [source, shared]: Source,
     { start: key, end }: KeyRange,
   ): Promise<RangeDigest | undefined> {
@@ -106,10 +110,10 @@ export class GroupComparison {
       round: this.#round,
       firstNumber: this.#firstNumberOf(source),
     } as const;
-    // There are thousands of ranges, and each waits for the one before.
+    // Sent without batching delay, because thousands of slices are compared sequentially.
     const reply = await askReplica(this.#context, source, request, 'urgent');
     const [digest] = reply.outcome === 'digested' ? reply.digests : [];
-    if (digest !== undefined) this.#note(source, digest);
+    if (digest !== undefined) this.#recordFirstNumber(source, digest);
     return digest;
   }
 
@@ -117,7 +121,7 @@ export class GroupComparison {
     return this.#firstNumbers.get(node) ?? madeNow;
   }
 
-  #note(node: string, { number }: { readonly number: number }): void {
+  #recordFirstNumber(node: string, { number }: { readonly number: number }): void {
     if (!this.#firstNumbers.has(node)) this.#firstNumbers.set(node, number);
   }
 }

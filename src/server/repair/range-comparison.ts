@@ -10,13 +10,7 @@ import {
   type RangeDigestsContext,
 } from '../storage/records/range-digests.ts';
 
-/**
- * Finds the key ranges in which this node and another replica hold different versions of some tokens'
- * keys. It compares one digest for some thousand keys, and only where those differ digests of smaller
- * parts. So replicas that are nearly equal exchange next to nothing.
- *
- * Where nobody can tell, a range counts as different: whoever asks reads it key by key then.
- */
+/** Dependencies of {@link RangeComparison}. */
 export interface RangeComparisonContext extends NodeContext, RangeDigestsContext {
   readonly replicas: ReplicaDirectory;
 }
@@ -25,25 +19,32 @@ export interface RangeComparisonInit {
   /** The other replica. */
   readonly source: string;
   readonly tokens: TokenSet;
-  /** See DigestRequest. */
+  /** Whether digests cover values as well as versions. */
   readonly coversValues?: true;
-  /** See Planned. */
+  /** The ring epoch in which the requests are planned. */
   readonly epoch?: number | undefined;
 }
 
-/** What was found out about the keys from one on. */
+/** The result of comparing one slice of a range. */
 export interface ComparedSlice {
-  /** The key at which the next slice begins; that behind the range after the last one. */
+  /** The start of the next slice, or the end of the range after the last slice. */
   readonly end: Uint8Array | undefined;
   /** The ranges that differ, in order. */
   readonly differing: readonly KeyRange[];
 }
 
-/** How many keys are compared one by one where the smallest range differs. */
+/** The number of keys per second-level digest. */
 const leafKeys = 128;
-/** This node may hold more in a range than the source does, but then they differ for certain. */
+/** Bounds the local scan. A range with more local keys than this certainly differs. */
 const ownKeysMax = 4 * digestedAtOnce;
 
+/**
+ * Finds the key ranges in which this node and a peer hold different versions, like a two-level
+ * Merkle tree. It compares one digest per few thousand keys, and finer digests only on a mismatch,
+ * so nearly identical replicas exchange very little.
+ *
+ * An inconclusive range counts as different, and the caller compares it key by key.
+ */
 export class RangeComparison {
   readonly #context: RangeComparisonContext;
   readonly #init: RangeComparisonInit;
@@ -57,18 +58,18 @@ export class RangeComparison {
     this.#round = context.random.uint64();
   }
 
-  /** Compares the next keys of a range; `undefined` if the source does not answer. */
+  /** Compares the first slice of a range; `undefined` if the source does not respond. */
   async next(range: KeyRange): Promise<ComparedSlice | undefined> {
-    const [digest] = await this.#ask(range, digestedAtOnce);
+    const [digest] = await this.#requestDigests(range, digestedAtOnce);
     if (digest === undefined) return undefined;
     const part = { start: range.start, end: digest.end };
     const differing = this.#isSame(part, digest) ? [] : await this.#partsThatDiffer(part);
     return { end: digest.end, differing };
   }
 
-  /** Whether the source holds exactly what this node does in a range. */
+  /** Whether the source and this node hold identical versions in a range. */
   async holdsSame(range: KeyRange): Promise<boolean> {
-    const [digest] = await this.#ask(range, digestedAtOnce);
+    const [digest] = await this.#requestDigests(range, digestedAtOnce);
     return digest !== undefined && this.#isSame(range, digest);
   }
 
@@ -80,30 +81,30 @@ export class RangeComparison {
       else differing[differing.length - 1] = { start: last.start, end: part.end };
     };
     let start: Uint8Array | undefined = range.start;
-    for (const digest of await this.#ask(range, leafKeys)) {
+    for (const digest of await this.#requestDigests(range, leafKeys)) {
       const part: KeyRange = { start: start ?? range.start, end: digest.end };
       if (!this.#isSame(part, digest)) add(part);
       start = digest.end;
     }
-    // The source may have got more keys meanwhile than it looks through at once, or not have answered.
+    // The digests may stop short if the source gained keys in the meantime or did not respond.
     if (start !== undefined && !isSameEnd(start, range.end)) add({ start, end: range.end });
     return differing;
   }
 
   #isSame(range: KeyRange, { end, sum }: RangeDigest): boolean {
-    const [own] = this.#digests.make(this.#question(range, ownKeysMax), ownKeysMax);
-    const isWhole = isSameEnd(own?.end, range.end) && isSameEnd(end, range.end);
-    return isWhole && sum !== undefined && sum === own?.sum;
+    const [own] = this.#digests.make(this.#digestRequest(range, ownKeysMax), ownKeysMax);
+    const coversRange = isSameEnd(own?.end, range.end) && isSameEnd(end, range.end);
+    return coversRange && sum !== undefined && sum === own?.sum;
   }
 
-  /** The digests of the source; none if it does not answer. */
-  async #ask(range: KeyRange, partKeys: number): Promise<readonly RangeDigest[]> {
-    const question = this.#question(range, partKeys);
-    const reply = await askReplica(this.#context, this.#init.source, question);
+  /** The source's digests; empty if it does not respond. */
+  async #requestDigests(range: KeyRange, partKeys: number): Promise<readonly RangeDigest[]> {
+    const request = this.#digestRequest(range, partKeys);
+    const reply = await askReplica(this.#context, this.#init.source, request);
     return reply.outcome === 'digested' ? reply.digests : [];
   }
 
-  #question({ start: key, end }: KeyRange, partKeys: number) {
+  #digestRequest({ start: key, end }: KeyRange, partKeys: number) {
     const { epoch, coversValues } = this.#init;
     const tokens = this.#init.tokens.toBytes();
     const round = this.#round;
@@ -111,7 +112,7 @@ export class RangeComparison {
   }
 }
 
-/** Whether all parts of what was compared from a key on differ. */
+/** Whether the entire slice that starts at `key` differs. */
 export function isAllOf({ end, differing: [first] }: ComparedSlice, key: Uint8Array): boolean {
   return first !== undefined && isSameEnd(first.start, key) && isSameEnd(first.end, end);
 }

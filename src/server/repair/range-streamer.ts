@@ -25,82 +25,86 @@ import {
 } from './range-comparison.ts';
 import type { ThresholdExchange } from './threshold-exchange.ts';
 
-/**
- * Copies what this node lacks of some tokens from all their other replicas. Where a source holds something
- * else, see RangeComparison, it lists its keys and versions; only what is newer than the own copy is
- * fetched, and it keeps its version. So a copy between nearly equal replicas costs little, and copying
- * twice changes nothing. Where everything differs, whole records come at once as long as many are missing.
- * Below the own seal only a source with a floor at least as high is believed.
- *
- * One copy runs at a time, and rests after each slice for as long as the slice took: clients'
- * requests come first.
- */
+/** Dependencies of {@link RangeStreamer}. */
 export interface RangeStreamerContext extends NodeContext {
   readonly storage: ProposalStore & RecordStore;
   readonly replicas: ReplicaDirectory;
   readonly floors: GcThresholdStore;
   readonly floorsOf: Pick<ThresholdExchange, 'ask'>;
-  readonly own: CopyKeeper;
-  /** See AntiEntropy. */
+  readonly own: RecordSink;
+  /** Shared with anti-entropy: the start time of the last full comparison with each peer. */
   readonly comparedAt: Pick<StoredTimestamps, 'set'>;
   readonly sharedDigests: SharedDigests;
 }
 
-/** The own replica, which stores what was copied. */
-interface CopyKeeper {
+/** The local replica, which stores streamed records. */
+interface RecordSink {
   keepCopy(key: Uint8Array, record: VersionedValue, isTrusted: boolean): Promise<boolean>;
 }
 
-/** How far a copy from one source has come. */
+/** The progress of a stream from one source. */
 export interface CopyProgress {
   /** The key at which the next slice begins; `undefined` after the last. */
   readonly next: Uint8Array | undefined;
-  /** How many keys were missing since the last time and are here now. */
+  /** The number of keys copied since the previous report. */
   readonly copied: number;
-  /** Keys since the last time whose records are damaged at the source. */
+  /** Keys found corrupt at the source since the previous report. */
   readonly damaged: readonly Uint8Array[];
 }
 
-/** Where a part of a copy has ended: the next key, if any is left. */
-type Ended = Pick<CopyProgress, 'next'>;
+/** The key at which a stream continues, if any remains. */
+type Cursor = Pick<CopyProgress, 'next'>;
 
 interface CopyOptions {
-  /** The key to begin at; the first by default. */
+  /** Inclusive; the first key by default. */
   readonly start?: Uint8Array | undefined;
-  /** The key before which it ends; none by default. */
+  /** Exclusive; unbounded by default. */
   readonly end?: Uint8Array | undefined;
   /**
-   * Called after each slice; the copy continues when it has settled. Without it, a damaged record at the
-   * source ends the copy.
+   * Awaited after each slice. Without this callback, a corrupt record at the source fails the
+   * stream.
    */
   readonly onProgress?: (progress: CopyProgress) => Promise<void>;
   /**
-   * That of the ring in which this node enters the tokens. The source must know it, and is believed whatever
-   * its floors are.
+   * For bootstrap: the ring epoch in which this node is acquiring the tokens. The source must know
+   * that epoch, and is trusted regardless of its GC thresholds.
    */
   readonly epoch?: number;
-  /** Whether nothing waits for it: it rests nine times as long as it works then. */
+  /** Throttles the comparison to a 10% duty cycle, for repairs that are not urgent. */
   readonly isPatient?: boolean;
 }
 
-/** A copy from one source. */
+/** A stream from one source. */
 interface Copy extends RangeComparisonInit {
   readonly end: Uint8Array | undefined;
   readonly onProgress: CopyOptions['onProgress'] | undefined;
   readonly isTrusted: (key: Uint8Array) => boolean;
 }
 
-const fetchedAtOnce = 32;
-/** How many records come at once where many are missing: what takes a source some milliseconds. */
-const copiedAtOnce = 256;
-const copiedBytesMax = 256 * 1024;
-/** After so many others are served, for some times as long as that took: the disk has work with them as well. */
-const storedAtOnce = 64;
-const storingPatience = 3;
-const patience = 9;
-/** How many keys a list of what was noted has, unless it is the last. */
+const fetchConcurrency = 32;
+/** Records per bulk read, sized to occupy the source for a few milliseconds. */
+const bulkRecordsMax = 256;
+const bulkBytesMax = 256 * 1024;
+/** Records stored between pauses. The pause exceeds the CPU time to allow for the disk work. */
+const storeBatchSize = 64;
+const storeThrottleFactor = 3;
+const throttleFactor = 9;
+/** Page size of the list of keys tracked in a GC round. A shorter page is the last. */
 export const notedAtOnce = 512;
 
+/**
+ * Streams missing and newer records from other replicas, for repair, rebuild and bootstrap.
+ *
+ * Where RangeComparison finds a difference, the source lists its keys and versions, and only newer
+ * records are fetched. They keep their versions, so streaming is idempotent and is cheap between
+ * nearly identical replicas. If a whole slice differs, records are read in bulk for as long as many
+ * are missing.
+ *
+ * A record below the local closed timestamp is accepted only from a trusted source, normally one
+ * whose GC threshold is at least that high. Any other could resurrect a deleted key.
+ *
+ * After each slice a stream sleeps at least as long as the slice took, to favour client requests.
+ */
 export class RangeStreamer {
   readonly #context: RangeStreamerContext;
   readonly #rounds: CopyRounds;
@@ -111,18 +115,18 @@ export class RangeStreamer {
     this.#rounds = new CopyRounds(context, this);
   }
 
-  /** Settles when no round is under way; copies from one source end after their slice. */
+  /** Waits for the copy rounds. Single-source streams end after their current slice. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     await this.#rounds.stop();
   }
 
-  /** See CopyRoundService. */
+  /** Starts or polls a repair round; see {@link CopyRounds.want}. */
   want(round: bigint, tokens: TokenSet): boolean {
     return this.#rounds.want(round, tokens);
   }
 
-  /** Copies one key from whichever of its other replicas answer. */
+  /** Repairs one key from those of its other replicas that respond. */
   async fetch(key: Uint8Array): Promise<void> {
     const ring = this.#context.ring.current;
     const replicas = ring.preferenceList(ring.partitioner.tokenOf(key));
@@ -131,9 +135,10 @@ export class RangeStreamer {
   }
 
   /**
-   * Copies what is missing of some tokens from one of their other replicas.
+   * Streams the missing and newer records of some tokens from one peer.
    *
-   * @returns whether all of it was copied; not if the source fails, refuses or is gone.
+   * @returns false if the stream is incomplete because the source failed, refused or is
+   * unreachable.
    */
   async copyFrom(
     source: string,
@@ -152,24 +157,25 @@ export class RangeStreamer {
     for (let key: Uint8Array | undefined = start; key !== undefined; ) {
       const beganMs = clock.monotonicMs();
       const slice = await comparison.next({ start: key, end });
-      if (slice === undefined || !(await this.#rest(beganMs, isPatient))) return false;
-      const isNew = isAllOf(slice, key);
-      const done: Ended | undefined =
-        (isNew && (await this.#copyRecords(copy, key))) || (await this.#mend(copy, slice));
+      if (slice === undefined || !(await this.#throttle(beganMs, isPatient))) return false;
+      const isAllDifferent = isAllOf(slice, key);
+      const done: Cursor | undefined =
+        (isAllDifferent && (await this.#copyInBulk(copy, key))) ||
+        (await this.#repairSlice(copy, slice));
       if (done === undefined) return false;
       key = isSameEnd(done.next, end) ? undefined : done.next;
     }
     return true;
   }
 
-  /** Copies what is missing where a comparison has found differences; `undefined` if not all of it. */
-  async #mend(copy: Copy, { differing, end }: ComparedSlice): Promise<Ended | undefined> {
+  /** Repairs the differing ranges of a slice; `undefined` on failure. */
+  async #repairSlice(copy: Copy, { differing, end }: ComparedSlice): Promise<Cursor | undefined> {
     for (const range of differing) if (!(await this.#copyRange(copy, range))) return undefined;
     await copy.onProgress?.({ next: end, copied: 0, damaged: [] });
     return { next: end };
   }
 
-  /** Copies what is missing in a range that differs. */
+  /** Lists the source's versions in a range and fetches the newer records. */
   async #copyRange(copy: Copy, { start, end }: KeyRange): Promise<boolean> {
     const { source, tokens, epoch, onProgress, isTrusted } = copy;
     for (let key = start; ; ) {
@@ -182,36 +188,37 @@ export class RangeStreamer {
         tokens: tokens.toBytes(),
       });
       if (listed.outcome !== 'listed') return false;
-      const newer = listed.keys.filter((listedKey) => this.#misses(listedKey));
+      const newer = listed.keys.filter((listedKey) => this.#isNewerThanLocal(listedKey));
       if (!(await this.#fetch(source, newer, isTrusted, epoch))) return false;
       const { damaged, next } = listed;
       if (damaged.length > 0 && onProgress === undefined) return false;
       await onProgress?.({ next: next ?? end, copied: newer.length, damaged });
       if (next === undefined) return true;
       key = next;
-      if (!(await this.#rest(beganMs))) return false;
+      if (!(await this.#throttle(beganMs))) return false;
     }
   }
 
   /**
-   * Copies records without comparing them first, as long as many of them are missing here.
+   * Reads records in bulk, without comparing first, while many of them are missing locally.
    *
-   * @returns `undefined` if the source refuses, as it does while readers may have seen more than it has stored.
+   * @returns `undefined` if no page was copied. The source refuses bulk reads while readers may
+   * have seen a write that it has not applied.
    */
-  async #copyRecords(copy: Copy, start: Uint8Array): Promise<Ended | undefined> {
+  async #copyInBulk(copy: Copy, start: Uint8Array): Promise<Cursor | undefined> {
     const { source, end, epoch, onProgress } = copy;
     const tokens = copy.tokens.toBytes();
-    let done: Ended | undefined;
+    let done: Cursor | undefined;
     for (let from = start; ; ) {
       const slice = await askReplica(this.#context, source, {
         ...{ operation: 'read-slice', epoch, tokens, sent: tokens, groups: [] },
-        ...{ isReverse: false, isOutline: false, limit: copiedAtOnce, bytesMax: copiedBytesMax },
+        ...{ isReverse: false, isOutline: false, limit: bulkRecordsMax, bytesMax: bulkBytesMax },
         range: { start: from, end },
       });
       if (slice.outcome !== 'slice' || this.#isStopped) return done;
       const { damaged, last, records } = slice;
       if (damaged.length > 0 && onProgress === undefined) return done;
-      const copied = await this.#keep(copy, records.entries);
+      const copied = await this.#storeNewer(copy, records.entries);
       if (copied === undefined) return done;
       const next = last && keyAfter(last);
       await onProgress?.({ next, copied, damaged });
@@ -221,35 +228,38 @@ export class RangeStreamer {
     }
   }
 
-  /** Stores what is missing here, and rests in between. @returns how many; `undefined` if not all. */
-  async #keep({ isTrusted }: Copy, entries: readonly PackedRecord[]): Promise<number | undefined> {
+  /** Stores the newer records, throttled. @returns their count, or `undefined` on failure. */
+  async #storeNewer(
+    { isTrusted }: Copy,
+    entries: readonly PackedRecord[],
+  ): Promise<number | undefined> {
     const { clock } = this.#context;
     const stored: Promise<boolean>[] = [];
-    for (let at = 0; at < entries.length; at += storedAtOnce) {
+    for (let at = 0; at < entries.length; at += storeBatchSize) {
       const beganMs = clock.monotonicMs();
-      for (const entry of entries.slice(at, at + storedAtOnce)) {
-        if (!this.#misses(entry)) continue;
-        // Others remember the key for longer than the rest of the slice.
+      for (const entry of entries.slice(at, at + storeBatchSize)) {
+        if (!this.#isNewerThanLocal(entry)) continue;
+        // Copy the key: caches retain it, and a view would keep the whole slice in memory.
         const key = Uint8Array.from(entry.key);
         stored.push(this.#store(key, entry.record, isTrusted(key)));
       }
-      await restAfter(clock, beganMs, storingPatience);
+      await restAfter(clock, beganMs, storeThrottleFactor);
     }
     return (await Promise.all(stored)).includes(false) ? undefined : stored.length;
   }
 
-  /** Rests for as long as a step took. @returns whether to go on. */
-  async #rest(beganMs: number, isPatient = false): Promise<boolean> {
-    await restAfter(this.#context.clock, beganMs, isPatient ? patience : 1);
+  /** Sleeps in proportion to the last step. @returns whether to continue. */
+  async #throttle(beganMs: number, isPatient = false): Promise<boolean> {
+    await restAfter(this.#context.clock, beganMs, isPatient ? throttleFactor : 1);
     return !this.#isStopped;
   }
 
   /**
-   * Copies what another replica has noted in a round that raises floors. Both have taken the same floors
-   * in it, so the source is believed below the own seal.
+   * Copies the keys that a peer has tracked during a GC round. Both replicas adopted the same GC
+   * thresholds in that round, so the source is trusted below the local closed timestamp.
    *
-   * @param from where the last copy ended; empty for the first.
-   * @returns where this one has ended; `undefined` if not all was copied.
+   * @param from the cursor returned by the previous call; empty at first.
+   * @returns the new cursor, or `undefined` on failure.
    */
   async copyNoted(
     source: string,
@@ -260,10 +270,10 @@ export class RangeStreamer {
       const request = { operation: 'list-reclaim', round, key } as const;
       const listed = await askReplica(this.#context, source, request);
       if (listed.outcome !== 'listed' || listed.damaged.length > 0) return undefined;
-      const newer = listed.keys.filter((listedKey) => this.#misses(listedKey));
+      const newer = listed.keys.filter((listedKey) => this.#isNewerThanLocal(listedKey));
       if (!(await this.#fetch(source, newer, () => true))) return undefined;
       const { keys, next = key } = listed;
-      // More may come while a round is open, and waits for the next copy.
+      // Keys tracked later, while the round is open, are left to the next call.
       if (keys.length < notedAtOnce) return next;
       key = next;
     }
@@ -271,12 +281,11 @@ export class RangeStreamer {
   }
 
   /**
-   * Copies what another replica has accepted and not stored yet: this node's lost disk may have
-   * accepted it too. Of two proposals that with the greatest ballot stays. It has to come before the
-   * records, or what is stored in between would be missed.
+   * Copies a peer's accepted but unapplied Paxos proposals, which this node's lost disk may also
+   * have accepted. Of two proposals, the one with the higher ballot is kept. Call this before
+   * streaming records, or a proposal applied between the two steps would be missed.
    *
-   * @returns a clock that no ballot is newer than which the source has promised; `undefined` if not all
-   * was copied.
+   * @returns an upper bound on the ballots that the source has promised, or `undefined` on failure.
    */
   async copyProposals(
     source: string,
@@ -321,17 +330,17 @@ export class RangeStreamer {
     isTrusted: (key: Uint8Array) => boolean,
     epoch?: number,
   ): Promise<boolean> {
-    for (let from = 0; from < keys.length; from += fetchedAtOnce) {
-      const some = keys.slice(from, from + fetchedAtOnce);
+    for (let from = 0; from < keys.length; from += fetchConcurrency) {
+      const batch = keys.slice(from, from + fetchConcurrency);
       const copied = await Promise.all(
-        some.map(({ key }) => this.#copyKey(source, key, isTrusted(key), epoch)),
+        batch.map(({ key }) => this.#copyKey(source, key, isTrusted(key), epoch)),
       );
       if (copied.includes(false)) return false;
     }
     return true;
   }
 
-  /** Such a key gets its proposal when CorruptionRepair heals it, and must not hold up all others. */
+  /** CorruptionRepair restores the proposal of a corrupt key, which must not block the stream. */
   #isCorrupt(key: Uint8Array): boolean {
     try {
       this.#context.storage.proposalOf(key);
@@ -342,11 +351,11 @@ export class RangeStreamer {
     }
   }
 
-  #misses({ key, version }: KeyedVersion): boolean {
+  #isNewerThanLocal({ key, version }: KeyedVersion): boolean {
     try {
       return compareVersions(this.#context.storage.versionOf(key), version) < 0;
     } catch (error: unknown) {
-      // A newer record may be stored over a damaged one, which CorruptionRepair heals.
+      // A newer record may overwrite a corrupt one. CorruptionRepair still repairs the key.
       if (error instanceof QuorateError && error.code === 'RECORD_DAMAGED') return true;
       throw error;
     }
@@ -358,16 +367,16 @@ export class RangeStreamer {
     isTrusted: boolean,
     epoch?: number,
   ): Promise<boolean> {
-    const question = { operation: 'read-value', epoch, key } as const;
-    const found = await askReplica(this.#context, source, question);
+    const request = { operation: 'read-value', epoch, key } as const;
+    const found = await askReplica(this.#context, source, request);
     if (found.outcome !== 'ok') return false;
     if (found.record === undefined) return true;
     return this.#store(key, found.record, isTrusted);
   }
 
   /**
-   * Stores what was copied, unless its token has left this node since the copy began: nobody would look after it
-   * here, and should the token come back it would pass for current.
+   * Stores a record unless its token has moved away since the stream began. Such a record would
+   * never be updated or cleaned up, and would appear current if the token returned.
    */
   #store(key: Uint8Array, record: VersionedValue, isTrusted: boolean): Promise<boolean> {
     const { node, own, ring } = this.#context;

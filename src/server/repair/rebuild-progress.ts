@@ -3,22 +3,22 @@ import { metaKeys } from '../storage/directory/directory-identity.ts';
 import { metaChanges, readMeta } from '../storage/tables/meta-rows.ts';
 import type { Tables } from '../storage/tables/tables.ts';
 
-/** How far a rebuild has come. */
+/** The persisted progress of a rebuild. */
 export interface RebuildState {
-  /** The ring that its sources and their tokens are taken from. */
+  /** Identifies the ring from which the sources and their tokens were derived. */
   readonly ringDigest: string;
   readonly sources: ReadonlyMap<string, SourceProgress>;
   readonly keysCopied: number;
 }
 
-/** How far the copy from one other replica has come. */
+/** The progress of the stream from one peer. */
 export interface SourceProgress {
   /** The key at which the next slice begins. */
   readonly next: Uint8Array;
   readonly isDone: boolean;
 }
 
-/** Remembers a rebuild in the tables that it fills: what it says is copied is there. */
+/** Stores progress in the database being rebuilt, so a cursor is never ahead of its data. */
 export class RebuildProgress {
   readonly #directory: { readonly tables: Tables; finishRebuild(): Promise<void> };
 
@@ -26,19 +26,19 @@ export class RebuildProgress {
     this.#directory = directory;
   }
 
-  /** What was saved last; `undefined` before the first time. */
+  /** The last saved state, if any. */
   read(): RebuildState | undefined {
     return readProgress(this.#directory.tables);
   }
 
-  /** Settles when it is durable. */
+  /** Resolves once the state is durable. */
   save({ ringDigest, sources, keysCopied }: RebuildState): Promise<void> {
     const rows = [...sources].map(([name, { next, isDone }]) => [name, formatHex(next), isDone]);
     const value = encodeText(JSON.stringify({ ringDigest, keysCopied, sources: rows }));
     return this.#directory.tables.write(metaChanges(metaKeys.rebuildProgress, value));
   }
 
-  /** Ends the rebuild and forgets its progress; settles when that is durable. */
+  /** Durably marks the rebuild complete and deletes its progress. */
   finish(): Promise<void> {
     return this.#directory.finishRebuild();
   }

@@ -17,28 +17,7 @@ import type { Storage } from '../storage/records/storage.ts';
 import type { CopyProgress, RangeStreamer } from './range-streamer.ts';
 import type { RebuildProgress, SourceProgress } from './rebuild-progress.ts';
 
-/**
- * Fills the disk of a node that lost its data. What the lost disk acknowledged may be on only one
- * other replica, and nobody knows which: so the node takes writes, but answers no read and no
- * version query until it has copied all its tokens from EVERY other replica.
- *
- * The copy begins 31 s after the start of the process: until then, requests in flight may count an
- * acknowledgement of the lost disk while the second one they need has not arrived. Nothing
- * acknowledged later depends on what is missing here, since this node takes and keeps writes
- * meanwhile. For the same reason an interrupted copy can resume at its cursor without looking again
- * at the keys behind it.
- *
- * A record that is damaged at a source is lost on two replicas. It is marked as damaged here too,
- * so that only its key waits for an operator and all others are served.
- *
- * The node takes no part in votes about conditional writes either. Before the records it copies what the
- * others have accepted, and then it begins as if it had promised every ballot so far.
- *
- * At first it does not even take writes: the ring may have changed since the state that it begins with. So
- * many others have to show theirs that one of them knows whatever this node had helped to decide.
- *
- * The hints for other nodes are lost with the disk, so all tokens of those nodes become DIRTY.
- */
+/** Dependencies of {@link Rebuild}. */
 export interface RebuildContext extends NodeContext {
   readonly copier: Pick<RangeStreamer, 'copyFrom' | 'copyProposals' | 'sourcesOf'>;
   readonly promises: Pick<Promises, 'raiseAll'>;
@@ -48,52 +27,72 @@ export interface RebuildContext extends NodeContext {
   readonly progress: RebuildProgress;
   readonly ledger: Pick<RepairBacklog, 'mark'>;
   readonly ring: RingKeeper & { readonly isUncertain: boolean; confirm(): Promise<void> };
-  /** Whether another node has shown its ring, and this node knows no older one. */
+  /** Whether a peer has reported its ring and the local ring is at least as new. */
   readonly hasShownRing: (node: string) => boolean;
-  /** By a wrong clock it would promise things for a time to come. */
+  /** A skewed clock would make the node promise ballots in the future. */
   readonly clockMonitor: Pick<ClockMonitor, 'verdict'>;
   readonly hybridClock: Pick<HybridClock, 'timeAt'>;
 }
 
-/** How far a rebuild has come. */
+/** The progress of a rebuild, as shown to operators. */
 export interface RebuildStatus {
-  /** Whether all is copied and reads are answered. */
+  /** Whether the rebuild is complete and the node serves reads. */
   readonly isOver: boolean;
-  /** How many other replicas there are to copy from, and how many of them are done. */
+  /** The number of peers to stream from, and how many of those streams are complete. */
   readonly sources: number;
   readonly sourcesDone: number;
   readonly keysCopied: number;
 }
 
 const retryEveryMs = 1_000;
-const learnEveryMs = 50;
+const ringPollIntervalMs = 50;
 const saveEveryMs = 500;
-const tellEveryMs = 60_000;
+const logIntervalMs = 60_000;
 
+/**
+ * Restores the data of a node that lost its disk. A write acknowledged by the lost disk may survive
+ * on only one other replica, and it is unknown which. The node therefore accepts writes, but serves
+ * no reads or version queries until it has streamed all its tokens from EVERY other replica.
+ *
+ * 1. Confirm the ring, which may have changed since the one that the node starts with. Enough peers
+ *    must report theirs to intersect every quorum in which this node took part. Until then the node
+ *    rejects writes as well.
+ * 2. Mark all tokens of all peers dirty, because the hints stored for them were lost with the disk.
+ * 3. Wait until 31 s (the maximum request lifetime) after startup. Until then an in-flight write
+ *    may count an acknowledgement from the lost disk without having reached a second replica. No
+ *    write acknowledged later depends on the lost data, since the node stores new writes
+ *    throughout. For the same reason an interrupted stream can resume at its cursor without
+ *    revisiting earlier keys.
+ * 4. Stream each peer's accepted Paxos proposals, then its records. A record that is corrupt at the
+ *    source is lost on two replicas. It is marked corrupt locally too, so that only its key waits
+ *    for an operator while all others are served.
+ * 5. Rejoin Paxos as if every ballot so far had been promised. Until then the node does not vote on
+ *    conditional writes.
+ */
 export class Rebuild {
   readonly #context: RebuildContext;
   readonly #pause: Pause;
   #tokens: ReadonlyMap<string, TokenSet> = new Map();
   #sources: ReadonlyMap<string, SourceProgress> = new Map();
   #keysCopied = 0;
-  #isOver = false;
-  #areOthersMarked = false;
+  #isComplete = false;
+  #arePeersMarkedDirty = false;
   #savedAtMs = 0;
-  /** No source has promised a newer ballot. */
+  /** Upper bound on the ballots that the sources have promised. */
   #promised = 0n;
-  #toldAtMs: number;
+  #loggedAtMs: number;
   #running: Promise<void> | undefined;
 
-  /** From now on the replica does not say what it holds. */
+  /** Immediately stops the replica from serving reads. */
   constructor(context: RebuildContext) {
     this.#context = context;
     const { clock, replica, ring } = context;
     this.#pause = new Pause(clock);
-    this.#toldAtMs = clock.monotonicMs();
+    this.#loggedAtMs = clock.monotonicMs();
     replica.setStatus({ servesReads: false });
     this.#findSources();
     ring.onChange(() => {
-      if (!this.#isOver) this.#findSources();
+      if (!this.#isComplete) this.#findSources();
     });
   }
 
@@ -101,29 +100,25 @@ export class Rebuild {
     const { copier, node, progress } = this.#context;
     const ring = this.#context.ring.current;
     const saved = progress.read();
-    // In another ring the sources share other tokens, so their cursors mean nothing.
+    // In a different ring the sources share different tokens, so the saved cursors are invalid.
     const known = saved?.ringDigest === ring.digest() ? saved : undefined;
-    this.#areOthersMarked = known !== undefined;
+    this.#arePeersMarkedDirty = known !== undefined;
     this.#keysCopied = known?.keysCopied ?? 0;
     this.#tokens = copier.sourcesOf(ring.tokensHeld(node));
     this.#sources = new Map(
-      [...this.#tokens.keys()].map((source) => [
-        source,
-        known?.sources.get(source) ?? fromTheFirst,
-      ]),
+      [...this.#tokens.keys()].map((source) => [source, known?.sources.get(source) ?? notStarted]),
     );
   }
 
-  /** Begins to wait, and then to copy. */
   start(): void {
-    this.#context.logger.warn('rebuilding: answers no reads until all is copied', {
+    this.#context.logger.warn('rebuilding: reads are disabled until all data is copied', {
       sources: [...this.#sources.keys()].join(', '),
       beginsInMs: requestLifeMsMax,
     });
     this.#running = this.#run();
   }
 
-  /** Settles when nothing is under way; the next start does the rest. */
+  /** Waits for the current step. The rebuild resumes after a restart. */
   async stop(): Promise<void> {
     this.#pause.end();
     await this.#running;
@@ -131,9 +126,9 @@ export class Rebuild {
 
   status(): RebuildStatus {
     return {
-      isOver: this.#isOver,
+      isOver: this.#isComplete,
       sources: this.#sources.size,
-      sourcesDone: this.#sources.size - this.#waitsFor().length,
+      sourcesDone: this.#sources.size - this.#pendingSources().length,
       keysCopied: this.#keysCopied,
     };
   }
@@ -143,25 +138,25 @@ export class Rebuild {
     const beginMs = clock.monotonicMs() + requestLifeMsMax;
     while (!this.#pause.isEnded) {
       try {
-        if (this.#context.ring.isUncertain) await this.#learnRing();
-        if (!this.#areOthersMarked) await this.#markOthers();
-        const isDue = this.#isClockRight() && clock.monotonicMs() >= beginMs;
+        if (this.#context.ring.isUncertain) await this.#tryConfirmRing();
+        if (!this.#arePeersMarkedDirty) await this.#markPeersDirty();
+        const isDue = this.#isClockTrusted() && clock.monotonicMs() >= beginMs;
         if (isDue && (await this.#copyAll())) return;
       } catch (error: unknown) {
-        logger.warn('rebuilding is held up', { reason: QuorateError.from(error).message });
+        logger.warn('rebuild step failed; retrying', { reason: QuorateError.from(error).message });
       }
-      this.#tellWhatIsMissing();
-      await this.#pause.rest(this.#context.ring.isUncertain ? learnEveryMs : retryEveryMs);
+      this.#logPendingSources();
+      await this.#pause.rest(this.#context.ring.isUncertain ? ringPollIntervalMs : retryEveryMs);
     }
   }
 
-  #isClockRight(): boolean {
+  #isClockTrusted(): boolean {
     const { clock, clockMonitor } = this.#context;
     return clockMonitor.verdict(readClock(clock)) !== 'apart';
   }
 
-  /** Finds out whether the current ring is certainly none that is over. */
-  async #learnRing(): Promise<void> {
+  /** Confirms the ring once the reporting peers intersect every quorum that includes this node. */
+  async #tryConfirmRing(): Promise<void> {
     const { hasShownRing, node, ring } = this.#context;
     const { owners, places } = ring.current;
     const lists = places.flatMap(({ replicas, next = [] }) => [replicas, next]);
@@ -174,48 +169,48 @@ export class Rebuild {
     if (isKnown) await ring.confirm();
   }
 
-  async #markOthers(): Promise<void> {
+  async #markPeersDirty(): Promise<void> {
     const { ledger, node } = this.#context;
     const ring = this.#context.ring.current;
     for (const target of ring.nodes) {
       if (target !== node) await ledger.mark(target, ring.tokensHeld(target));
     }
-    // The next start knows by the saved progress that this is done.
+    // After a restart, the presence of saved progress shows that this step is complete.
     await this.#save();
-    this.#areOthersMarked = true;
+    this.#arePeersMarkedDirty = true;
   }
 
-  /** Resumes the copy from each source. @returns whether the rebuild is over. */
+  /** Resumes the stream from each source. @returns whether the rebuild is complete. */
   async #copyAll(): Promise<boolean> {
     const { copier, logger, progress, replica, storage } = this.#context;
-    for (const source of this.#waitsFor()) {
+    for (const source of this.#pendingSources()) {
       const ring = this.#context.ring.current;
       const tokens = this.#tokens.get(source) ?? noTokens;
       const next = this.#sources.get(source)?.next;
       const promised = await copier.copyProposals(source, tokens);
       if (promised === undefined || ring !== this.#context.ring.current) continue;
       this.#promised = laterClock(this.#promised, promised);
-      const onProgress = async (made: CopyProgress) => {
-        if (made.damaged.length > 0) await storage.markCorrupt(made.damaged);
-        // Otherwise the ring has changed, and the copy begins anew.
-        if (ring === this.#context.ring.current) await this.#onProgress(source, made);
+      const onProgress = async (report: CopyProgress) => {
+        if (report.damaged.length > 0) await storage.markCorrupt(report.damaged);
+        // A ring change restarts the stream, so progress under the old ring is discarded.
+        if (ring === this.#context.ring.current) await this.#onProgress(source, report);
       };
       await copier.copyFrom(source, tokens, { start: next, onProgress });
       if (this.#pause.isEnded) return false;
     }
-    if (this.#waitsFor().length > 0) return false;
-    // Copying may have taken hours, and somebody may have set the clock.
-    if (!this.#isClockRight()) return false;
-    await this.#joinVotes();
+    if (this.#pendingSources().length > 0) return false;
+    // Streaming can take hours, during which the clock may have been changed.
+    if (!this.#isClockTrusted()) return false;
+    await this.#rejoinPaxos();
     await progress.finish();
-    this.#isOver = true;
+    this.#isComplete = true;
     replica.setStatus({ servesReads: true });
-    logger.info('rebuilt: answers reads again', { keysCopied: this.#keysCopied });
+    logger.info('rebuilt: serving reads again', { keysCopied: this.#keysCopied });
     return true;
   }
 
-  /** What the lost disk had promised and seen is not known, only that it was before now. */
-  async #joinVotes(): Promise<void> {
+  /** The lost promises and outcomes are unknown, but all of them predate the current time. */
+  async #rejoinPaxos(): Promise<void> {
     const { clock, hybridClock, outcomes, promises } = this.#context;
     const nowMs = hybridClock.timeAt(clock.realtimeMs()) + clockDriftMsMax;
     const until = laterClock(this.#promised, clockAtMs(nowMs));
@@ -241,19 +236,19 @@ export class Rebuild {
     });
   }
 
-  #waitsFor(): readonly string[] {
+  #pendingSources(): readonly string[] {
     return [...this.#sources].filter(([, { isDone }]) => !isDone).map(([source]) => source);
   }
 
-  #tellWhatIsMissing(): void {
+  #logPendingSources(): void {
     const { clock, logger } = this.#context;
-    if (clock.monotonicMs() - this.#toldAtMs < tellEveryMs) return;
-    this.#toldAtMs = clock.monotonicMs();
+    if (clock.monotonicMs() - this.#loggedAtMs < logIntervalMs) return;
+    this.#loggedAtMs = clock.monotonicMs();
     logger.warn(
-      'still rebuilding: every other replica must be there and answer; if one has lost its disk too, read "If most disks are lost" in docs/backup.md',
-      { waitsFor: this.#waitsFor().join(', '), keysCopied: this.#keysCopied },
+      'still rebuilding: every other replica must be reachable and serving reads; if one has lost its disk too, read "If most disks are lost" in docs/backup.md',
+      { waitsFor: this.#pendingSources().join(', '), keysCopied: this.#keysCopied },
     );
   }
 }
 
-const fromTheFirst: SourceProgress = { next: new Uint8Array(), isDone: false };
+const notStarted: SourceProgress = { next: new Uint8Array(), isDone: false };

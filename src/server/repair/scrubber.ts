@@ -3,14 +3,7 @@ import type { Timer } from '../../runtime/clock.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { RecordStore } from '../storage/records/storage.ts';
 
-/**
- * Walks through all records in the background, again and again, to find damage even where nobody
- * reads. Looking at a record checks it: `Storage.range` does that, and reports it.
- *
- * A pass takes the time it is given, however much is stored, but rests at least nine times as long
- * as it works. The first one starts anywhere, or a node that is restarted often would never see its
- * last keys.
- */
+/** Dependencies of {@link Scrubber}. */
 export interface ScrubberContext extends NodeContext {
   readonly storage: RecordStore;
   /** How long one pass takes; 24 h by default. */
@@ -20,9 +13,17 @@ export interface ScrubberContext extends NodeContext {
 const sliceRecords = 64;
 const sliceBytesMax = 256 * 1024;
 const passMsDefault = 24 * 60 * 60 * 1_000;
-const firstAfterMs = 60_000;
-const restPerWork = 9;
+const initialDelayMs = 60_000;
+const throttleFactor = 9;
 
+/**
+ * Continuously scans all records to detect corruption in data that is never read. `Storage.range`
+ * verifies the checksums and reports failures.
+ *
+ * A pass is paced to take the configured time regardless of data size, but never exceeds a 10% duty
+ * cycle. The first pass starts at a random key; otherwise a node that restarts often would never
+ * reach its last keys.
+ */
 export class Scrubber {
   readonly #context: ScrubberContext;
   readonly #passMs: number;
@@ -38,8 +39,8 @@ export class Scrubber {
   }
 
   start(): void {
-    this.#timer = this.#context.clock.schedule(Math.min(firstAfterMs, this.#passMs), () =>
-      this.#look(),
+    this.#timer = this.#context.clock.schedule(Math.min(initialDelayMs, this.#passMs), () =>
+      this.#scrubSlice(),
     );
   }
 
@@ -47,25 +48,25 @@ export class Scrubber {
     this.#timer?.cancel();
   }
 
-  /** When the last pass through everything ended, in milliseconds since 1970. */
+  /** When the last full pass ended, in milliseconds since 1970. */
   get lastPassMs(): number | undefined {
     return this.#lastPassMs;
   }
 
-  /** How many passes through everything have ended. */
+  /** The number of full passes completed. */
   get passes(): number {
     return Math.max(0, this.#endsReached - 1);
   }
 
-  /** Plans the next slice after one of this many records. */
-  #plan(records: number, workMs: number): void {
+  /** Schedules the next slice, in proportion to the size and cost of the last. */
+  #scheduleNext(records: number, workMs: number): void {
     const { clock, storage } = this.#context;
     const share = Math.min(1, records / Math.max(1, storage.entryCount()));
-    const delayMs = Math.max(share * this.#passMs, restPerWork * workMs, 1);
-    this.#timer = clock.schedule(delayMs, () => this.#look());
+    const delayMs = Math.max(share * this.#passMs, throttleFactor * workMs, 1);
+    this.#timer = clock.schedule(delayMs, () => this.#scrubSlice());
   }
 
-  #look(): void {
+  #scrubSlice(): void {
     const { clock, logger, storage } = this.#context;
     const beganMs = clock.monotonicMs();
     try {
@@ -74,18 +75,20 @@ export class Scrubber {
       const last = records.at(-1)?.key;
       if (last === undefined) this.#onEnd();
       else this.#next = Uint8Array.of(...last, 0);
-      // The end counts as one, or nothing would slow down passes through an empty storage.
-      this.#plan(Math.max(1, records.length), clock.monotonicMs() - beganMs);
+      // Count at least one record, or passes over an empty store would not be paced.
+      this.#scheduleNext(Math.max(1, records.length), clock.monotonicMs() - beganMs);
     } catch (error: unknown) {
-      // Other code ends the process when the disk cannot be read.
-      logger.error('the scrub has ended', { reason: QuorateError.from(error).message });
+      // An unreadable disk is fatal, but the process exit is handled elsewhere.
+      logger.error('scrubbing stopped after a read error', {
+        reason: QuorateError.from(error).message,
+      });
     }
   }
 
   #onEnd(): void {
     this.#next = new Uint8Array();
     this.#endsReached++;
-    // The first is not a whole pass, since it started anywhere.
+    // The first pass is partial, because it started at a random key.
     if (this.#endsReached > 1) this.#lastPassMs = this.#context.clock.realtimeMs();
   }
 }

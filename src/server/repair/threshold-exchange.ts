@@ -6,51 +6,52 @@ import type { NodeContext } from '../protocol/node-context.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
 import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
 
-/**
- * Compares this node's floors with those of its peers whenever they can be reached.
- *
- * No replica raises a floor before all of them have sealed it on their disks. So a peer's floor
- * above this node's own seal means that this is not the disk that sealed it: it is an old copy,
- * which may hold what has been deleted and purged since. A node that starts without data adopts the
- * floors of its peers instead.
- */
+/** Dependencies of {@link ThresholdExchange}. */
 export interface ThresholdExchangeContext extends NodeContext {
   readonly floors: GcThresholdStore;
   readonly replicas: ReplicaDirectory;
   readonly onOutdated: () => void;
-  /** Whether this node adopts its peers' floors, having lost its own. */
+  /** Whether this node lost its GC thresholds and adopts those of its peers. */
   readonly isAdopting: () => boolean;
-  /** Whether this node has all of a token: whoever enters one takes its floor last. */
+  /** Whether a token is fully bootstrapped. Its GC threshold is adopted only at the end. */
   readonly arrivals: { isWhole(token: Token): boolean };
 }
 
-const tellEveryMs = 60_000;
+const logIntervalMs = 60_000;
 
+/**
+ * Compares GC thresholds ("floors" on the wire) with reachable peers to detect an outdated disk.
+ *
+ * No replica raises a threshold until all replicas have durably closed that timestamp. A peer's
+ * threshold above the local closed timestamp therefore proves that the local disk is an old copy,
+ * which may hold values whose tombstones have been collected. A node that starts without data
+ * adopts its peers' thresholds instead.
+ */
 export class ThresholdExchange {
   readonly #context: ThresholdExchangeContext;
-  readonly #unknown: Set<string>;
+  readonly #uncheckedPeers: Set<string>;
   #verifying: Promise<void> | undefined;
   #isOutdated = false;
-  #toldAtMs = Number.NEGATIVE_INFINITY;
+  #loggedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(context: ThresholdExchangeContext) {
     this.#context = context;
-    this.#unknown = new Set(this.#peers());
+    this.#uncheckedPeers = new Set(this.#peers());
   }
 
-  /** Whether this process has seen the floors of all peers that have shared tokens with it since it started. */
+  /** Whether this process has seen the thresholds of all peers that shared tokens at startup. */
   get knowsAll(): boolean {
     const { nodes } = this.#context.ring.current;
-    return [...this.#unknown].every((peer) => !nodes.includes(peer));
+    return [...this.#uncheckedPeers].every((peer) => !nodes.includes(peer));
   }
 
-  /** Learns the floors of a peer; `undefined` if it does not answer. */
+  /** Fetches and checks a peer's GC thresholds; `undefined` on failure. */
   async ask(peer: string): Promise<GcThresholds | undefined> {
     const reply = await askReplica(this.#context, peer, { operation: 'read-floors' });
     if (reply.outcome !== 'floors') return undefined;
     const theirs = GcThresholds.fromBytes(reply.floors);
     try {
-      await this.#learn(peer, theirs);
+      await this.#checkOrAdopt(peer, theirs);
     } catch {
       // The disk is full or has failed, which is reported elsewhere.
       return undefined;
@@ -59,28 +60,28 @@ export class ThresholdExchange {
   }
 
   /**
-   * Compares with all peers again, because a message claimed a floor above the own seal. Anybody
-   * can send such a message, so only what peers answer on links that this node opened may end it.
+   * Rechecks all peers after a message claimed a threshold above the local closed timestamp. Such a
+   * message could be forged, so only responses on links that this node opened may shut it down.
    */
   verify(): Promise<void> {
     this.#verifying ??= Promise.all(this.#peers().map((peer) => this.ask(peer))).then(() => {
       this.#verifying = undefined;
-      this.#tellOfDoubt();
+      this.#logUnconfirmedClaim();
     });
     return this.#verifying;
   }
 
-  #tellOfDoubt(): void {
+  #logUnconfirmedClaim(): void {
     const nowMs = this.#context.clock.monotonicMs();
     if (this.#isOutdated || this.#context.isAdopting()) return;
-    if (nowMs < this.#toldAtMs + tellEveryMs) return;
-    this.#toldAtMs = nowMs;
+    if (nowMs < this.#loggedAtMs + logIntervalMs) return;
+    this.#loggedAtMs = nowMs;
     this.#context.logger.warn(
-      'a message was refused: it says that the data of this node is an older copy, and none of the other nodes agrees',
+      'rejected a message claiming that the data of this node is an older copy: no peer confirms it',
     );
   }
 
-  async #learn(peer: string, theirs: GcThresholds): Promise<void> {
+  async #checkOrAdopt(peer: string, theirs: GcThresholds): Promise<void> {
     const { floors, onOutdated } = this.#context;
     const higher = this.#shared(peer).filter(
       (token) => theirs.of(token) > floors.closedTimestampOf(token),
@@ -97,7 +98,7 @@ export class ThresholdExchange {
       this.#isOutdated = true;
       onOutdated();
     }
-    this.#unknown.delete(peer);
+    this.#uncheckedPeers.delete(peer);
   }
 
   /** The nodes that share tokens with this one. */

@@ -52,7 +52,7 @@ interface MoveRequest {
  */
 export function planMove(ring: Ring, { first, last, node }: MoveRequest): RingPlan {
   if (first > last || last >= tokenCount) {
-    throw QuorateError.invalid('first', `tokens are 0 to 255, and ${first}-${last} are none`);
+    throw QuorateError.invalid('first', `invalid range ${first}-${last}: tokens are 0 to 255`);
   }
   requireNode(ring, node);
   const owners = ring.owners.map((owner, token) =>
@@ -64,7 +64,7 @@ export function planMove(ring: Ring, { first, last, node }: MoveRequest): RingPl
   }
   const left = ring.nodes.find((other) => ring.owners.includes(other) && !owners.includes(other));
   if (left !== undefined) {
-    const message = `${left} would own nothing any more: leave it a token, or see quorate ring leave ${left}`;
+    const message = `${left} would own no tokens: leave it a token, or see quorate ring leave ${left}`;
     throw QuorateError.invalid('first', message);
   }
   return planOf(ring, `move ${range} ${node}`, owners);
@@ -87,7 +87,10 @@ export function planLeave(ring: Ring, node: string): RingPlan {
   const start = Math.max(0, others.indexOf(before));
   const recipients = [...others.slice(start), ...others.slice(0, start)];
   if (recipients.length === 0) {
-    throw QuorateError.invalid('node', `${node} is the only node: nobody could take its keys`);
+    throw QuorateError.invalid(
+      'node',
+      `${node} is the only node: no other node can take over its keys`,
+    );
   }
   const left = ring.owners.filter((owner) => owner === node).length;
   const assignments = assignEvenly(ring, recipients, left);

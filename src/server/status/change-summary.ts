@@ -17,23 +17,23 @@ export interface ChangeSight {
 /** Describes a change and its progress, for the command line and the dashboard. */
 export function changeSummary(change: ChangeSight): string {
   const { command, isAborted, leaver, tokensLeft, tokensTotal } = change;
-  if (isAborted) return `aborting ${command}: ${tokensLeft} tokens have yet to go back`;
+  if (isAborted) return `aborting ${command}: ${tokensLeft} tokens left to move back`;
   if (tokensLeft > 0) {
     return `${command}: ${tokensTotal - tokensLeft} of ${tokensTotal} tokens have moved`;
   }
-  const handoff = leaver === '' ? '' : `, ${leaver} hands over what others may lack`;
+  const handoff = leaver === '' ? '' : `, ${leaver} is handing off its remaining data`;
   return `${command}: all tokens have moved${handoff}`;
 }
 
 /** Describes what blocks a change and how to resolve it; `undefined` if it is not blocked. */
 export function changeObstacle(change: ChangeSight): string | undefined {
   const { dispensable, isPaused, waitsFor } = change;
-  if (isPaused) return 'paused; to go on: quorate ring resume';
+  if (isPaused) return 'paused; to continue: quorate ring resume';
   if (waitsFor.length === 0) return undefined;
   const [gone] = dispensable;
   const advice =
     gone === undefined
       ? 'if its disk is lost, start it with --rebuild'
-      : `if it is gone for good: quorate ring resume --without ${gone}`;
-  return `held up until ${waitsFor.join(' and ')} can be reached again; ${advice}`;
+      : `if it is permanently lost: quorate ring resume --without ${gone}`;
+  return `blocked until ${waitsFor.join(' and ')} can be reached again; ${advice}`;
 }

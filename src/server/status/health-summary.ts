@@ -182,11 +182,11 @@ function remedy(sight: ClusterSight): string | undefined {
   const full = nodes.filter(({ liveness, takesWrites }) => liveness === 'up' && !takesWrites);
   const steps: string[] = [];
   if (isIsolated(sight)) {
-    steps.push(`See whether the others run: if they do, mend the network of ${node}.`);
+    steps.push(`Check whether the other nodes are running; if so, fix the network of ${node}.`);
   } else if (down.length === 1) {
-    steps.push('Start it again or mend its network; if its disk is lost, start it with --rebuild.');
+    steps.push('Start it again or fix its network; if its disk is lost, start it with --rebuild.');
   } else if (down.length > 1) {
-    steps.push('Start them again or mend their network.');
+    steps.push('Start them again or fix their network.');
   }
   if (full.length > 0) steps.push(`Free some space for ${list(full)}.`);
   if (steps.length === 0) return undefined;

@@ -4,27 +4,29 @@ import type { Ring } from '../../model/ring.ts';
 import { metaChanges, readMeta } from '../storage/tables/meta-rows.ts';
 import type { Tables } from '../storage/tables/tables.ts';
 
-/** What this node has of a token that it holds or has held. */
+/** The state of the local data for a token that this node replicates or used to replicate. */
 export interface BootstrapState {
-  /** The epoch in which it became a replica: what it has is from then on. */
+  /** The epoch in which this node became a replica. The local data dates from then. */
   readonly enteredAt: number;
-  /** Whether it has all that was written before. */
+  /** Whether bootstrap is complete, so that the node also has all earlier writes. */
   readonly isWhole: boolean;
 }
 
 /**
- * Of which tokens this node has records, and since when. A node may be away while it stops being a replica
- * and becomes one again: then what it has is old, and only this tells.
+ * Persists the tokens for which this node has data, and since which epoch. A node can lose and
+ * regain a token while it is down, and only the entry epoch then reveals that its data is stale.
  */
 export class BootstrapStates {
   readonly #tables: Tables;
-  #bootstrapStates: ReadonlyMap<Token, BootstrapState>;
+  #states: ReadonlyMap<Token, BootstrapState>;
 
-  /** @param first the ring that the data was begun with: nothing else is noted until that has changed. */
+  /**
+   * @param first the data directory's initial ring, which implies the states until one is saved.
+   */
   constructor(node: string, tables: Tables, first: Ring) {
     this.#tables = tables;
     const bytes = readMeta(tables, bootstrapStatesKey);
-    this.#bootstrapStates = new Map(
+    this.#states = new Map(
       bytes === undefined
         ? first
             .tokensHeld(node)
@@ -36,34 +38,35 @@ export class BootstrapStates {
 
   /** The tokens of which this node has or had records. */
   get tokens(): readonly Token[] {
-    return [...this.#bootstrapStates.keys()];
+    return [...this.#states.keys()];
   }
 
   of(token: Token): BootstrapState | undefined {
-    return this.#bootstrapStates.get(token);
+    return this.#states.get(token);
   }
 
-  /** Changes what is known of some tokens, `undefined` if nothing is left of them. Settles when it is durable. */
+  /** Durably updates the state of some tokens. `undefined` means that no local data remains. */
   async set(
     tokens: readonly Token[],
-    bootstrapStateOf: (token: Token) => BootstrapState | undefined,
+    stateOf: (token: Token) => BootstrapState | undefined,
   ): Promise<void> {
-    const bootstrapStates = new Map(this.#bootstrapStates);
+    const states = new Map(this.#states);
     for (const token of tokens) {
-      const bootstrapState = bootstrapStateOf(token);
-      if (bootstrapState === undefined) bootstrapStates.delete(token);
-      else bootstrapStates.set(token, bootstrapState);
+      const state = stateOf(token);
+      if (state === undefined) states.delete(token);
+      else states.set(token, state);
     }
-    this.#bootstrapStates = bootstrapStates;
-    await this.#tables.write(metaChanges(bootstrapStatesKey, encode(bootstrapStates)));
+    this.#states = states;
+    await this.#tables.write(metaChanges(bootstrapStatesKey, encode(states)));
   }
 }
 
-/** The epoch in which a node became a replica of a token; 0 for the first one. */
+/** The epoch in which a node became a replica of a token; 0 if it has been one from the start. */
 export function enteredAt(ring: Ring, node: string, token: Token): number {
   return ring.placeOf(token).enteredAt[node] ?? 0;
 }
 
+/** The row name is part of the data format. */
 const bootstrapStatesKey = encodeText('tenures');
 
 /** The stored form of one token. Its member names are part of the data format. */

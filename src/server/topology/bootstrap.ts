@@ -24,22 +24,7 @@ import {
   removeProposals,
 } from './range-handoff.ts';
 
-/**
- * Makes this node a replica of the tokens that it enters, in three steps:
- *
- * 1. It **deletes** what it has of them: it may have been a replica once, and missed any number of writes
- *    and deletes since.
- * 2. It learns the **seals** of a majority of the old replicas, below which it must not take what only
- *    a late message brings. Until then everything that is asked of the token waits.
- * 3. It **copies** from all old replicas what they accepted and what they hold, and takes their floors last:
- *    a floor says that nothing is missing. If the operator has given some of them up, a majority is enough:
- *    what only they have is written at ONE, and should they come back, a copy brings it.
- *
- * From step 2 on it answers and stores like any other replica. It says truthfully that it has nothing,
- * and the old replicas make up for that, for no majority is without them. Every source refuses to list
- * anything before it knows that the token is joint. So each write that was completed earlier is in the lists
- * of a majority, and each one that comes later is stored here too.
- */
+/** Dependencies of {@link Bootstrap}. */
 export interface BootstrapContext extends NodeContext {
   readonly ring: RingKeeper;
   readonly storage: Storage;
@@ -50,59 +35,76 @@ export interface BootstrapContext extends NodeContext {
   readonly ledger: Pick<RepairBacklog, 'mark'>;
 }
 
-/** What it needs of others, which need to know how far it is. */
-interface Others {
+/** Passed to `start` rather than the constructor, because they depend on the bootstrap state. */
+interface LateDependencies {
   readonly replicas: ReplicaDirectory;
   readonly copier: Pick<RangeStreamer, 'copyFrom' | 'copyProposals'>;
 }
 
 const retryEveryMs = 500;
 
+/**
+ * Makes this node a replica of newly assigned tokens, in three steps:
+ *
+ * 1. **Delete** any local data for them. The node may have been a replica before and missed any
+ *    number of writes and deletes since.
+ * 2. **Learn the closed timestamps** ("seals") of a majority of the old replicas, so that a delayed
+ *    message cannot resurrect a collected key. Requests for the tokens wait until this is done.
+ * 3. **Stream** accepted proposals and records from all old replicas. Adopt their GC thresholds
+ *    last, because a threshold asserts that nothing below it is missing. If the operator has
+ *    declared some replicas lost, a majority suffices: data that only they hold was written at ONE,
+ *    and repair recovers it if they return.
+ *
+ * After step 2 the node serves reads and writes like any replica. It may report keys as absent,
+ * which is safe because every joint quorum includes a majority of the old replicas. A source
+ * refuses to stream until it knows that the token is joint. Every write completed before that is
+ * therefore in the streams of a majority, and every later write is also sent to this node.
+ */
 export class Bootstrap {
   readonly #context: BootstrapContext;
   readonly #pause: Pause;
-  /** The tokens of which nothing can be said yet. */
-  #closed = noTokens;
-  #opened: Promise<void> = Promise.resolve();
-  #open: () => void = () => undefined;
-  #isNews = false;
-  #others: Others | undefined;
+  /** Tokens that have not completed step 2, and whose requests must wait. */
+  #blocked = noTokens;
+  #unblocked: Promise<void> = Promise.resolve();
+  #unblock: () => void = () => undefined;
+  #hasRingChanged = false;
+  #dependencies: LateDependencies | undefined;
   #running: Promise<void> | undefined;
 
   constructor(context: BootstrapContext) {
     this.#context = context;
     this.#pause = new Pause(context.clock);
-    context.ring.onChange(() => this.#follow());
-    this.#follow();
+    context.ring.onChange(() => this.#onRingChange());
+    this.#onRingChange();
   }
 
-  start(others: Others): void {
-    this.#others = others;
-    this.#goOn();
+  start(dependencies: LateDependencies): void {
+    this.#dependencies = dependencies;
+    this.#ensureRunning();
   }
 
   /**
-   * Settles when nothing is under way; the next start goes on. What waited for tokens is answered then, so the
-   * replica must refuse everything by that time.
+   * Waits for the current step; bootstrap resumes after a restart. This releases the blocked
+   * requests, so the replica must already be rejecting all requests.
    */
   async stop(): Promise<void> {
     this.#pause.end();
     await this.#running;
-    this.#closed = noTokens;
-    this.#open();
+    this.#blocked = noTokens;
+    this.#unblock();
   }
 
-  /** Whether there are tokens that nothing may be asked of yet. */
+  /** Whether requests for any token are blocked. */
   get areOpening(): boolean {
-    return this.#closed !== noTokens;
+    return this.#blocked !== noTokens;
   }
 
-  /** Settles when some tokens may be asked for; `undefined` if that is so now. */
+  /** A promise to wait on if any of the tokens is blocked; otherwise `undefined`. */
   opening(tokens: readonly Token[]): Promise<void> | undefined {
-    return tokens.some((token) => this.#closed.has(token)) ? this.#opened : undefined;
+    return tokens.some((token) => this.#blocked.has(token)) ? this.#unblocked : undefined;
   }
 
-  /** Whether this node has everything of a token that was written before it became a replica. */
+  /** Whether this node has all writes to a token from before it became a replica. */
   isWhole(token: Token): boolean {
     const { node, ring, bootstrapStates } = this.#context;
     const bootstrapState = bootstrapStates.of(token);
@@ -117,135 +119,143 @@ export class Bootstrap {
     return this.#context.bootstrapStates.tokens.length === 0;
   }
 
-  /** The tokens of which this node has everything. */
+  /** The fully bootstrapped tokens. */
   whole(): TokenSet {
     const { node, ring } = this.#context;
     const held = ring.current.tokensHeld(node).tokens();
     return TokenSet.of(held.filter((token) => this.isWhole(token)));
   }
 
-  /** Nothing of what is new here may be asked for in the same turn, so this comes first. */
-  #follow(): void {
+  /** Blocks new tokens synchronously with the ring change, before a request can reach them. */
+  #onRingChange(): void {
     const { node, ring, bootstrapStates } = this.#context;
     const held = ring.current.tokensHeld(node).tokens();
     const isNew = (token: Token) =>
       bootstrapStates.of(token)?.enteredAt !== enteredAt(ring.current, node, token);
-    const closed = TokenSet.of(held.filter(isNew));
-    this.#open();
-    this.#closed = closed.isEmpty ? noTokens : closed;
-    if (!closed.isEmpty) {
-      this.#opened = new Promise((resolve) => {
-        this.#open = resolve;
+    const blocked = TokenSet.of(held.filter(isNew));
+    this.#unblock();
+    this.#blocked = blocked.isEmpty ? noTokens : blocked;
+    if (!blocked.isEmpty) {
+      this.#unblocked = new Promise((resolve) => {
+        this.#unblock = resolve;
       });
     }
-    this.#isNews = true;
+    this.#hasRingChanged = true;
     this.#pause.cut();
-    this.#goOn();
+    this.#ensureRunning();
   }
 
-  #goOn(): void {
-    if (this.#others === undefined || this.#pause.isEnded) return;
-    this.#running ??= this.#run(this.#others).finally(() => {
+  #ensureRunning(): void {
+    if (this.#dependencies === undefined || this.#pause.isEnded) return;
+    this.#running ??= this.#run(this.#dependencies).finally(() => {
       this.#running = undefined;
-      if (this.#isNews) this.#goOn();
+      if (this.#hasRingChanged) this.#ensureRunning();
     });
   }
 
-  async #run(others: Others): Promise<void> {
+  async #run(dependencies: LateDependencies): Promise<void> {
     const { logger } = this.#context;
-    const leftovers = new RangeHandoff({ ...this.#context, ...others, pause: this.#pause });
-    let told = '';
-    // One after the other: what is deleted must not be what has just been copied.
-    while (!this.#pause.isEnded && (this.#missing().length > 0 || leftovers.exist)) {
-      this.#isNews = false;
+    const rangeHandoff = new RangeHandoff({
+      ...this.#context,
+      ...dependencies,
+      pause: this.#pause,
+    });
+    let lastLogged = '';
+    // Bootstrap and handoff run sequentially, so that handoff cannot delete freshly streamed data.
+    while (!this.#pause.isEnded && (this.#incompleteTokens().length > 0 || rangeHandoff.exist)) {
+      this.#hasRingChanged = false;
       try {
-        if (this.#closed !== noTokens) await this.#begin(others, this.#closed);
-        await this.#copy(others, this.#missing());
-        await leftovers.delete();
+        if (this.#blocked !== noTokens) await this.#prepare(dependencies, this.#blocked);
+        await this.#copy(dependencies, this.#incompleteTokens());
+        await rangeHandoff.delete();
       } catch (error: unknown) {
         const { message } = QuorateError.from(error);
-        if (message !== told) logger.warn('entering tokens is held up', { reason: message });
-        told = message;
+        if (message !== lastLogged)
+          logger.warn('bootstrap or handoff failed; retrying', { reason: message });
+        lastLogged = message;
       }
-      if (!this.#isNews) await this.#pause.rest(retryEveryMs);
+      if (!this.#hasRingChanged) await this.#pause.rest(retryEveryMs);
     }
-    this.#isNews = false;
+    this.#hasRingChanged = false;
   }
 
-  #missing(): readonly Token[] {
+  #incompleteTokens(): readonly Token[] {
     const { node, ring } = this.#context;
     const held = ring.current.tokensHeld(node).tokens();
     return held.filter((token) => !this.isWhole(token));
   }
 
-  async #begin(others: Others, tokens: TokenSet): Promise<void> {
+  async #prepare(dependencies: LateDependencies, tokens: TokenSet): Promise<void> {
     const { floors, node, bootstrapStates } = this.#context;
     const ring = this.#context.ring.current;
     const list = tokens.tokens();
     await this.#clear(TokenSet.of(list.filter((token) => bootstrapStates.of(token) !== undefined)));
     if (this.#pause.isEnded) return;
-    const seals = await this.#sealsOf(others, list);
-    if (seals === undefined || this.#context.ring.current !== ring) return;
-    await floors.begin(list, (token) => seals.of(token));
+    const closed = await this.#readClosedTimestamps(dependencies, list);
+    if (closed === undefined || this.#context.ring.current !== ring) return;
+    await floors.begin(list, (token) => closed.of(token));
     await bootstrapStates.set(list, (token) => {
       return { enteredAt: enteredAt(ring, node, token), isWhole: false };
     });
     if (this.#context.ring.current !== ring) return;
-    this.#closed = noTokens;
-    this.#open();
+    this.#blocked = noTokens;
+    this.#unblock();
   }
 
-  /** Deletes all that is here of some tokens. */
+  /** Deletes all local data of some tokens. */
   async #clear(tokens: TokenSet): Promise<void> {
     if (tokens.isEmpty) return;
     const { storage } = this.#context;
     const { partitioner } = this.#context.ring.current;
     const isCleared = (key: Uint8Array) => tokens.has(partitioner.tokenOf(key));
     await forgetDamage(storage, isCleared);
-    // Whoever asks for these tokens waits for it.
+    // Minimal throttling, because requests for these tokens are waiting.
     for await (const { keys } of keySlices({ ...this.#context, pause: this.#pause }, 1)) {
       await removeKeys(storage, keys.filter(isCleared));
     }
     await removeProposals(storage, isCleared);
   }
 
-  /** The greatest seals that a majority of the old replicas has; `undefined` without one. */
-  async #sealsOf(
-    { replicas }: Others,
+  /** The highest closed timestamps among a majority of the old replicas, if a majority responds. */
+  async #readClosedTimestamps(
+    { replicas }: LateDependencies,
     tokens: readonly Token[],
   ): Promise<GcThresholds | undefined> {
     const ring = this.#context.ring.current;
     const sources = this.#sources(tokens);
     const request = { operation: 'read-seals', epoch: ring.epoch } as const;
-    const heard = new Set<string>();
-    let seals = noThresholds;
-    let asked = sources.size;
-    // Of two replicas the other may be one that has lost its disk, and waits for what is here. One is enough
-    // then: no floor was ever raised before all had sealed it.
+    const responders = new Set<string>();
+    let closed = noThresholds;
+    let pending = sources.size;
+    // With two old replicas, one may be rebuilding and waiting for this node. A single response is
+    // then enough, because a threshold is raised only after all replicas have closed it.
     const isKnown = () =>
       tokens.every((token) => {
         const { replicas: old } = ring.placeOf(token);
-        return old.length === 2 ? old.some((one) => heard.has(one)) : this.#isEnough(token, heard);
+        return old.length === 2
+          ? old.some((one) => responders.has(one))
+          : this.#hasQuorum(token, responders);
       });
-    // A replica that is silent must not hold up those who ask for these tokens.
+    // Resolve as early as possible, so that an unresponsive replica does not delay blocked
+    // requests.
     await new Promise<void>((resolve) => {
-      if (asked === 0) resolve();
+      if (pending === 0) resolve();
       for (const source of sources.keys()) {
         void askReplica({ ...this.#context, replicas }, source, request).then((reply) => {
-          asked--;
+          pending--;
           if (reply.outcome === 'floors') {
-            heard.add(source);
-            seals = seals.latest(GcThresholds.fromBytes(reply.floors));
+            responders.add(source);
+            closed = closed.latest(GcThresholds.fromBytes(reply.floors));
           }
-          if (asked === 0 || isKnown()) resolve();
+          if (pending === 0 || isKnown()) resolve();
         });
       }
     });
-    return isKnown() ? seals : undefined;
+    return isKnown() ? closed : undefined;
   }
 
-  /** Whether a majority of the old replicas of a token is among some nodes, or all others are. */
-  #isEnough(token: Token, nodes: ReadonlySet<string>): boolean {
+  /** Whether `nodes` includes a majority of a token's old replicas, or all except this node. */
+  #hasQuorum(token: Token, nodes: ReadonlySet<string>): boolean {
     const { node, ring } = this.#context;
     const { replicas } = ring.current.placeOf(token);
     const others = replicas.filter((other) => other !== node);
@@ -268,42 +278,42 @@ export class Bootstrap {
     return sources;
   }
 
-  async #copy({ copier, replicas }: Others, tokens: readonly Token[]): Promise<void> {
+  async #copy({ copier, replicas }: LateDependencies, tokens: readonly Token[]): Promise<void> {
     const { floors, ledger, logger, node, outcomes, promises, bootstrapStates } = this.#context;
     const ring = this.#context.ring.current;
-    if (this.#closed !== noTokens || tokens.length === 0) return;
+    if (this.#blocked !== noTokens || tokens.length === 0) return;
     const without = ring.change?.without ?? [];
     const copied = new Set<string>();
     let promised = 0n;
     let highest = noThresholds;
     for (const [source, shared] of this.#sources(tokens)) {
       if (without.includes(source)) continue;
-      const some = TokenSet.of(shared);
-      // Before the records, or what is stored in between would be missed.
-      const bound = await copier.copyProposals(source, some, ring.epoch);
-      const isCopied = await copier.copyFrom(source, some, { epoch: ring.epoch });
-      const asker = { ...this.#context, replicas };
-      const reply = await askReplica(asker, source, { operation: 'read-floors' });
+      const sourceTokens = TokenSet.of(shared);
+      // Copy proposals before records, or a proposal applied between the two steps would be missed.
+      const bound = await copier.copyProposals(source, sourceTokens, ring.epoch);
+      const isCopied = await copier.copyFrom(source, sourceTokens, { epoch: ring.epoch });
+      const context = { ...this.#context, replicas };
+      const reply = await askReplica(context, source, { operation: 'read-floors' });
       if (bound === undefined || !isCopied || reply.outcome !== 'floors') return;
       promised = laterClock(promised, bound);
       highest = highest.latest(GcThresholds.fromBytes(reply.floors));
       copied.add(source);
     }
-    if (!tokens.every((token) => this.#isEnough(token, copied))) return;
+    if (!tokens.every((token) => this.#hasQuorum(token, copied))) return;
     const now = this.#context.ring.current;
     const isSame = (token: Token) =>
       now.placeOf(token).changedAt === ring.placeOf(token).changedAt && now.holds(node, token);
-    // Nothing that the others have promised or forgotten may be undone here.
+    // Inherit the sources' Paxos promises, and treat the outcomes of earlier ballots as unknown.
     outcomes.forget(promised);
     await promises.raiseAll(promised);
     const done = tokens.filter(isSame);
-    const isLacking = (token: Token) =>
+    const hasLostSource = (token: Token) =>
       ring.placeOf(token).replicas.some((source) => without.includes(source));
-    await ledger.mark(node, TokenSet.of(done.filter(isLacking)));
+    await ledger.mark(node, TokenSet.of(done.filter(hasLostSource)));
     await floors.raise(done, (token) => highest.of(token));
     await bootstrapStates.set(done, (token) => {
       return { enteredAt: enteredAt(ring, node, token), isWhole: true };
     });
-    logger.info('has all of the tokens that it enters', { tokens: done.length });
+    logger.info('bootstrap of tokens complete', { tokens: done.length });
   }
 }

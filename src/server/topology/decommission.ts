@@ -4,59 +4,59 @@ import type { NodeContext } from '../protocol/node-context.ts';
 import { isDeparting } from '../ring/ring-change.ts';
 import type { Bootstrap } from './bootstrap.ts';
 
-/**
- * The end of a node's time in the ring. Once its tokens have gone to others it takes no more requests, so that
- * it comes to owe nothing new. It stays until nobody needs it: Leftovers has compared what it had with those
- * that hold it now, and the healers have brought the others what they had missed. Then RingChanges ends the
- * change, and the ring has one node less.
- */
+/** Dependencies of {@link Decommission}. */
 export interface DecommissionContext extends NodeContext {
   readonly arrivals: Pick<Bootstrap, 'isEmpty'>;
-  /** Whoever serves the clients of this node. */
   readonly coordinator: { readonly isIdle: boolean };
   readonly ledger: RepairBacklog;
   readonly ring: RingKeeper;
 }
 
+/**
+ * The final phase of leaving the ring. Once its tokens have moved, the node stops accepting client
+ * requests, so that its repair backlog cannot grow. It remains a member until RangeHandoff has
+ * transferred its data and its hints and dirty tokens are drained. RingChanges then completes the
+ * change, which removes the node.
+ */
 export class Decommission {
   readonly #context: DecommissionContext;
   readonly #onBegun: () => void;
   #hasBegun = false;
-  #isTold = false;
+  #isLogged = false;
 
-  /** @param onBegun called once, when this node is to take no more requests. */
+  /** @param onBegun called once, when this node must stop accepting requests. */
   constructor(context: DecommissionContext, onBegun: () => void) {
     this.#context = context;
     this.#onBegun = onBegun;
   }
 
-  /** Looks whether this node leaves, now and whenever the ring changes. */
+  /** Checks whether this node is leaving, now and on every ring change. */
   start(): void {
-    this.#context.ring.onChange(() => this.#look());
-    this.#look();
+    this.#context.ring.onChange(() => this.#beginIfDeparting());
+    this.#beginIfDeparting();
   }
 
-  /** Whether nobody needs this node any more. */
+  /** Whether the node can be removed without losing data. */
   get isOver(): boolean {
     const { arrivals, coordinator, logger, node } = this.#context;
     const isOver =
-      this.#hasBegun && coordinator.isIdle && arrivals.isEmpty && !this.#owesAnything();
-    if (isOver && !this.#isTold) {
-      this.#isTold = true;
+      this.#hasBegun && coordinator.isIdle && arrivals.isEmpty && !this.#hasRepairBacklog();
+    if (isOver && !this.#isLogged) {
+      this.#isLogged = true;
       logger.info(`${node} holds nothing and owes nothing: stop it`);
     }
     return isOver;
   }
 
-  #look(): void {
+  #beginIfDeparting(): void {
     const { node, ring } = this.#context;
     if (this.#hasBegun || !isDeparting(ring.current, node)) return;
     this.#hasBegun = true;
     this.#onBegun();
   }
 
-  /** Whether another node still lacks what only this one knows of, unless the operator has given that one up. */
-  #owesAnything(): boolean {
+  /** Whether hints or dirty tokens remain for any peer that the operator has not declared lost. */
+  #hasRepairBacklog(): boolean {
     const { ledger, node, ring } = this.#context;
     const { change, nodes } = ring.current;
     return nodes.some((other) => {

@@ -5,31 +5,32 @@ import type { NodeContext } from '../protocol/node-context.ts';
 import { packLoads, type TokenLoad } from '../ring/token-loads.ts';
 import type { Storage } from '../storage/records/storage.ts';
 
-/**
- * Knows how many keys and bytes this node has of each token, and how often clients have lately called it for
- * each. `quorate ring balance` goes by that.
- *
- * Keys are counted in the background, when their number has changed by a quarter, and once an hour: a million takes
- * half a second of processor time, spread over five. Calls fade: after ten minutes they count half.
- */
+/** Dependencies of {@link LoadMeter}. */
 export interface LoadMeterContext extends NodeContext {
   readonly coordinator: { readonly calls: ArrayLike<number> };
   readonly storage: Pick<Storage, 'entryCount' | 'skim'>;
 }
 
-const lookEveryMs = 5_000;
+const sampleIntervalMs = 5_000;
 const halfLifeMs = 10 * 60 * 1_000;
-const fading = 0.5 ** (lookEveryMs / halfLifeMs);
+const decayFactor = 0.5 ** (sampleIntervalMs / halfLifeMs);
 const countEveryMs = 60 * 60 * 1_000;
 const changeMax = 0.25;
-const keysAtOnce = 2_048;
-const patience = 9;
+const sliceKeys = 2_048;
+const throttleFactor = 9;
 
+/**
+ * Measures local keys, bytes and recent client requests per token, for `quorate ring balance`.
+ *
+ * Keys are recounted in the background every hour, and whenever their number changes by a quarter.
+ * A million keys take half a second of CPU time, spread over five seconds. Request counts decay
+ * with a half-life of ten minutes.
+ */
 export class LoadMeter {
   readonly #context: LoadMeterContext;
   readonly #pause: Pause;
   #running: Promise<void> | undefined;
-  #sizes: readonly Omit<TokenLoad, 'calls'>[] = sizesOfNothing();
+  #sizes: readonly Omit<TokenLoad, 'calls'>[] = emptySizes();
   #entries = 0;
   #countedAtMs = Number.NEGATIVE_INFINITY;
   #calls: readonly number[] = Array<number>(tokenCount).fill(0);
@@ -41,7 +42,7 @@ export class LoadMeter {
     this.#pause = new Pause(context.clock);
   }
 
-  /** For `unpackLoads`. */
+  /** The current loads, in the encoding that `unpackLoads` reads. */
   get packed(): Uint8Array {
     return this.#packed;
   }
@@ -50,7 +51,7 @@ export class LoadMeter {
     this.#running = this.#run();
   }
 
-  /** Settles when nothing is under way. */
+  /** Waits for the current slice. */
   async stop(): Promise<void> {
     this.#pause.end();
     await this.#running;
@@ -60,14 +61,14 @@ export class LoadMeter {
     while (!this.#pause.isEnded) {
       if (this.#isOutdated()) await this.#count();
       const calls = Array.from(this.#context.coordinator.calls);
-      this.#calls = this.#calls.map((faded, token) => {
-        return faded * fading + (calls[token] ?? 0) - (this.#callsBefore[token] ?? 0);
+      this.#calls = this.#calls.map((decayed, token) => {
+        return decayed * decayFactor + (calls[token] ?? 0) - (this.#callsBefore[token] ?? 0);
       });
       this.#callsBefore = calls;
       this.#packed = packLoads(
         this.#sizes.map((size, token) => ({ ...size, calls: this.#calls[token] ?? 0 })),
       );
-      await this.#pause.rest(lookEveryMs);
+      await this.#pause.rest(sampleIntervalMs);
     }
   }
 
@@ -81,7 +82,7 @@ export class LoadMeter {
   async #count(): Promise<void> {
     const { clock, ring, storage } = this.#context;
     const { partitioner } = ring.current;
-    const sizes = sizesOfNothing();
+    const sizes = emptySizes();
     this.#entries = storage.entryCount();
     for (let start: Uint8Array | undefined = new Uint8Array(); start && !this.#pause.isEnded; ) {
       const beganMs = clock.monotonicMs();
@@ -93,18 +94,18 @@ export class LoadMeter {
           size.keys++;
           size.bytes += key.length + record.length;
         }
-        if (++passed < keysAtOnce) return true;
+        if (++passed < sliceKeys) return true;
         next = keyAfter(key);
         return false;
       });
       start = next;
-      await restAfter(clock, beganMs, patience);
+      await restAfter(clock, beganMs, throttleFactor);
     }
     this.#sizes = sizes;
     this.#countedAtMs = clock.monotonicMs();
   }
 }
 
-function sizesOfNothing() {
+function emptySizes() {
   return Array.from({ length: tokenCount }, () => ({ keys: 0, bytes: 0 }));
 }

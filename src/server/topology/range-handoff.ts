@@ -14,30 +14,32 @@ import type { Storage } from '../storage/records/storage.ts';
 import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
 import type { BootstrapStates } from './bootstrap-states.ts';
 
-/**
- * Deletes what this node has of tokens that it no longer holds.
- *
- * It waits until the whole change is over, since an abort would need the records again. Then it compares
- * them with **all** replicas that the tokens have now, and sends each what it lacks: a write of level ONE may
- * be here alone, and a node that was down all the time may have more of them. So nothing rests on the
- * copies that the others have made.
- *
- * What was only accepted goes at once, and to nobody: whatever became of it was decided by others.
- */
+/** Dependencies of {@link RangeHandoff}. */
 export interface RangeHandoffContext extends NodeContext {
   readonly replicas: ReplicaDirectory;
   readonly storage: Storage;
   readonly bootstrapStates: BootstrapStates;
   readonly floors: Pick<GcThresholdStore, 'gcThresholdOf'>;
-  /** Ends when this is to stop. */
+  /** Ended on shutdown. */
   readonly pause: Pause;
 }
 
-const keysAtOnce = 512;
-const comparedAtOnce = 256;
-/** Nobody waits for the end of it, unless the node leaves. */
-const patience = 9;
+const sliceKeys = 512;
+const compareBatchSize = 256;
+/** Handoff is throttled unless a decommission is waiting for it. */
+const throttleFactor = 9;
 
+/**
+ * Transfers and then deletes the data of tokens that this node no longer replicates.
+ *
+ * Handoff waits until token placement is final, because an abort would need the records again. It
+ * then compares them with **all** current replicas and sends each the records that it is missing. A
+ * write at ONE may exist only here, especially if this node was down during the change, so handoff
+ * does not rely on what the new replicas have streamed.
+ *
+ * Accepted Paxos proposals are deleted immediately and not transferred, because the current
+ * replicas decide their outcome.
+ */
 export class RangeHandoff {
   readonly #context: RangeHandoffContext;
 
@@ -54,47 +56,50 @@ export class RangeHandoff {
     return bootstrapStates.tokens.filter((token) => !ring.current.holds(node, token));
   }
 
-  /** Deletes them, as far as that is possible now. */
+  /** Hands off and deletes as much as currently possible. The caller retries while data remains. */
   async delete(): Promise<void> {
     const { logger, node, pause, storage, bootstrapStates } = this.#context;
     const ring = this.#context.ring.current;
     const tokens = this.#tokens();
     if (tokens.length === 0) return;
-    const left = TokenSet.of(tokens);
-    const isLeft = (key: Uint8Array) => left.has(ring.partitioner.tokenOf(key));
-    await removeProposals(storage, isLeft);
+    const released = TokenSet.of(tokens);
+    const isReleased = (key: Uint8Array) => released.has(ring.partitioner.tokenOf(key));
+    await removeProposals(storage, isReleased);
     if (!areTokensSettled(ring)) return;
-    await forgetDamage(storage, isLeft);
-    const comparisons = this.#comparisons(left);
+    await forgetDamage(storage, isReleased);
+    const comparisons = this.#comparisons(released);
     let deleted = 0;
-    const times = isDeparting(ring, node) ? 1 : patience;
+    const times = isDeparting(ring, node) ? 1 : throttleFactor;
     for await (const { keys, range } of keySlices(this.#context, times)) {
-      const found = keys.filter(isLeft);
-      const isKnown = found.length > 0 && (await this.#areSame(comparisons, range));
-      for (let from = 0; from < found.length; from += comparedAtOnce) {
-        const some = found.slice(from, from + comparedAtOnce);
-        if (!(isKnown || (await this.#haveAll(some))) || this.#context.ring.current !== ring)
+      const found = keys.filter(isReleased);
+      const isInSync = found.length > 0 && (await this.#areSame(comparisons, range));
+      for (let from = 0; from < found.length; from += compareBatchSize) {
+        const batch = found.slice(from, from + compareBatchSize);
+        if (
+          !(isInSync || (await this.#transferToAll(batch))) ||
+          this.#context.ring.current !== ring
+        )
           return;
-        await removeKeys(storage, some);
-        deleted += some.length;
+        await removeKeys(storage, batch);
+        deleted += batch.length;
       }
     }
     if (pause.isEnded) return;
     await bootstrapStates.set(tokens, () => undefined);
-    logger.info('deleted what others hold now', { tokens: tokens.length, keys: deleted });
+    logger.info('handoff complete: local copies deleted', { tokens: tokens.length, keys: deleted });
   }
 
-  /** With each replica of some tokens, of those that it holds. */
-  #comparisons(left: TokenSet): readonly RangeComparison[] {
+  /** One comparison per current replica, covering its share of the tokens. */
+  #comparisons(released: TokenSet): readonly RangeComparison[] {
     const ring = this.#context.ring.current;
-    const holders = new Set(left.tokens().flatMap((token) => this.#holdersOf(token)));
+    const holders = new Set(released.tokens().flatMap((token) => this.#holdersOf(token)));
     return [...holders].map((source) => {
-      const tokens = left.common(ring.tokensHeld(source));
+      const tokens = released.common(ring.tokensHeld(source));
       return new RangeComparison(this.#context, { source, tokens, epoch: ring.epoch });
     });
   }
 
-  /** Who is to have what is here. A node that leaves does not wait for those that are gone for good. */
+  /** The recipients of a token's data. A leaving node skips those declared lost. */
   #holdersOf(token: Token): readonly string[] {
     const { node, ring } = this.#context;
     const { current } = ring;
@@ -102,13 +107,13 @@ export class RangeHandoff {
     return current.holdersOf(token).filter((holder) => !gone?.includes(holder));
   }
 
-  /** Whether all replicas hold exactly what is here of a range: then nobody has to look at its keys. */
+  /** Whether all replicas' digests of a range match, which avoids a key-by-key comparison. */
   async #areSame(comparisons: readonly RangeComparison[], range: KeyRange): Promise<boolean> {
     return (await Promise.all(comparisons.map((each) => each.holdsSame(range)))).every(Boolean);
   }
 
-  /** Whether every replica of some keys holds what is here, or something newer. */
-  async #haveAll(keys: readonly Uint8Array[]): Promise<boolean> {
+  /** Brings every replica up to the local versions of the keys. @returns whether that succeeded. */
+  async #transferToAll(keys: readonly Uint8Array[]): Promise<boolean> {
     const { storage } = this.#context;
     const ring = this.#context.ring.current;
     const byNode = new Map<string, KeyedVersion[]>();
@@ -121,11 +126,11 @@ export class RangeHandoff {
         byNode.set(node, compared);
       }
     }
-    const areThere = [...byNode].map(([node, compared]) => this.#hasAll(node, compared));
-    return (await Promise.all(areThere)).every(Boolean);
+    const transfers = [...byNode].map(([node, compared]) => this.#transferTo(node, compared));
+    return (await Promise.all(transfers)).every(Boolean);
   }
 
-  async #hasAll(node: string, compared: readonly KeyedVersion[]): Promise<boolean> {
+  async #transferTo(node: string, compared: readonly KeyedVersion[]): Promise<boolean> {
     const { ring, storage } = this.#context;
     const { epoch } = ring.current;
     const reply = await askReplica(this.#context, node, { operation: 'compare', epoch, compared });
@@ -136,16 +141,16 @@ export class RangeHandoff {
       const record = storage.get(key);
       if (record === undefined) return true;
       const spread = { operation: 'spread', key, record } as const;
-      const answer = await askReplica(this.#context, node, spread);
-      // Below the floor of its token it is forgotten, and nobody may hold it any more.
-      const isForgotten = answer.outcome === 'refused' && answer.reason === 'below-floor';
-      return answer.outcome === 'ok' || isForgotten;
+      const response = await askReplica(this.#context, node, spread);
+      // A record rejected as below the GC threshold is obsolete, and no replica may store it again.
+      const isCollected = response.outcome === 'refused' && response.reason === 'below-floor';
+      return response.outcome === 'ok' || isCollected;
     });
     return (await Promise.all(sent)).every(Boolean);
   }
 }
 
-/** The version of a record; `undefined` if it is damaged: there is nothing left to send. */
+/** The version of a record; `undefined` if it is absent or corrupt, and so cannot be sent. */
 function versionOf(storage: Pick<Storage, 'versionOf'>, key: Uint8Array) {
   try {
     return storage.versionOf(key);
@@ -155,8 +160,8 @@ function versionOf(storage: Pick<Storage, 'versionOf'>, key: Uint8Array) {
 }
 
 /**
- * All keys, some at a time, each with the range that they fill. They may be removed meanwhile. It rests after
- * each for some times as long as that took, and ends early if the pause does.
+ * Yields all keys in slices, each with the range that it covers. The caller may delete them while
+ * iterating. Sleeps for `times` the duration of each slice, and returns early if `pause` is ended.
  */
 export async function* keySlices(
   { clock, pause, storage }: Pick<RangeHandoffContext, 'clock' | 'pause' | 'storage'>,
@@ -164,7 +169,7 @@ export async function* keySlices(
 ): AsyncIterable<{ readonly keys: readonly Uint8Array[]; readonly range: KeyRange }> {
   for (let start: Uint8Array = new Uint8Array(); !pause.isEnded; ) {
     const beganMs = clock.monotonicMs();
-    const keys = storage.keys({ start, end: undefined }, keysAtOnce);
+    const keys = storage.keys({ start, end: undefined }, sliceKeys);
     const last = keys.at(-1);
     if (last === undefined) return;
     const end = keyAfter(last);
@@ -175,37 +180,37 @@ export async function* keySlices(
 }
 
 /**
- * Gives damaged records up. What was stored over one is still there: from now on it can be read, and so be
- * compared and removed.
+ * Abandons the repair of corrupt keys. A record written over a corrupt one is kept and becomes
+ * readable, so that it can be compared and deleted.
  */
 export async function forgetDamage(
   storage: Pick<Storage, 'damagedKeys' | 'heal'>,
-  isGivenUp: (key: Uint8Array) => boolean,
+  isAbandoned: (key: Uint8Array) => boolean,
 ): Promise<void> {
-  for (const key of storage.damagedKeys()) if (isGivenUp(key)) await storage.heal(key, undefined);
+  for (const key of storage.damagedKeys()) if (isAbandoned(key)) await storage.heal(key, undefined);
 }
 
-/** Removes records, and those that turn out to be damaged. */
+/** Deletes records, including corrupt ones. */
 export async function removeKeys(
   storage: Pick<Storage, 'heal' | 'remove' | 'versionOf'>,
   keys: readonly Uint8Array[],
 ): Promise<void> {
-  const whole: KeyedVersion[] = [];
+  const intact: KeyedVersion[] = [];
   for (const key of keys) {
     const version = versionOf(storage, key);
-    if (version !== undefined) whole.push({ key, version });
+    if (version !== undefined) intact.push({ key, version });
     else await storage.heal(key, undefined);
   }
-  await storage.remove(whole);
+  await storage.remove(intact);
 }
 
-/** Removes what was accepted of some keys. */
+/** Deletes the accepted Paxos proposals of the matching keys. */
 export async function removeProposals(
   storage: Pick<Storage, 'dropProposal' | 'proposals'>,
   isRemoved: (key: Uint8Array) => boolean,
 ): Promise<void> {
   for (let start: Uint8Array | undefined = new Uint8Array(); start !== undefined; ) {
-    const { found, next } = storage.proposals(start, keysAtOnce);
+    const { found, next } = storage.proposals(start, sliceKeys);
     const removed = found.filter(({ key }) => isRemoved(key));
     await Promise.all(removed.map(({ key, ...proposal }) => storage.dropProposal(key, proposal)));
     start = next;

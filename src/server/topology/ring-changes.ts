@@ -11,31 +11,32 @@ import type { ReplicaDirectory } from '../protocol/ports.ts';
 import { areTokensSettled, endChange, moveOn, nextEpoch } from '../ring/ring-change.ts';
 import { RingProposer } from './ring-proposer.ts';
 
-/**
- * Carries out what an operator has decided on. The change is part of the ring, so every node knows it, and
- * the operator's command is needed no more.
- *
- * The first node that can be reached looks twice a second what there is to do: once those that enter the joint
- * tokens have copied them, these are settled and the next ones become joint, in one epoch. Where that takes
- * long the others look as well, one after the other, for the first may be unable to vote. Two at once do no
- * harm.
- *
- * A node that lost its disk has no vote on the next ring, since it may have had one. Once a majority had lost
- * theirs, one after the other, no ring could ever be decided again. So such a node has the others decide on
- * the same ring once more, and votes on the one after that.
- */
+/** Dependencies of {@link RingChanges}. */
 export interface RingChangesContext extends NodeContext {
   readonly ring: RingKeeper & { readonly hasVote: boolean; readonly isUncertain: boolean };
   readonly replicas: ReplicaDirectory;
 }
 
-const lookEveryMs = 500;
-/** How much longer each further node waits for a step. */
-const turnMs = 10_000;
+const pollIntervalMs = 500;
+/** How much longer each successive node waits before it drives a stalled change. */
+const takeoverDelayMs = 10_000;
 const jointMax = 32;
 const decideMsMax = 10_000;
-const restMsMax = 200;
+const backoffMsMax = 200;
 
+/**
+ * Drives a ring change to completion. The change is stored in the ring, so every node knows it and
+ * the operator's command need not keep running.
+ *
+ * The first reachable owner polls twice a second. Once the new replicas have bootstrapped all joint
+ * tokens, one epoch finalizes those tokens and makes the next batch joint. If progress stalls, the
+ * other owners step in one by one, since the first may be unable to vote. Concurrent drivers are
+ * safe.
+ *
+ * A node that lost its disk must not vote on the next ring, because it may already have voted. If a
+ * majority lost their disks over time, no ring could ever be decided again. Such a node therefore
+ * has its peers decide a no-op epoch, and votes from the following one.
+ */
 export class RingChanges {
   readonly #context: RingChangesContext;
   readonly #proposer: RingProposer;
@@ -49,39 +50,41 @@ export class RingChanges {
     this.#pause = new Pause(context.clock);
     context.ring.onChange(() => {
       this.#changedAtMs = context.clock.monotonicMs();
-      this.#follow();
+      this.#ensureRunning();
     });
   }
 
   start(): void {
-    this.#follow();
+    this.#ensureRunning();
   }
 
-  /** Settles when nothing is under way; other nodes go on. */
+  /** Waits for the current step. Other nodes continue the change. */
   async stop(): Promise<void> {
     this.#pause.end();
     await this.#running;
   }
 
   /**
-   * Has the ring follow a wish. If another ring is decided first, the wish is asked again what it makes of that.
+   * Applies an update to the ring by consensus. If a competing ring is decided first, the update is
+   * recomputed from that ring.
    *
-   * @param wish gives the next ring; `undefined` if the current one is as wanted. What it throws ends this.
-   * @throws QuorateError NOT_ENOUGH_REPLICAS if no majority of the nodes decides in time.
+   * @param update returns the next ring, or `undefined` if no change is needed. Its errors
+   * propagate.
+   * @throws QuorateError NOT_ENOUGH_REPLICAS if no majority decides in time.
    */
-  async decide(wish: (ring: Ring) => Ring | undefined): Promise<void> {
+  async decide(update: (ring: Ring) => Ring | undefined): Promise<void> {
     const { clock, random, ring } = this.#context;
     const untilMs = clock.monotonicMs() + decideMsMax;
     for (;;) {
-      const next = wish(ring.current);
+      const next = update(ring.current);
       if (next === undefined || (await this.#proposer.propose(next))) return;
       if (clock.monotonicMs() >= untilMs || this.#pause.isEnded) break;
-      const restMs = 1 + random.fraction() * restMsMax;
-      await sleep(clock, restMs);
+      const backoffMs = 1 + random.fraction() * backoffMsMax;
+      await sleep(clock, backoffMs);
     }
-    const sentence =
-      'no majority of the nodes has agreed: it may still happen, see `quorate ring status`';
-    throw new QuorateError('NOT_ENOUGH_REPLICAS', { mayHaveApplied: true }, sentence);
+    const message =
+      'no majority of the nodes accepted the change in time, but it may still take effect; see `quorate ring status`';
+    throw new QuorateError('NOT_ENOUGH_REPLICAS', { mayHaveApplied: true }, message);
   }
 
   get #isNeeded(): boolean {
@@ -89,23 +92,23 @@ export class RingChanges {
     return !this.#pause.isEnded && (ring.current.change !== undefined || !ring.hasVote);
   }
 
-  #follow(): void {
+  #ensureRunning(): void {
     if (!this.#isNeeded) return;
     this.#running ??= this.#run().finally(() => {
       this.#running = undefined;
-      this.#follow();
+      this.#ensureRunning();
     });
   }
 
   async #run(): Promise<void> {
     const { logger, ring } = this.#context;
     while (this.#isNeeded) {
-      await this.#pause.rest(lookEveryMs);
+      await this.#pause.rest(pollIntervalMs);
       const { current } = ring;
-      if (this.#isToRepeat(current)) await this.#proposer.propose(nextEpoch(current, {}));
-      if (current.change === undefined || this.#pause.isEnded || !this.#isItsTurn()) continue;
+      if (this.#needsNoOpEpoch(current)) await this.#proposer.propose(nextEpoch(current, {}));
+      if (current.change === undefined || this.#pause.isEnded || !this.#isDriver()) continue;
       const copied = await this.#copied(current);
-      const next = (await this.#isEnding(current))
+      const next = (await this.#canRemoveLeaver(current))
         ? endChange(current)
         : moveOn(current, jointMax, (token) => copied.has(token));
       if (next === undefined || ring.current !== current) continue;
@@ -119,24 +122,26 @@ export class RingChanges {
     }
   }
 
-  /** Whether this node needs another epoch to get its vote, and enough others have theirs. */
-  #isToRepeat({ owners }: Ring): boolean {
+  /** Whether this node needs a no-op epoch to regain its vote, and its peers can form a quorum. */
+  #needsNoOpEpoch({ owners }: Ring): boolean {
     const { node, replicas, ring } = this.#context;
     if (ring.hasVote || ring.isUncertain || this.#pause.isEnded) return false;
     const voters = [...new Set(owners)];
-    const able = voters.filter((voter) => voter !== node && replicas.servesReads(voter));
-    return able.length >= requiredAcks('QUORUM', voters.length);
+    const available = voters.filter((voter) => voter !== node && replicas.servesReads(voter));
+    return available.length >= requiredAcks('QUORUM', voters.length);
   }
 
-  #isItsTurn(): boolean {
+  #isDriver(): boolean {
     const { clock, node, replicas, ring } = this.#context;
-    const able = [...new Set(ring.current.owners)].filter((owner) => replicas.servesReads(owner));
-    const place = able.indexOf(node);
-    return place >= 0 && clock.monotonicMs() >= this.#changedAtMs + place * turnMs;
+    const available = [...new Set(ring.current.owners)].filter((owner) =>
+      replicas.servesReads(owner),
+    );
+    const rank = available.indexOf(node);
+    return rank >= 0 && clock.monotonicMs() >= this.#changedAtMs + rank * takeoverDelayMs;
   }
 
-  /** Whether all tokens are where they stay, and nobody needs the node any more that leaves. */
-  async #isEnding(ring: Ring): Promise<boolean> {
+  /** Whether all tokens have moved and the leaving node has finished its handoff or is lost. */
+  async #canRemoveLeaver(ring: Ring): Promise<boolean> {
     const { leaver, without = [] } = ring.change ?? {};
     if (leaver === undefined || !areTokensSettled(ring)) return false;
     if (without.includes(leaver)) return true;
@@ -145,27 +150,27 @@ export class RingChanges {
     return reply.outcome === 'copying' && reply.isDone;
   }
 
-  /** The joint tokens, once everyone who enters any of them has all of it. */
+  /** All joint tokens if every new replica has finished bootstrapping; otherwise none. */
   async #copied(ring: Ring): Promise<TokenSet> {
     const joint = ring.jointTokens.tokens();
-    const entering = new Map<string, Token[]>();
+    const bootstrapping = new Map<string, Token[]>();
     for (const token of joint) {
       const { replicas, next = [] } = ring.placeOf(token);
       for (const node of next) {
         if (replicas.includes(node)) continue;
-        entering.set(node, [...(entering.get(node) ?? []), token]);
+        bootstrapping.set(node, [...(bootstrapping.get(node) ?? []), token]);
       }
     }
     const request = { operation: 'read-arrivals', epoch: ring.epoch } as const;
-    const areThere = await Promise.all(
-      [...entering].map(async ([node, tokens]) => {
+    const areBootstrapped = await Promise.all(
+      [...bootstrapping].map(async ([node, tokens]) => {
         const reply = await askReplica(this.#context, node, request);
         if (reply.outcome !== 'arrived') return false;
-        const whole = TokenSet.fromBytes(reply.tokens);
-        return tokens.every((token) => whole.has(token));
+        const complete = TokenSet.fromBytes(reply.tokens);
+        return tokens.every((token) => complete.has(token));
       }),
     );
-    // All at once: a token that changes makes the others begin their copies anew.
-    return areThere.every(Boolean) ? ring.jointTokens : noTokens;
+    // All or nothing, because finalizing one token would restart the streams of the others.
+    return areBootstrapped.every(Boolean) ? ring.jointTokens : noTokens;
   }
 }

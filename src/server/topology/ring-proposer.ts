@@ -9,73 +9,74 @@ import type { QuorumOutcome } from '../protocol/quorum-tally.ts';
 import type { ReplicaReply, ReplicaRequest } from '../protocol/replica-messages.ts';
 import type { RingVote } from '../protocol/topology-messages.ts';
 
-/**
- * Has the nodes of the ring decide on the next one: one decision of Paxos for each epoch. Its voters are the
- * nodes that own tokens, during a change those that did before it.
- *
- * There is no leader. If two nodes propose at once, one ring is decided, and whoever wanted another looks at
- * that one and thinks anew. A node that has decided and dies leaves its ring with a majority, and whoever
- * proposes next finishes the work.
- */
+/** Dependencies of {@link RingProposer}. */
 export interface RingProposerContext extends NodeContext {
   readonly ring: RingKeeper;
   readonly replicas: ReplicaDirectory;
 }
 
-const answerMsMax = 2_000;
+const responseTimeoutMs = 2_000;
 
+/**
+ * Decides the next ring by single-decree Paxos, one instance per epoch. The acceptors are the token
+ * owners; during a change, the owners from before it.
+ *
+ * There is no leader. If two nodes propose concurrently, one ring is chosen and the other node
+ * recomputes its proposal from it. If a proposer fails after a majority has accepted its ring, the
+ * next proposer completes the decision.
+ */
 export class RingProposer {
   readonly #context: RingProposerContext;
-  /** The greatest clock of a ballot that was in the way. */
-  #outvotedAt = 0n;
+  /** The highest ballot clock that has preempted this proposer. */
+  #preemptedAt = 0n;
 
   constructor(context: RingProposerContext) {
     this.#context = context;
   }
 
   /**
-   * Proposes the ring after the current one; settles when this node has adopted what was decided.
+   * Proposes the successor of the current ring, and adopts whichever ring is chosen.
    *
-   * @returns whether it is this one. Without a decision it may still become the next ring later.
+   * @returns whether `next` was chosen. After an inconclusive round it may still be chosen later.
    */
   async propose(next: Ring): Promise<boolean> {
     const { ring } = this.#context;
     const { epoch, owners } = ring.current;
-    const voters = [...new Set(owners)];
+    const acceptors = [...new Set(owners)];
     if (next.epoch !== epoch + 1) return false;
-    const quorums = [{ nodes: voters, required: requiredAcks('QUORUM', voters.length) }];
-    const ballot = await this.#firstBallot(epoch);
+    const quorums = [{ nodes: acceptors, required: requiredAcks('QUORUM', acceptors.length) }];
+    const ballot = await this.#freshBallot(epoch);
     if (ballot === undefined) return false;
-    const proposer = new Proposer<RingVote>(ballot, quorums, voters, () => 0);
+    const proposer = new Proposer<RingVote>(ballot, quorums, acceptors, () => 0);
     const promise = {
       operation: 'promise-ring',
       epoch,
       vote: { ballot, ring: undefined },
     } as const;
-    await this.#ask(
-      voters,
+    await this.#broadcast(
+      acceptors,
       promise,
       () => proposer.promiseOutcome(),
-      (voter, reply) => {
-        if (reply.outcome === 'ring-promised') proposer.addPromise(voter, reply.accepted);
-        else proposer.addRefusal(voter);
+      (acceptor, reply) => {
+        if (reply.outcome === 'ring-promised') proposer.addPromise(acceptor, reply.accepted);
+        else proposer.addRefusal(acceptor);
         if (reply.outcome === 'outvoted') {
-          this.#outvotedAt = laterClock(this.#outvotedAt, reply.promised.clock);
+          this.#preemptedAt = laterClock(this.#preemptedAt, reply.promised.clock);
         }
       },
     );
     if (proposer.promiseOutcome() !== 'reached') return false;
-    // Another ring may be decided already.
+    // A previously accepted ring may already be chosen, so it takes precedence.
     const chosen = proposer.inherited?.ring ?? next;
     const accept = { operation: 'accept-ring', epoch, vote: { ballot, ring: chosen } } as const;
     proposer.propose();
-    await this.#ask(
-      voters,
+    await this.#broadcast(
+      acceptors,
       accept,
       () => proposer.acceptanceOutcome(),
-      (voter, reply) => {
-        if (reply.outcome === 'ring-promised') proposer.addAcceptance(voter);
-        else proposer.addRejection(voter);
+      (acceptor, reply) => {
+        if (reply.outcome === 'ring-promised') proposer.addAcceptance(acceptor);
+        else proposer.addRejection(acceptor);
       },
     );
     if (proposer.acceptanceOutcome() !== 'reached') return false;
@@ -84,15 +85,16 @@ export class RingProposer {
   }
 
   /**
-   * A ballot that nobody has used before. Those of this node are on its disk; if it has lost that, and has no
-   * vote yet, the ballot gets a name of its own. Only the votes of those that own tokens are counted.
+   * Returns a ballot that has never been used. The local acceptor persists this node's ballots,
+   * although its vote counts only if it owns tokens. A node that lost its disk and cannot vote yet
+   * uses a random id instead of its name.
    */
-  async #firstBallot(epoch: number): Promise<RingVote['ballot'] | undefined> {
+  async #freshBallot(epoch: number): Promise<RingVote['ballot'] | undefined> {
     const { node, random } = this.#context;
-    for (let clock = this.#outvotedAt + 1n; ; ) {
+    for (let clock = this.#preemptedAt + 1n; ; ) {
       const ballot = { clock, node };
       const vote = { ballot, ring: undefined };
-      const reply = await this.#askOne(node, { operation: 'promise-ring', epoch, vote });
+      const reply = await this.#send(node, { operation: 'promise-ring', epoch, vote });
       if (reply.outcome === 'ring-promised') return { clock: clock + 1n, node };
       if (reply.outcome === 'refused' && reply.reason === 'not-now') {
         return { clock, node: drawId(random) };
@@ -102,25 +104,25 @@ export class RingProposer {
     }
   }
 
-  #askOne(node: string, request: ReplicaRequest): Promise<ReplicaReply> {
+  #send(node: string, request: ReplicaRequest): Promise<ReplicaReply> {
     const { clock, replicas } = this.#context;
-    const deadlineMs = clock.monotonicMs() + answerMsMax;
+    const deadlineMs = clock.monotonicMs() + responseTimeoutMs;
     return new Promise((resolve) => replicas.clientOf(node).send(request, deadlineMs, resolve));
   }
 
-  /** Asks all; settles as soon as the outcome is clear. */
-  #ask(
-    voters: readonly string[],
+  /** Sends a request to all acceptors and resolves as soon as the outcome is known. */
+  #broadcast(
+    acceptors: readonly string[],
     request: ReplicaRequest,
     outcome: () => QuorumOutcome,
-    onReply: (voter: string, reply: ReplicaReply) => void,
+    onReply: (acceptor: string, reply: ReplicaReply) => void,
   ): Promise<void> {
     return new Promise((resolve) => {
-      for (const voter of voters) {
-        void this.#askOne(voter, request).then((reply) => {
-          // Answers that come later are to another question by then.
+      for (const acceptor of acceptors) {
+        void this.#send(acceptor, request).then((reply) => {
+          // Ignore late responses: the proposer has moved on to the next phase.
           if (outcome() !== 'pending') return;
-          onReply(voter, reply);
+          onReply(acceptor, reply);
           if (outcome() !== 'pending') resolve();
         });
       }

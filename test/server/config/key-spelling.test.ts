@@ -9,7 +9,7 @@ function bytesOf(key: KeySpelling): string {
   return formatHex(typeof key === 'string' ? encodeText(key) : key);
 }
 
-describe('a key as people write it', () => {
+describe('key syntax', () => {
   const read: readonly (readonly [string, KeySpelling])[] = [
     ['7', '7'],
     ['007', '007'],
@@ -43,10 +43,10 @@ describe('a key as people write it', () => {
     [Uint8Array.of(7), 'hex:07'],
   ];
   for (const [key, spelling] of written) {
-    it(`is written ${spelling}`, () => assert.equal(formatKey(key), spelling));
+    it(`formats a key as ${spelling}`, () => assert.equal(formatKey(key), spelling));
   }
 
-  it('names the same bytes after it was written and read', () => {
+  it('round-trips any key', () => {
     const keys = fc.oneof(
       fc.string({ minLength: 1, unit: 'grapheme' }),
       fc.string({ minLength: 1, unit: 'binary' }),

@@ -5,7 +5,7 @@ import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { peerPortOf } from '../../../src/model/node-address.ts';
 import { parseReplicas } from '../../../src/server/config/replicas-file.ts';
 
-/** What is wrong with a file, as its user reads it. */
+/** The error message for an invalid file. */
 function refusal(text: string): string {
   try {
     parseReplicas(text, 'nodes.txt');
@@ -25,12 +25,12 @@ describe('the replicas file', () => {
     ]);
   });
 
-  it('has the port for peers 10,000 higher, unless the line names one', () => {
+  it('defaults the peer port to the client port plus 10,000', () => {
     const replicas = parseReplicas('a host 1\nb host 65535 7 # high', 'nodes.txt');
     assert.deepEqual(replicas.map(peerPortOf), [10_001, 7]);
   });
 
-  it('leaves out blank lines and comments, and takes tabs and Windows line ends', () => {
+  it('skips blank lines and comments, and accepts tabs and CRLF', () => {
     const text = '# nodes\r\n\r\na\thost  1 # the first\r\n  b host 2  ';
     assert.deepEqual(
       parseReplicas(text, 'nodes.txt').map(({ name, port }) => [name, port]),
@@ -88,8 +88,8 @@ describe('the replicas file', () => {
     ['a name twice', 'a host 1\n\na host 2', /^nodes\.txt:3: the name a is on line 1 already/],
     ['an address twice', 'a HOST 1\nb host 1', /^nodes\.txt:2: the address host:1 is on line 1/],
   ];
-  for (const [what, text, sentence] of wrong) {
-    it(`refuses ${what}`, () => assert.match(refusal(text), sentence));
+  for (const [what, text, expectedMessage] of wrong) {
+    it(`refuses ${what}`, () => assert.match(refusal(text), expectedMessage));
   }
 
   it('takes 256 nodes and no more', () => {

@@ -73,13 +73,13 @@ describe('an address', () => {
 });
 
 describe('a word from a list', () => {
-  it('is taken in any case', () => {
+  it('is case-insensitive', () => {
     assert.equal(parseLevel('quorum'), 'QUORUM');
     assert.equal(parseMode('READ_REPAIR'), 'READ-REPAIR');
     assert.equal(parseMode('Read-Repair'), 'READ-REPAIR');
   });
 
-  it('is refused with the list', () => {
+  it('is rejected with the valid choices', () => {
     assert.throws(() => parseMode('some'), { message: /READ-REPAIR, HINTED-HANDOFF, BOTH, NONE/ });
   });
 });

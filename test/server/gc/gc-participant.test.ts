@@ -30,7 +30,7 @@ describe('GcParticipant', () => {
   let compared: number;
   let raised: number;
   let startMs: number;
-  /** By node: what it answers when it is asked to leave a round; `undefined` if it is away. */
+  /** Each node's response to a request to leave a round; `undefined` if it is unreachable. */
   let floorsElsewhere: Map<string, GcThresholds | undefined>;
   let asked: string[];
   let versions: Map<number, Version>;
@@ -124,7 +124,7 @@ describe('GcParticipant', () => {
     }
   };
 
-  it('seals, then raises, and both outlive the process', async () => {
+  it('persists the closed timestamp and then the raised threshold', async () => {
     const clockWanted = at(-60_000);
     await sealAt(1n, -60_000);
     assert.deepEqual([floors.closedTimestampOf(7), floors.gcThresholdOf(7)], [clockWanted, 0n]);
@@ -140,7 +140,7 @@ describe('GcParticipant', () => {
     assert.notEqual(floors.gcThresholdOf(7), 0n);
   });
 
-  it('takes no step out of turn, nor any of a round that it does not know', async () => {
+  it('rejects steps that are out of order or belong to an unknown round', async () => {
     for (const step of [open, seal, raise]) assert.deepEqual(await step(1n), notNow);
     await join(1n);
     assert.deepEqual(await seal(1n), notNow);
@@ -154,7 +154,7 @@ describe('GcParticipant', () => {
     assert.equal(floors.gcThresholdOf(7), 0n);
   });
 
-  it('ends a round when another begins for one of its tokens, also one that could raise', async () => {
+  it('ends a round when an overlapping one begins, even if it was ready to raise', async () => {
     await sealAt(1n, -60_000);
     await join(2n, -60_000, 8);
     await join(3n);
@@ -163,7 +163,7 @@ describe('GcParticipant', () => {
     assert.ok(isDone(await seal(2n)));
   });
 
-  it('tells a floor that was being raised when the next round began', async () => {
+  it('reports a threshold that was being raised when the next round began', async () => {
     const clockWanted = at(-60_000);
     await sealAt(1n, -60_000);
     const raising = member.answer({ operation: 'raise-reclaim', round: 1n });
@@ -172,7 +172,7 @@ describe('GcParticipant', () => {
     assert.equal(floorIn(joined), clockWanted);
   });
 
-  it('names what was stored below the floor to come while a round was open, of its tokens', async () => {
+  it('lists the keys of its tokens written below the new threshold during an open round', async () => {
     const list = (key: Uint8Array) => ask({ operation: 'list-reclaim', round: 1n, key });
     await join(1n);
     member.noteStored(7, Uint8Array.of(1));
@@ -198,7 +198,7 @@ describe('GcParticipant', () => {
     assert.deepEqual(last, { outcome: 'listed', keys: [], damaged: [], next: second.next });
   });
 
-  it('names only what is on the disk, and what came with the same messages', async () => {
+  it('lists only durable writes, including those from the same batch', async () => {
     await join(1n);
     await open(1n);
     const listed = member.answer({ operation: 'list-reclaim', round: 1n, key: none });
@@ -210,7 +210,7 @@ describe('GcParticipant', () => {
     assert.deepEqual(versions.get(9), versionAt(9));
   });
 
-  it('does not seal where too much was stored meanwhile', async () => {
+  it('refuses to close after too many tracked writes', async () => {
     await join(1n);
     await open(1n);
     for (let count = 0; count <= 250_000; count++) member.noteStored(7, Uint8Array.of(1));
@@ -218,7 +218,7 @@ describe('GcParticipant', () => {
     assert.equal(floors.closedTimestampOf(7), 0n);
   });
 
-  it('copies what all others have noted, and goes on where it ended', async () => {
+  it('copies the tracked keys of all peers and resumes at its cursors', async () => {
     await sealAt(1n, -60_000);
     const settle = () => ask({ operation: 'settle-reclaim', round: 1n });
     assert.ok(isDone(await settle()));
@@ -228,7 +228,7 @@ describe('GcParticipant', () => {
     assert.deepEqual(await settle(), notNow);
   });
 
-  it('has whoever it refuses wait for the end of a round, but not for long', async () => {
+  it('lets blocked writes wait a bounded time for the round to end', async () => {
     await sealAt(1n, -60_000);
     assert.equal(member.untilReopened(8), undefined);
     const ended = member.untilReopened(7);
@@ -247,14 +247,14 @@ describe('GcParticipant', () => {
     assert.equal(member.untilReopened(7), undefined);
   });
 
-  it('takes its seal back when the leader says that nobody has raised', async () => {
+  it('reopens its timestamp when the leader aborts', async () => {
     await sealAt(1n, -60_000);
     assert.ok(isDone(await ask({ operation: 'end-reclaim', round: 1n })));
     assert.equal(floors.closedTimestampOf(7), 0n);
     assert.deepEqual(await raise(1n), notNow);
   });
 
-  it('takes its seal back alone when the leader is silent and no other replica has raised', async () => {
+  it('reopens its timestamp after a leader timeout if no other replica has raised', async () => {
     restart(true, 'replica1');
     floorsElsewhere.set('replica2', undefined);
     await sealAt(1n, -60_000);
@@ -267,7 +267,7 @@ describe('GcParticipant', () => {
     assert.deepEqual(new Set(asked), new Set(['replica2 leave-reclaim']));
   });
 
-  it('raises alone when the leader is silent and another replica has raised', async () => {
+  it('raises its threshold after a leader timeout if another replica has raised', async () => {
     restart(true, 'replica1');
     await sealAt(1n, -60_000);
     floorsElsewhere.set(
@@ -279,14 +279,14 @@ describe('GcParticipant', () => {
     assert.equal(raised, 1);
   });
 
-  it('takes no step of a round that another one has made it leave', async () => {
+  it('rejects further steps after a peer made it leave the round', async () => {
     await sealAt(1n, -60_000);
     assert.equal(floorIn(await ask({ operation: 'leave-reclaim', round: 1n })), 0n);
     assert.deepEqual(await raise(1n), notNow);
     assert.equal(floorIn(await ask({ operation: 'leave-reclaim', round: 9n })), 0n);
   });
 
-  it('takes back a seal that no replica has raised to', async () => {
+  it('reopens a closed timestamp that no replica has raised to', async () => {
     await sealAt(1n, -60_000);
     await join(2n);
     await open(2n, at(-90_000));
@@ -296,7 +296,7 @@ describe('GcParticipant', () => {
     );
   });
 
-  it('never lowers its seal below its floor, whatever a message says', async () => {
+  it('never lowers its closed timestamp below its threshold, whatever a peer sends', async () => {
     await sealAt(1n, -60_000);
     await raise(1n);
     await join(2n);
@@ -304,7 +304,7 @@ describe('GcParticipant', () => {
     assert.equal(floors.closedTimestampOf(7), at(-60_000));
   });
 
-  it('asks the others about a floor above its seal, and does not take it', async () => {
+  it('rejects a threshold above its closed timestamp and checks with its peers', async () => {
     await join(1n);
     assert.deepEqual(await open(1n, at(-90_000)), notNow);
     assert.equal(compared, 1);
@@ -313,7 +313,7 @@ describe('GcParticipant', () => {
     assert.equal(floors.gcThresholdOf(7), 0n);
   });
 
-  it('raises to the floor of another replica that it has sealed', async () => {
+  it('adopts a threshold from a peer if it has closed that timestamp', async () => {
     await sealAt(1n, -60_000);
     const sealed = floors.closedTimestampOf(7);
     assert.equal(await time.settle(member.raiseTo(7, sealed)), true);
@@ -321,12 +321,12 @@ describe('GcParticipant', () => {
     assert.equal(compared, 0);
   });
 
-  it('joins no round whose floor is too near to now by its own clock', async () => {
+  it('refuses a round whose threshold is too recent by its own clock', async () => {
     assert.deepEqual(await join(1n, -59_000), notNow);
     assert.ok(isDone(await join(1n, -59_600)));
   });
 
-  it('joins none with hints or DIRTY marks, whether it is a replica or not', async () => {
+  it('refuses a round while it has hints or dirty tokens, even if it is not a replica', async () => {
     isClear = false;
     assert.deepEqual(await join(1n), notNow);
     assert.deepEqual(await join(1n, -60_000, 70), notNow);
@@ -334,7 +334,7 @@ describe('GcParticipant', () => {
     assert.ok(isDone(await join(1n, -60_000, 70)));
   });
 
-  it('joins none as a replica that rebuilds, is full, or keeps all in memory', async () => {
+  it('refuses a round as a rebuilding, full or in-memory replica', async () => {
     for (const change of [{ servesReads: false }, { takesWrites: false }]) {
       standing = { servesReads: true, takesWrites: true, ...change };
       assert.deepEqual(await join(1n), notNow);
@@ -345,14 +345,14 @@ describe('GcParticipant', () => {
     assert.deepEqual(await join(1n), notNow);
   });
 
-  it('joins none while it may have shown more than it holds', async () => {
+  it('refuses a round while it has keys in doubt', async () => {
     doubted = [Uint8Array.of(7)];
     assert.deepEqual(await join(1n), notNow);
     doubted = [];
     assert.ok(isDone(await join(1n)));
   });
 
-  it('has done nothing where the disk is full', async () => {
+  it('fails a step when the disk is full', async () => {
     await join(1n);
     await open(1n);
     disk.isFull = true;
@@ -360,7 +360,7 @@ describe('GcParticipant', () => {
     assert.equal(floors.gcThresholdOf(7), 0n);
   });
 
-  it('tells a floor that a full disk did not take, since the next write takes it along', async () => {
+  it('reports a threshold that a full disk rejected, because the next write persists it', async () => {
     const clockWanted = at(-60_000);
     await sealAt(1n, -60_000);
     disk.isFull = true;
@@ -373,7 +373,7 @@ describe('GcParticipant', () => {
     assert.equal(floors.gcThresholdOf(7), clockWanted);
   });
 
-  it('has no floors where their bytes are damaged', async () => {
+  it('has no thresholds if their stored form is corrupt', async () => {
     await sealAt(1n, -60_000);
     await raise(1n);
     const { tables } = disk;

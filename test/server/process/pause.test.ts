@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import type { Clock } from '../../../src/runtime/clock.ts';
 import { restAfter } from '../../../src/server/process/pause.ts';
 
-/** How long a task rests after a step of 2 ms where all timers are late. */
+/** How long a task sleeps after a 2 ms step when all timers fire late. */
 async function restWhereTimersAreLate(lateMs: number, times: number): Promise<number> {
   let nowMs = 2;
   const clock: Clock = {
@@ -19,19 +19,19 @@ async function restWhereTimersAreLate(lateMs: number, times: number): Promise<nu
   return nowMs - 2;
 }
 
-describe('a rest of a background task', () => {
-  it('lasts for some times as long as the step took', async () => {
+describe('background throttling', () => {
+  it('sleeps for a multiple of the step duration', async () => {
     assert.equal(await restWhereTimersAreLate(0, 1), 2);
     assert.equal(await restWhereTimersAreLate(0, 9), 18);
     assert.equal(await restWhereTimersAreLate(1, 1), 3);
   });
 
-  it('lasts much longer while others keep the processors busy, and yet ends', async () => {
+  it('backs off further under CPU contention, up to a limit', async () => {
     assert.ok((await restWhereTimersAreLate(5, 3)) > 100);
     assert.ok((await restWhereTimersAreLate(1_000, 3)) < 3_000);
   });
 
-  it('does not wait for others where the task is urgent', async () => {
+  it('skips the contention backoff for urgent work', async () => {
     assert.equal(await restWhereTimersAreLate(5, 1), 7);
   });
 });

@@ -65,7 +65,7 @@ describe('AntiEntropy', () => {
     assert.ok((comparison.lastMs ?? 0) >= firstMs + 24 * hourMs);
   });
 
-  it('goes on with the others while one is away, and catches up when that is back', async () => {
+  it('skips an unreachable peer and compares with it when it returns', async () => {
     const firstMs = comparison.lastMs;
     away.add('b');
     await time.advance(48 * hourMs);
@@ -76,7 +76,7 @@ describe('AntiEntropy', () => {
     assert.deepEqual(compared, ['b', 'c', 'c', 'c', 'b']);
   });
 
-  it('knows after a restart what was compared before', async () => {
+  it('remembers comparison times across a restart', async () => {
     const { lastMs } = comparison;
     void comparison.stop();
     await settlePromises();
@@ -86,7 +86,7 @@ describe('AntiEntropy', () => {
     assert.deepEqual(compared, ['b', 'c']);
   });
 
-  it('goes on once a day when a clock is set right that was a year ahead', async () => {
+  it('keeps its daily schedule after a clock that was a year ahead is corrected', async () => {
     clock.skewMs = 365 * 24 * hourMs;
     await time.advance(hourMs);
     assert.deepEqual(compared, ['b', 'c', 'b', 'c']);
@@ -96,7 +96,7 @@ describe('AntiEntropy', () => {
     assert.ok((comparison.lastMs ?? 0) <= clock.realtimeMs());
   });
 
-  it('tries again where a record was damaged, since nobody knows what it was', async () => {
+  it('retries a comparison that found a corrupt record', async () => {
     found = { copied: 0, damaged: [Uint8Array.of(1)] };
     await time.advance(24 * hourMs);
     const after = compared.length;

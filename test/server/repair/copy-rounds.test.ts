@@ -12,8 +12,8 @@ const keyCount = 10_000;
 const replicas = ['replica0', 'replica1', 'replica2'] as const;
 const keyOf = (index: number) => encodeText(`key${String(index).padStart(5, '0')}`);
 
-/** Three replicas hold the same 5,000 keys; the first copies what it lacks. */
-describe('CopyRoundService', () => {
+/** Three replicas hold the same 5,000 keys; the first pulls from the others. */
+describe('CopyRounds', () => {
   let cluster: SimulatedCluster;
   let questions: number;
   let ended = 0;
@@ -35,7 +35,7 @@ describe('CopyRoundService', () => {
     for (const node of replicas.slice(1)) {
       const { storage } = cluster.engine(node);
       const isUnsettled = storage.isUnsettled.bind(storage);
-      // Asked once for each digest.
+      // Called once per digest.
       storage.isUnsettled = (range) => {
         questions++;
         return isUnsettled(range);
@@ -60,12 +60,12 @@ describe('CopyRoundService', () => {
     const value = cluster.engine('replica0').storage.get(keyOf(index))?.value;
     return value && Buffer.from(value.bytes).toString();
   };
-  /** Until each source has been asked for some digests. */
+  /** Runs until each source has received some digest requests. */
   const untilAsked = async (count: number) => {
     while (questions < 2 * count) await cluster.time.advance(1);
   };
 
-  it('brings whoever joins a walk also what it had passed', async () => {
+  it('covers the keys that the scan passed before a round joined', async () => {
     want(1n);
     await untilAsked(2);
     await cluster.give('replica2', keyOf(7), recordAt(-1, 'new'));
@@ -77,7 +77,7 @@ describe('CopyRoundService', () => {
     assert.equal(held(7), 'new');
   });
 
-  it('takes little more than one walk for all who ask within a moment', async () => {
+  it('serves concurrent rounds with little more than one scan', async () => {
     want(9n);
     await untilDone(9n);
     const one = questions;
@@ -89,7 +89,7 @@ describe('CopyRoundService', () => {
     assert.ok(questions <= one + 2 * 2, `${questions} questions, ${one} for one walk`);
   });
 
-  it('counts as a comparison of the day, unless replicas have changed meanwhile', async () => {
+  it('counts as daily anti-entropy unless the replicas changed', async () => {
     const { copier, antiEntropy, ring } = cluster.engine('replica0');
     copier.want(1n, allTokens);
     await untilAsked(2);
@@ -103,7 +103,7 @@ describe('CopyRoundService', () => {
     assert.notEqual(antiEntropy.lastMs, undefined);
   });
 
-  it('bring every node what any had before it asked, however many compare at once', async () => {
+  it('deliver all earlier writes to every node, however many compare at once', async () => {
     const random = new SeededRandom(7);
     const below = (limit: number) => Math.floor(random.fraction() * limit);
     const nodeAt = (index: number) => cluster.engine(replicas[index] ?? assert.fail());

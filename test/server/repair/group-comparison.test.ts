@@ -33,7 +33,7 @@ describe('GroupComparison', () => {
   const context = { ...contextOf(clock, ring), floors: { gcThresholdOf: () => 0n } };
   let storages: ReadonlyMap<string, DurableStorage>;
   let digests: ReadonlyMap<string, SharedDigests>;
-  /** How often somebody has looked through keys. */
+  /** The number of key scans. */
   let looks: number;
   let away: string | undefined;
   let questions: number;
@@ -56,7 +56,7 @@ describe('GroupComparison', () => {
     restart();
   });
 
-  /** As if all processes had just begun. */
+  /** Simulates a restart of all nodes. */
   const restart = () => {
     digests = new Map(
       [...storages].map(([node, storage]) => {
@@ -109,13 +109,13 @@ describe('GroupComparison', () => {
     return found;
   };
 
-  it('asks each replica once for each 1,024 to 4,096 own keys where all are equal', async () => {
+  it('requests one digest per 1,024 to 4,096 local keys from identical replicas', async () => {
     assert.deepEqual(await compare(), []);
     const own = storageOf('a').entryCount();
     assert.ok(questions >= 3 * Math.ceil(own / 4_096) && questions <= 3 * Math.ceil(own / 1_024));
   });
 
-  it('names exactly the replicas that differ, and where', async () => {
+  it('reports exactly the replicas and slices that differ', async () => {
     let version = 2;
     const anyNode = fc.constantFrom('a', ...others);
     await fc.assert(
@@ -137,7 +137,7 @@ describe('GroupComparison', () => {
     );
   });
 
-  it('finds what is missing where one of them holds many more keys', async () => {
+  it('finds missing keys when one replica holds many more', async () => {
     storages = new Map([...storages, ['a', new DurableStorage(new MemoryTables({ clock }))]]);
     restart();
     const found = (await compare()) ?? assert.fail();
@@ -150,7 +150,7 @@ describe('GroupComparison', () => {
     }
   });
 
-  it('names what nobody can compare, and says when one of them does not answer', async () => {
+  it('reports inconclusive slices as different, and fails if a peer does not respond', async () => {
     const index = indexes.find((one) => isAt('a', one) && isAt('c', one)) ?? 0;
     await storageOf('c').markCorrupt([keyOf(index)]);
     assert.deepEqual(
@@ -161,9 +161,9 @@ describe('GroupComparison', () => {
     assert.equal(await compare(), undefined);
   });
 
-  it('looks through the keys of each node once for all that compare at the same time', async () => {
+  it('shares one scan per node among concurrent comparisons', async () => {
     const comparisons = ring.nodes.map(comparisonOf);
-    // Each has begun before the first digest that counts is made.
+    // All comparisons start before the first reusable digest is computed.
     for (const comparison of comparisons) await comparison.next(new Uint8Array());
     looks = 0;
     for (const comparison of comparisons) assert.deepEqual(await compare(comparison), []);
@@ -171,7 +171,7 @@ describe('GroupComparison', () => {
     assert.ok(looks <= ring.nodes.length * (Math.ceil(entries / 1_024) + 1), `${looks} looks`);
   });
 
-  it('believes no digest that is older than itself', async () => {
+  it('never reuses a digest from before the comparison began', async () => {
     const before = comparisonOf('b');
     await compare(before);
     await give('c', indexes, 2);

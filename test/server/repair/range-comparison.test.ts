@@ -78,14 +78,14 @@ describe('RangeComparison', () => {
     return found;
   };
 
-  it('asks once for each 1,024 keys where replicas are equal', async () => {
+  it('requests one digest per 1,024 keys from an identical replica', async () => {
     assert.deepEqual([await differing(), questions], [[], 9]);
   });
 
-  it('finds every key that either has alone or in a newer version, and little around it', async () => {
+  it('finds every missing or stale key on either side, within narrow ranges', async () => {
     const anyIndex = fc.oneof(
       fc.nat({ max: keyCount - 1 }),
-      // The ends of what is compared at once.
+      // Slice boundaries.
       fc.constantFrom(0, 127, 128, 1_023, 1_024, keyCount - 1, keyCount, keyCount + 1),
     );
     let version = 2;
@@ -101,12 +101,12 @@ describe('RangeComparison', () => {
         assert.ok(around <= 129 * changed.length, `${around} keys for ${changed.length}`);
         await (isOwn ? other : own).applyBatch(changed);
       }),
-      // Chance seldom changes two parts of what is compared at once.
+      // Random changes rarely hit two parts of one slice.
       { numRuns: 25, examples: [[[0, 1_000], true]] },
     );
   });
 
-  it('names everything if one of them has nothing', async () => {
+  it('reports the whole range if one replica is empty', async () => {
     own = new DurableStorage(new MemoryTables({ clock: new SystemClock() }));
     const [first, ...rest] = await differing();
     assert.deepEqual([first?.start.length, rest.at(-1)?.end], [0, undefined]);
@@ -114,7 +114,7 @@ describe('RangeComparison', () => {
     assert.deepEqual(await differing(), []);
   });
 
-  it('names what nobody can compare, and says when the other does not answer', async () => {
+  it('reports inconclusive ranges as different, and fails if the peer does not respond', async () => {
     await other.markCorrupt([keyOf(5_000)]);
     const [range, ...rest] = await differing();
     assert.ok(range !== undefined && isWithin(keyOf(5_000), range) && rest.length === 0);

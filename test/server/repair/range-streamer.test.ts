@@ -35,7 +35,7 @@ describe('RangeStreamer', () => {
     return false;
   };
 
-  it('brings the newest of all other replicas, values and tombstones, of the tokens alone', async () => {
+  it('copies the newest values and tombstones of only the requested tokens', async () => {
     const [k1, k2, k3, other] = [keyOf(5, 1), keyOf(5, 2), keyOf(5, 3), keyOf(6, 1)] as const;
     await give('replica1', k1, 'old', at(-20));
     await give('replica2', k1, 'new', at(-10));
@@ -52,14 +52,14 @@ describe('RangeStreamer', () => {
     assert.equal(held(other), undefined);
   });
 
-  it('goes through many slices', async () => {
+  it('streams across many slices', async () => {
     const keys = Array.from({ length: 1_500 }, (_, index) => keyOf(index % 2 === 0 ? 3 : 4, index));
     for (const key of keys) await give('replica1', key, 'x', at(-10));
     assert.equal(await copied(2n, [3, 4]), true);
     assert.equal(keys.filter((key) => held(key) === undefined).length, 0);
   });
 
-  it('is not done while one other replica is away, and is when that is back', async () => {
+  it('completes only once every other replica is reachable', async () => {
     await give('replica1', keyOf(5, 1), 'here', at(-10));
     cluster.network.isolate('replica2');
     assert.equal(await copied(3n, [5], 5_000), false);
@@ -68,7 +68,7 @@ describe('RangeStreamer', () => {
     assert.equal(held(keyOf(5, 1)), 'here');
   });
 
-  it('begins anew for a wish that came while it was copying', async () => {
+  it('rescans for a round requested during a copy', async () => {
     for (let index = 0; index < 600; index++) {
       await give('replica1', keyOf(3, index), 'x', at(-10));
       await give('replica2', keyOf(3, index), 'x', at(-10));
@@ -82,7 +82,7 @@ describe('RangeStreamer', () => {
     assert.equal(held(late), 'late');
   });
 
-  it('brings what is below the own seal only from a source whose floor is as high', async () => {
+  it('accepts records below the closed timestamp only from a source with that GC threshold', async () => {
     const [key, clock] = [keyOf(5, 1), at(-10).clock];
     const floorsOf = (node: string) => cluster.engine(node).floors;
     await give('replica1', key, 'lost here', at(-20));
@@ -95,13 +95,13 @@ describe('RangeStreamer', () => {
     assert.equal(held(key), 'lost here');
   });
 
-  it('copies nothing of tokens that it does not hold', async () => {
+  it('skips tokens that it does not replicate', async () => {
     await give('replica1', keyOf(70, 1), 'foreign', at(-10));
     assert.equal(await copied(6n, [70]), true);
     assert.equal(held(keyOf(70, 1)), undefined);
   });
 
-  it('copies what was accepted of all keys but those that are damaged here', async () => {
+  it('copies accepted proposals except for locally corrupt keys', async () => {
     const [damaged, whole] = [keyOf(5, 1), keyOf(5, 2)];
     const origin = { madeAt: at(-10).clock, requestId: 'a', restsOn: undefined };
     const record = { version: { ...at(-20), number: 1 }, value: undefined, origin };

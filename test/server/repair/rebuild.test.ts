@@ -16,7 +16,7 @@ import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
 type CopyFrom = RangeStreamer['copyFrom'];
 
-/** A node whose copies are scripted, and what it did in order. */
+/** A node with a scripted streamer and a log of its actions. */
 class Node {
   readonly time = new SimulatedTime();
   readonly clock = new SimulatedHost(this.time);
@@ -29,12 +29,12 @@ class Node {
   };
   saveFails = 0;
   isClockApart = false;
-  /** What it shares with each of the others. */
+  /** The tokens shared with each peer. */
   tokens = TokenSet.of([7]);
   ring: RingKeeper | undefined;
-  /** While a source lists what it has accepted. */
+  /** Called while a source lists its accepted proposals. */
   onProposals: () => Promise<void> | undefined = () => undefined;
-  /** The steps of copying alone. */
+  /** Only the streaming steps. */
   readonly order: string[] = [];
 
   rebuild(): Rebuild {
@@ -92,10 +92,10 @@ class Node {
   }
 }
 
-const intro = 'rebuilding: answers no reads until all is copied';
+const intro = 'rebuilding: reads are disabled until all data is copied';
 
 describe('Rebuild', () => {
-  it('is silent, marks, waits 31 s, copies every source, finishes durably, and only then serves', async () => {
+  it('disables reads, marks peers, waits 31 s, copies every source, and finishes durably before serving', async () => {
     const node = new Node();
     const rebuild = node.rebuild();
     assert.deepEqual(node.events, ['is silent']);
@@ -113,7 +113,7 @@ describe('Rebuild', () => {
     });
   });
 
-  it('promises nothing by a clock that is wrong', async () => {
+  it('makes no promises while its clock is skewed', async () => {
     const node = new Node();
     node.isClockApart = true;
     node.rebuild().start();
@@ -124,7 +124,7 @@ describe('Rebuild', () => {
     assert.equal(node.order.at(-1), 'joins votes');
   });
 
-  it('promises nothing by a clock that was set wrong while it copied', async () => {
+  it('makes no promises if its clock becomes skewed during the copy', async () => {
     const node = new Node();
     node.onProposals = async () => {
       node.isClockApart = true;
@@ -138,7 +138,7 @@ describe('Rebuild', () => {
     assert.equal(node.order.at(-1), 'joins votes');
   });
 
-  it('copies all that it shares in a ring that changes between two questions to a source', async () => {
+  it('copies all shared tokens if the ring changes between two requests to a source', async () => {
     const node = new Node();
     const copied = new Map<string, readonly number[]>();
     const { copyFrom } = node;
@@ -158,7 +158,7 @@ describe('Rebuild', () => {
     assert.deepEqual([...copied.values()].flat(), [7, 8, 7, 8]);
   });
 
-  it('copies what a source has accepted before its records, and then joins votes', async () => {
+  it('copies accepted proposals before records, and then rejoins Paxos', async () => {
     const node = new Node();
     node.rebuild().start();
     await node.time.advance(32_000);
@@ -166,7 +166,7 @@ describe('Rebuild', () => {
     assert.deepEqual(node.order, [...copies, 'joins votes']);
   });
 
-  it('asks a source that fails again and again, goes on with the others, and says so once a minute', async () => {
+  it('retries a failing source, continues with the others, and warns once a minute', async () => {
     const node = new Node();
     const { copyFrom } = node;
     node.copyFrom = (source, ...rest) =>
@@ -185,7 +185,7 @@ describe('Rebuild', () => {
     assert.equal(node.events.at(-1), 'serves');
   });
 
-  it('goes on at its cursor in the next run, and with another ring begins anew', async () => {
+  it('resumes at its cursor after a restart, and starts over if the ring changed', async () => {
     const node = new Node();
     node.copyFrom = async (source, _tokens, { onProgress } = {}) => {
       const next = source === 'b' ? undefined : encodeText('m');
@@ -226,13 +226,13 @@ describe('Rebuild', () => {
     await fourth.stop();
   });
 
-  it('is held up by a full disk, and no longer', async () => {
+  it('stalls on a full disk and resumes when space is freed', async () => {
     const node = new Node();
     node.saveFails = 40;
     node.rebuild().start();
     await node.time.advance(39_000);
     assert.equal(node.events.includes('serves'), false);
-    assert.ok(node.events.includes('rebuilding is held up'));
+    assert.ok(node.events.includes('rebuild step failed; retrying'));
     await node.time.advance(5_000);
     assert.equal(node.events.at(-1), 'serves');
   });

@@ -9,7 +9,7 @@ import { SeededRandom, SimulatedHost, SimulatedTime } from '../../support/simula
 
 const passMs = 600_000;
 
-/** A scrubber over so many records, and when it looked at each. */
+/** A scrubber over the given number of records, and the times at which it checked them. */
 async function scrubberOver(count: number, seed = 1) {
   const time = new SimulatedTime();
   const storage = new DurableStorage(new MemoryTables({ clock: new SystemClock() }));
@@ -40,7 +40,7 @@ async function scrubberOver(count: number, seed = 1) {
 }
 
 describe('Scrubber', () => {
-  it('looks at every record once in each pass, in the time given', async () => {
+  it('checks every record once per pass, in the configured time', async () => {
     const { time, scrubber, looks } = await scrubberOver(2_000);
     scrubber.start();
     await time.advance(60_000 + 3 * passMs);
@@ -53,7 +53,7 @@ describe('Scrubber', () => {
     assert.equal([...looks.values()].flat().length, before);
   });
 
-  it('counts no pass before it has seen everything', async () => {
+  it('does not count a partial pass', async () => {
     const { time, scrubber } = await scrubberOver(2_000);
     scrubber.start();
     await time.advance(passMs);
@@ -61,7 +61,7 @@ describe('Scrubber', () => {
     assert.equal(scrubber.lastPassMs, undefined);
   });
 
-  it('begins elsewhere in each run', async () => {
+  it('starts at a different key in each run', async () => {
     const first = async (seed: number) => {
       const { time, scrubber, looks } = await scrubberOver(2_000, seed);
       scrubber.start();
@@ -71,7 +71,7 @@ describe('Scrubber', () => {
     assert.notEqual(await first(1), await first(2));
   });
 
-  it('does next to nothing where there is nothing', async () => {
+  it('stays nearly idle on an empty store', async () => {
     for (const count of [0, 1, 10]) {
       const { time, scrubber, slices } = await scrubberOver(count);
       scrubber.start();

@@ -24,7 +24,7 @@ const movedOf = (ring: Ring, owners: readonly string[]) =>
 describe('owners by load', () => {
   const ring = ringOf('a', 'b', 'c', 'd', 'e');
 
-  it('stay where they are if the load is about even, or too small to tell', () => {
+  it('are unchanged if the load is nearly even or the sample is too small', () => {
     const even = loadsOf((token) => 1_000 + (token % 7));
     assert.deepEqual(ownersByLoad(ring, even), ring.owners);
     assert.equal(isTelling(loadsOf(() => 0).map((load) => ({ ...load, keys: 30 }))), false);
@@ -38,7 +38,7 @@ describe('owners by load', () => {
     assert.ok(movedOf(ring, owners) <= 30, `${movedOf(ring, owners)} tokens`);
   });
 
-  it('never make it less even, leave nobody without a token, and each token with three nodes', () => {
+  it('never worsen the balance, and keep a token per node and three replicas per token', () => {
     const arbitraryLoads = fc
       .array(fc.nat(100_000), { minLength: 256, maxLength: 256 })
       .map((calls) => loadsOf((token) => (calls[token] ?? 0) ** 2 / 1_000));
@@ -54,8 +54,8 @@ describe('owners by load', () => {
   });
 });
 
-describe('the loads that nodes tell each other', () => {
-  it('are a twentieth off at most, and add up', () => {
+describe('packed token loads', () => {
+  it('are accurate to about 5% and can be merged', () => {
     const loads = loadsOf((token) => token ** 4);
     const back = unpackLoads(packLoads(loads));
     for (const [token, { calls }] of back.entries()) {

@@ -24,7 +24,7 @@ const arbitraryOwners = fc
   .map((owners) => Array.from({ length: tokenCount }, (_, token) => owners[token % owners.length]))
   .map((owners) => owners.map((owner) => owner ?? 'a'));
 
-/** What may happen from one epoch to the next, by token. */
+/** The transitions allowed for a token between two epochs. */
 function checkStep(before: Ring, after: Ring): void {
   assert.equal(after.epoch, before.epoch + 1);
   for (let token = 0; token < tokenCount; token++) {
@@ -41,8 +41,8 @@ function checkStep(before: Ring, after: Ring): void {
   }
 }
 
-describe('a ring that changes', () => {
-  it('takes every token through the joint stage, whoever aborts when, and ends', () => {
+describe('a ring change', () => {
+  it('takes every token through the joint stage and terminates, whenever it is aborted', () => {
     const steps = fc.array(fc.constantFrom('copied', 'some copied', 'aborted'), { maxLength: 12 });
     fc.assert(
       fc.property(arbitraryOwners, arbitraryOwners, steps, (from, to, script) => {
@@ -72,7 +72,7 @@ describe('a ring that changes', () => {
     );
   });
 
-  it('waits for copies, and begins nothing more while it is paused', () => {
+  it('waits for streaming, and moves no further tokens while paused', () => {
     const change = changeTo(evenOwners(['b', 'c', 'd', 'a']));
     const joint = moveOn(beginChange(ringOf('a', 'b', 'c', 'd'), change), 8, () => false);
     assert.deepEqual(joint?.jointTokens.tokens(), [0, 1, 2, 3, 4, 5, 6, 7]);
@@ -86,7 +86,7 @@ describe('a ring that changes', () => {
     );
   });
 
-  it('comes back from its text, and nothing else does', () => {
+  it('round-trips through text, and malformed text is rejected', () => {
     const begun = beginChange(ringOf('a', 'b', 'c', 'd'), changeTo(evenOwners(['d', 'b', 'a'])));
     const ring = new Ring({
       ...(moveOn(begun, 20, () => false) ?? begun),

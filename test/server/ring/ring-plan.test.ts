@@ -18,7 +18,7 @@ import { ringOf } from '../../support/node-context.ts';
 const ring = ringOf('a', 'b', 'c', 'd');
 
 describe('a plan to move tokens', () => {
-  it('says what each node will own, and what it has to copy', () => {
+  it('reports the tokens that each node will own and stream', () => {
     const { command, owners, shares } = planMove(ring, { first: 32, last: 99, node: 'd' });
     assert.equal(command, 'move 32-99 d');
     assert.deepEqual([owners[31], owners[32], owners[99], owners[100]], ['a', 'd', 'd', 'b']);
@@ -38,7 +38,7 @@ describe('a plan to move tokens', () => {
     );
   });
 
-  it('has the same id for the same wish, and another one on another ring', () => {
+  it('has an id determined by the command and the ring', () => {
     const wish = { first: 7, last: 7, node: 'd' };
     const { id } = planMove(ring, wish);
     assert.match(id, /^[0-9a-f]{8}$/);
@@ -47,21 +47,21 @@ describe('a plan to move tokens', () => {
     assert.notEqual(planMove(nextEpoch(ring, {}), wish).id, id);
   });
 
-  it('is refused for nodes and tokens that there are not, and where nothing would change', () => {
+  it('is rejected for unknown nodes, invalid tokens and no-ops', () => {
     const refused = (wish: Parameters<typeof planMove>[1], message: RegExp) =>
       assert.throws(() => planMove(ring, wish), { code: 'INVALID_ARGUMENT', message });
     refused({ first: 0, last: 9, node: 'x' }, /no node "x": say one of a, b, c, d/);
     refused({ first: 9, last: 8, node: 'd' }, /tokens are 0 to 255/);
     refused({ first: 0, last: 256, node: 'd' }, /tokens are 0 to 255/);
     refused({ first: 0, last: 9, node: 'a' }, /owns the tokens 0-9 already/);
-    refused({ first: 0, last: 63, node: 'd' }, /a would own nothing any more/);
+    refused({ first: 0, last: 63, node: 'd' }, /a would own no tokens/);
   });
 });
 
-describe('a plan that a node joins', () => {
+describe('a join plan', () => {
   const wide = withNode(ring, { name: 'e', host: 'e', port: 1 });
 
-  it('gives it an equal part, and nobody else anything to copy', () => {
+  it('gives the node an equal share, and no other node streams', () => {
     const { command, shares } = planJoin(wide, 'e');
     assert.equal(command, 'join e');
     assert.deepEqual(
@@ -92,7 +92,7 @@ describe('a plan that a node joins', () => {
     ]);
   });
 
-  it('is refused for who has not started, and for who owns tokens', () => {
+  it('is rejected for an unknown node or one that owns tokens', () => {
     assert.throws(() => planJoin(ring, 'e'), {
       message: /start it first, with quorate replica e --join/,
     });
@@ -101,7 +101,7 @@ describe('a plan that a node joins', () => {
   });
 });
 
-describe('a plan that a node leaves', () => {
+describe('a decommission plan', () => {
   it('gives its tokens to the others evenly, and leaves theirs alone', () => {
     const { command, leaver, owners, shares } = planLeave(ring, 'c');
     assert.deepEqual([command, leaver], ['leave c', 'c']);
@@ -128,8 +128,8 @@ describe('a plan that a node leaves', () => {
     assert.throws(() => planLeave(ring, 'x'), { message: /no node "x"/ });
   });
 
-  it('lets every majority of the next replicas meet every one of the old', () => {
-    // So whoever stays has nothing to copy when the lists get shorter.
+  it('makes every majority of the new replicas intersect every majority of the old', () => {
+    // The remaining replicas therefore need not stream when the lists shrink.
     for (let replicas = 2; replicas <= 9; replicas++) {
       const [old, next] = [replicas, replicas - 1].map((count) => requiredAcks('QUORUM', count));
       assert.ok((old ?? 0) + (next ?? 0) > replicas);
@@ -146,14 +146,14 @@ describe('a plan that balances the ring', () => {
     return new Ring({ epoch, partitioner, replicationFactor, owners });
   };
 
-  it('gives back what was moved', () => {
+  it('reverses an earlier move', () => {
     const { owners } = planMove(ring, { first: 32, last: 99, node: 'd' });
     const moved = ringWith(owners);
     assert.deepEqual(planBalance(moved, []).owners, ring.owners);
     assert.throws(() => planBalance(ring, []), { message: /equally many tokens already/ });
   });
 
-  it('goes by the load once there is enough of it, and can be made again from its id', () => {
+  it('balances by load given enough data, and is reproducible from its id', () => {
     const loads = ring.owners.map((_, token) => {
       return { keys: 100, bytes: 10_000, calls: token < 30 ? 5_000 : 100 };
     });
@@ -173,7 +173,7 @@ describe('a plan that balances the ring', () => {
     assert.throws(() => planBalance(ring, flat), { message: /no move would make the load/ });
   });
 
-  it('moves no more tokens than some have too many', () => {
+  it('moves only surplus tokens', () => {
     const arbitraryOwners = fc
       .array(fc.constantFrom('a', 'b', 'c', 'd'), { minLength: 256, maxLength: 256 })
       .map((owners) => ['a', 'b', 'c', 'd', ...owners.slice(4)]);

@@ -17,15 +17,15 @@ const leaving: ChangeSight = {
   dispensable: [],
 };
 
-describe('what is said of a change of the ring', () => {
-  it('is how far it is', () => {
+describe('the summary of a ring change', () => {
+  it('reports progress', () => {
     const say = (change: Partial<ChangeSight>) => changeSummary({ ...leaving, ...change });
     assert.equal(say({}), 'leave replica3: 128 of 192 tokens have moved');
-    assert.match(say({ tokensLeft: 0 }), /: all tokens have moved, replica3 hands over/);
+    assert.match(say({ tokensLeft: 0 }), /: all tokens have moved, replica3 is handing off/);
     assert.match(say({ isAborted: true, tokensTotal: 0 }), /^aborting leave replica3: 64 tokens/);
   });
 
-  it('is what keeps it from going on, and the next step', () => {
+  it('reports what blocks the change and how to resolve it', () => {
     const say = (change: Partial<ChangeSight>) => changeObstacle({ ...leaving, ...change });
     assert.equal(say({}), undefined);
     assert.match(say({ isPaused: true }) ?? '', /quorate ring resume$/);

@@ -7,7 +7,7 @@ import { headlineOf } from '../../../src/server/status/health-summary.ts';
 
 type Changes = Readonly<Record<string, Partial<NodeSight>>>;
 
-/** What replica0 sees of a ring of so many nodes, all well but for the changes. */
+/** The view from replica0 of a cluster that is healthy except for the given changes. */
 function seen(
   changes: Changes = {},
   more: Partial<ClusterSight> & { readonly count?: number; readonly copies?: number } = {},
@@ -46,7 +46,7 @@ const down = { liveness: 'down', servesReads: false, takesWrites: false } as con
 const rebuilding = { servesReads: false } as const;
 const full = { takesWrites: false } as const;
 
-const cases: readonly (readonly [ClusterSight, tone: string, sentence: string])[] = [
+const cases: readonly (readonly [ClusterSight, tone: string, summary: string])[] = [
   [seen(), 'good', 'All is well · any one node may fail'],
   [seen({}, { copies: 5, count: 7 }), 'good', 'All is well · any 2 nodes may fail'],
   [seen({}, { copies: 2 }), 'good', 'All is well · QUORUM needs every node'],
@@ -213,11 +213,11 @@ const cases: readonly (readonly [ClusterSight, tone: string, sentence: string])[
   ],
 ];
 
-describe('the headline', () => {
-  for (const [sight, tone, sentence] of cases) {
-    it(`says "${sentence}"`, () => {
+describe('the health summary', () => {
+  for (const [sight, tone, summary] of cases) {
+    it(`says "${summary}"`, () => {
       const headline = headlineOf(sight);
-      assert.equal(`${headline.state} · ${headline.effect}`, sentence);
+      assert.equal(`${headline.state} · ${headline.effect}`, summary);
       assert.equal(headline.tone, tone);
     });
   }
@@ -227,17 +227,17 @@ describe('the headline', () => {
     [seen({ replica2: { missedWrites: 9 } }), undefined],
     [
       seen({ replica2: down }),
-      'Start it again or mend its network; if its disk is lost, start it with --rebuild. Until then, no other node may fail.',
+      'Start it again or fix its network; if its disk is lost, start it with --rebuild. Until then, no other node may fail.',
     ],
     [
       seen({ replica2: down }, { copies: 5, count: 7 }),
-      'Start it again or mend its network; if its disk is lost, start it with --rebuild.',
+      'Start it again or fix its network; if its disk is lost, start it with --rebuild.',
     ],
-    // Whoever rebuilds two nodes at once may lose what only they had.
-    [seen({ replica1: down, replica2: down }), 'Start them again or mend their network.'],
+    // Rebuilding two nodes at once can lose data that only they held.
+    [seen({ replica1: down, replica2: down }), 'Start them again or fix their network.'],
     [
       seen({ replica1: down, replica2: down, replica3: down }),
-      'See whether the others run: if they do, mend the network of replica0.',
+      'Check whether the other nodes are running; if so, fix the network of replica0.',
     ],
     [seen({ replica1: full }), 'Free some space for replica1. Until then, no other node may fail.'],
   ];

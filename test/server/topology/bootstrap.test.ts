@@ -22,11 +22,11 @@ describe('Bootstrap', () => {
     time = new SimulatedTime();
     clock = new SimulatedHost(time);
     looks = 0;
-    // Each look takes a millisecond.
+    // Each slice takes a millisecond.
     clock.monotonicMs = () => time.nowMs + looks;
   });
 
-  /** Node `a`, which had token 7 before, and has many keys of others. */
+  /** Node `a`, a former replica of token 7, with many keys of other tokens. */
   async function start(ring = ringOf('a', 'b', 'c')): Promise<Bootstrap> {
     const tables = new MemoryTables({ clock });
     const bootstrapStates = new BootstrapStates('a', tables, ring);
@@ -61,10 +61,10 @@ describe('Bootstrap', () => {
   }
 
   for (const [what, ring] of [
-    ['that it enters again', ringOf('a', 'b', 'c')],
-    ['that others hold now', ringOf('b', 'c', 'd')],
+    ['that it regains', ringOf('a', 'b', 'c')],
+    ['that it hands off', ringOf('b', 'c', 'd')],
   ] as const) {
-    it(`rests while it looks for keys of tokens ${what}, and ends when it is to stop`, async () => {
+    it(`throttles the scan for tokens ${what}, and stops on request`, async () => {
       const arrivals = await start(ring);
       for (let turn = 0; looks < 5; turn++) {
         assert.ok(turn < 100);

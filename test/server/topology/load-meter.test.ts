@@ -9,7 +9,7 @@ import { textRecord, versionAt } from '../../model/samples.ts';
 import { contextOf } from '../../support/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
-it('a node counts the keys of each token, and forgets calls by half in ten minutes', async () => {
+it('LoadMeter counts keys per token and decays requests with a ten-minute half-life', async () => {
   const time = new SimulatedTime();
   const storage = new DurableStorage(new MemoryTables({ clock: new SystemClock() }));
   const calls = new Float64Array(256);
