@@ -11,6 +11,7 @@
  * abstains, so state can be deleted at any time without affecting safety.
  */
 
+import { assert } from '../../base/assert.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
 import type { GcVoteRequest } from '../protocol/gc-messages.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
@@ -64,6 +65,7 @@ export async function recoverOutcome(
   // Each acceptor owns one residue class of ballots above the leader's.
   const count = BigInt(acceptors.length);
   const clock = (promised / count + 2n) * count + BigInt(acceptors.indexOf(context.node));
+  assert(clock > promised, 'a recovery ballot exceeds the local promise');
   const promises = await askMajority(context, acceptors, {
     operation: 'promise-reclaim',
     round,

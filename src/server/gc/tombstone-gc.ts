@@ -1,3 +1,4 @@
+import { assert } from '../../base/assert.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { CapabilityGate } from '../../model/capabilities.ts';
 import type { Token } from '../../model/partitioner.ts';
@@ -238,7 +239,9 @@ export class TombstoneGc {
   async #round(tokens: TokenSet, clock: bigint): Promise<'raised' | 'blocked' | 'aborted'> {
     const ring = this.#context.ring.current;
     const round = this.#context.random.uint64();
-    const replicas = ring.preferenceList(tokens.tokens()[0] ?? 0);
+    const [first] = tokens.tokens();
+    assert(first !== undefined, 'a GC round covers at least one token');
+    const replicas = ring.preferenceList(first);
     const join = { operation: 'join-reclaim', round, tokens: tokens.toBytes(), clock } as const;
     const joined = await this.#broadcast(ring.nodes, join);
     if (joined === undefined) return 'blocked';

@@ -1,3 +1,4 @@
+import { assert } from '../../base/assert.ts';
 import { compareBytes } from '../../base/bytes.ts';
 import type { Ring } from '../../model/ring.ts';
 import { allTokens, noTokens, type TokenSet } from '../../model/token-set.ts';
@@ -161,7 +162,8 @@ export class CopyRounds {
 
 /** Whether the scan has covered all keys since the round joined. Records a wraparound. */
 function isRoundOver(round: Round, { end }: GroupSlice): boolean {
-  const { start = new Uint8Array(), hasWrapped } = round;
+  const { start, hasWrapped } = round;
+  assert(start !== undefined, 'a slice counts only for rounds that have joined the scan');
   if (end !== undefined) return hasWrapped && compareBytes(end, start) >= 0;
   round.hasWrapped = true;
   return hasWrapped || start.length === 0;

@@ -1,3 +1,4 @@
+import { assert } from '../../base/assert.ts';
 import { requestLifeMsMax } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { requiredAcks } from '../../model/consistency-level.ts';
@@ -182,6 +183,7 @@ export class Rebuild {
 
   /** Resumes the stream from each source. @returns whether the rebuild is complete. */
   async #copyAll(): Promise<boolean> {
+    assert(!this.#isComplete, 'a rebuild completes only once');
     const { copier, logger, progress, replica, storage } = this.#context;
     for (const source of this.#pendingSources()) {
       const ring = this.#context.ring.current;

@@ -1,3 +1,4 @@
+import { assert } from '../../base/assert.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { requiredAcks } from '../../model/consistency-level.ts';
 import type { Token } from '../../model/partitioner.ts';
@@ -189,6 +190,7 @@ export class Bootstrap {
     const { floors, node, bootstrapStates } = this.#context;
     const ring = this.#context.ring.current;
     const list = tokens.tokens();
+    assert(!list.some((token) => this.isWhole(token)), 'bootstrap never clears a complete token');
     await this.#clear(TokenSet.of(list.filter((token) => bootstrapStates.of(token) !== undefined)));
     if (this.#pause.isEnded) return;
     const closed = await this.#readClosedTimestamps(dependencies, list);

@@ -1,3 +1,4 @@
+import { assert } from '../../base/assert.ts';
 import { keyAfter } from '../../base/bytes.ts';
 import type { KeyRange } from '../../model/key-range.ts';
 import type { Token } from '../../model/partitioner.ts';
@@ -80,6 +81,8 @@ export class RangeHandoff {
           this.#context.ring.current !== ring
         )
           return;
+        const held = this.#context.ring.current.tokensHeld(node);
+        assert(released.common(held).isEmpty, 'handoff never deletes a token that the node holds');
         await removeKeys(storage, batch);
         deleted += batch.length;
       }

@@ -1,3 +1,4 @@
+import { assert } from '../../base/assert.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { requiredAcks } from '../../model/consistency-level.ts';
 import type { Token } from '../../model/partitioner.ts';
@@ -112,6 +113,7 @@ export class RingChanges {
         ? endChange(current)
         : moveOn(current, jointMax, (token) => copied.has(token));
       if (next === undefined || ring.current !== current) continue;
+      assert(next.epoch === current.epoch + 1, 'a step advances the ring by one epoch');
       if (await this.#proposer.propose(next)) {
         logger.info('the ring has changed', {
           epoch: next.epoch,
