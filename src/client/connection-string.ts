@@ -6,19 +6,21 @@ import { nodesScheme, parseTarget, type Target, zookeeperScheme } from '../model
 import type { ConnectOptions } from './keys/key-view.ts';
 
 /**
- * Where a cluster is and how to use it, in one text:
+ * A parsed connection string, in one of two forms:
  *
  *     [quorate://][user:secret@]host:port[,host:port...][?consistency=quorum&timeout=2s&...]
  *     zookeeper://host:port[,host:port...][/root][?...]
  *
- * The first names some nodes, which tell of the others; the second a ZooKeeper that knows them.
+ * The first lists seed nodes, from which the client discovers the rest. The second names the
+ * ZooKeeper ensemble in which the nodes register.
  */
 export interface ConnectionString {
   readonly seeds: Target;
   readonly options: ConnectOptions;
 }
 
-const form = 'quorate://host:port[,host:port] or zookeeper://host:port[,host:port][/root]';
+const expectedSyntax =
+  'quorate://host:port[,host:port] or zookeeper://host:port[,host:port][/root]';
 
 const parameters: Readonly<Record<string, (text: string) => ConnectOptions>> = {
   consistency: (text) => ({ consistency: parseLevel(text) }),
@@ -37,26 +39,26 @@ const parameters: Readonly<Record<string, (text: string) => ConnectOptions>> = {
   secret: (text) => ({ secret: text }),
 };
 
-/** @throws QuorateError CONFIGURATION that says what is wrong and what to write. */
+/** @throws QuorateError CONFIGURATION if the string is malformed. */
 export function parseConnectionString(target: string): ConnectionString {
-  // A program without types may have none, or a URL.
+  // JavaScript callers may pass `undefined` or a URL object.
   const given = String(target).trim();
   const text = bareAddressPattern.test(given) ? nodesScheme + given : given;
-  const question = text.indexOf('?');
-  const place = question === -1 ? text : text.slice(0, question);
-  const options = parseParameters(question === -1 ? '' : text.slice(question + 1));
-  if (!place.startsWith(nodesScheme) && !place.startsWith(zookeeperScheme)) {
-    throw refused(text, `"${text}" names no cluster: write ${form}`);
+  const queryIndex = text.indexOf('?');
+  const base = queryIndex === -1 ? text : text.slice(0, queryIndex);
+  const options = parseParameters(queryIndex === -1 ? '' : text.slice(queryIndex + 1));
+  if (!base.startsWith(nodesScheme) && !base.startsWith(zookeeperScheme)) {
+    throw configurationError(text, `"${text}" is not a connection string: write ${expectedSyntax}`);
   }
-  const [, secret, nodes] = userPattern.exec(place) ?? [];
-  if (secret === undefined) return { seeds: parseTarget(place), options };
+  const [, secret, nodes] = userPattern.exec(base) ?? [];
+  if (secret === undefined) return { seeds: parseTarget(base), options };
   return { seeds: parseTarget(`${nodesScheme}${nodes}`), options: { secret, ...options } };
 }
 
 /** A target that has a port and no scheme. */
 const bareAddressPattern = /^[^/?]+:\d+\/?(?:[,?]|$)/;
 
-/** The secret says who it is; the name before it is for people. */
+/** The API token alone identifies the user, so the user name is ignored. */
 const userPattern = /^quorate:\/\/[^:@/,]*:([^@/,]+)@(.*)$/;
 
 function parseParameters(query: string): ConnectOptions {
@@ -65,7 +67,7 @@ function parseParameters(query: string): ConnectOptions {
     const parse = Object.hasOwn(parameters, name) ? parameters[name] : undefined;
     if (parse === undefined) {
       const known = Object.keys(parameters).join(', ');
-      throw refused(name, `there is no parameter "${name}": use ${known}`);
+      throw configurationError(name, `there is no parameter "${name}": use ${known}`);
     }
     options = { ...options, ...parse(text) };
   }
@@ -75,9 +77,12 @@ function parseParameters(query: string): ConnectOptions {
 function parseLevel(text: string) {
   const level = parseConsistencyLevel(text);
   if (level !== undefined) return level;
-  throw refused(text, `consistency "${text}" is unknown: use ${consistencyLevels.join(', ')}`);
+  throw configurationError(
+    text,
+    `consistency "${text}" is unknown: use ${consistencyLevels.join(', ')}`,
+  );
 }
 
-function refused(text: string, message: string): QuorateError {
+function configurationError(text: string, message: string): QuorateError {
   return new QuorateError('CONFIGURATION', { text }, message);
 }

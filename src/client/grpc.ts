@@ -1,6 +1,6 @@
 /**
- * What `quorate/grpc` exports: the stubs and messages of the contract, for programs that make plain
- * gRPC calls with `@grpc/grpc-js`, and what the details of a failed call decode to.
+ * Entry point of `quorate/grpc`: generated stubs, messages and error detail types for programs that
+ * use `@grpc/grpc-js` directly.
  */
 export { ErrorInfo } from '../../generated/google/rpc/error_details.ts';
 export { Status } from '../../generated/google/rpc/status.ts';

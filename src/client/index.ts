@@ -1,4 +1,4 @@
-/** What `quorate/client` exports: the client of a cluster for other programs. */
+/** Entry point of `quorate/client`, the client library for applications. */
 export {
   QuorateError,
   type QuorateErrorCode,

@@ -55,21 +55,23 @@ import { resolveAddress } from './transport/resolve-address.ts';
 import type { KeyEntry, Sum, WriteOutcome, Written } from './transport/responses.ts';
 
 const connectTimeoutMsDefault = 5_000;
-/** How long a node may take to say who it is. */
+/** Timeout of the DescribeCluster calls that verify a connection and refresh the topology. */
 const describeMsMax = 2_000;
 
 /**
- * A client of a cluster. Each call goes to a node that has the key, calls made at the same time share
- * a message, and a call that fails is sent to another node where that is safe. Values come back as the
- * kind they were stored as; {@link QuorateClient.view} gives access to values of one type, checked.
+ * A client for a Quorate cluster. It routes each call to a replica of the key, batches concurrent
+ * calls, and retries on another node when that is safe.
+ *
+ * Values are returned in the form in which they were stored: text, bytes or JSON. Use {@link
+ * QuorateClient.view} for typed, validated values.
  */
 export class QuorateClient implements AsyncDisposable {
   readonly #calls: Calls;
   readonly #options: Omit<CallingViewInit<unknown>, 'codec' | 'prefix'>;
   readonly #values: CallingView<unknown>;
   readonly #recipes: RecipeContext;
-  /** Settles once it is closed. */
-  #end: Promise<void> | undefined;
+  /** Set by the first call to `close`. */
+  #closed: Promise<void> | undefined;
 
   private constructor(calls: Calls, options: ConnectOptions) {
     this.#calls = calls;
@@ -89,25 +91,25 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * Connects to a cluster, and waits until a node of it takes calls.
+   * Connects to a cluster and waits until at least one node is ready.
    *
-   * @param target some nodes of it, as `[quorate://][user:secret@]host:port,host:port`, or the ZooKeeper that knows
-   *   them, as `zookeeper://host:port,host:port/root`; options may follow as
-   *   `?consistency=quorum&timeout=2s`.
-   * @param options take precedence over those in the target.
-   * @throws QuorateError CONFIGURATION if the target is wrong, NO_COORDINATOR if no node takes calls
-   *   in time.
+   * @param target seed nodes, as `[quorate://][user:secret@]host:port,host:port`, or a ZooKeeper
+   * ensemble, as `zookeeper://host:port,host:port/root`. Options may follow as a query string, such
+   * as `?consistency=quorum&timeout=2s`.
+   * @param options override the options in `target`.
+   * @throws QuorateError CONFIGURATION if `target` is invalid, or NO_COORDINATOR if no node is
+   * ready within `connectTimeoutMs`.
    */
   static async connect(target: string, options: ConnectOptions = {}): Promise<QuorateClient> {
     const parsed = parseConnectionString(target);
     const all = {
       ...checkOptions(parsed.options, connectOptions),
-      ...definedOf(checkOptions(options, connectOptions)),
+      ...omitUndefined(checkOptions(options, connectOptions)),
     };
     const machine = { clock: new SystemClock(), random: new SystemRandom() };
     const seeds = await openSeeds(machine, parsed.seeds);
-    const asked = { timeoutMs: describeMsMax, isSingleUse: true, ...credentialsOf(all) };
-    const open = (address: string) => new NodeClient(address, asked);
+    const nodeOptions = { timeoutMs: describeMsMax, isSingleUse: true, ...credentialsOf(all) };
+    const open = (address: string) => new NodeClient(address, nodeOptions);
     const calls = new Calls(
       { ...machine, seeds, open },
       {
@@ -132,7 +134,7 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * The keys that begin with a prefix, with values of one type.
+   * Creates a view that converts values with `codec` and optionally prefixes every key.
    *
    *     const users = client.view(json<User>(), { prefix: 'user:' });
    *     await users.put('42', { name: 'Ada' });   // the key "user:42"
@@ -154,11 +156,12 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * The value of a key as the kind that was put: text, bytes or JSON; `undefined` if it is absent.
+   * Returns a key's value as it was stored (text, bytes or JSON), or `undefined` if it is absent.
    *
    *     const cart = await client.get<Cart>('cart:7');
    *
-   * Nothing checks that it is a `T`; a view does, with the parser of {@link json}.
+   * `T` is not checked at runtime. To validate values, use a view and pass a parser to {@link
+   * json}.
    *
    * @throws QuorateError
    */
@@ -166,13 +169,18 @@ export class QuorateClient implements AsyncDisposable {
     return this.#values.get(key, options) as Promise<T | undefined>;
   }
 
-  /** The value of a key as {@link get} has it, with all that is known of it. @throws QuorateError */
+  /**
+   * Like {@link get}, but also returns the version, write time and expiry time.
+   *
+   * @throws QuorateError
+   */
   getEntry<T = UntypedValue>(key: Key, options?: ExplainOptions): Promise<KeyEntry<T>> {
     return this.#values.getEntry(key, options) as Promise<KeyEntry<T>>;
   }
 
   /**
-   * The values of many keys, in the order of the keys; `undefined` where one is absent.
+   * Returns the values of `keys` in the same order, with `undefined` for absent keys. Each key is
+   * read independently.
    *
    *     const [name, age] = await client.getMany(['name', 'age']);
    *
@@ -183,22 +191,22 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * Lists keys in order, with their values.
+   * Lists entries in byte order of their keys.
    *
    *     for await (const { key, value } of client.list<Cart>({ prefix: 'cart:' })) …
    *
-   * Each is as a get would have read it at some moment during the loop. If a node fails, another goes on
-   * behind the last key.
+   * The list is not a snapshot: each entry is what a get would have returned at some time during
+   * the iteration. If a node fails, the list resumes on another node after the last key.
    *
-   * @param options its `timeoutMs` says how long to go on while no node answers, not how long a list may
-   *   take.
-   * @throws QuorateError, in the loop
+   * @param options `timeoutMs` limits how long to retry while no node responds, not the total
+   * duration.
+   * @throws QuorateError during iteration.
    */
   list<T = unknown, Given extends Spelling = string>(
     range?: ListRange<Given> & { readonly keysOnly?: false | undefined },
     options?: CallOptions,
   ): AsyncIterable<ListedEntry<T, SpelledLike<Given>>>;
-  /** Lists keys in order, without their values. @throws QuorateError, in the loop */
+  /** Lists keys in byte order, without values. @throws QuorateError during iteration. */
   list<Given extends Spelling = string>(
     range: ListRange<Given>,
     options?: CallOptions,
@@ -208,17 +216,18 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * Tells what changes, until the loop is left or the signal is aborted.
+   * Yields changes until the caller exits the loop or aborts the signal.
    *
    *     for await (const change of client.watch({ prefix: 'config:' }, { signal })) {
    *       if (change.type === 'put') …
    *     }
    *
-   * Every write that was acknowledged at QUORUM arrives, or a newer one of the same key; never an older one.
-   * If a node fails, another goes on where it was, for as long as it takes to find one. To have the keys
-   * themselves at hand, use {@link mirror}.
+   * Every write acknowledged at QUORUM is delivered, unless a newer write of the same key is
+   * delivered instead. Changes to one key arrive in version order. If a node fails, the watch
+   * resumes on another node, retrying indefinitely. For a local copy of the keys, use {@link
+   * mirror}.
    *
-   * @throws QuorateError, in the loop
+   * @throws QuorateError during iteration.
    */
   watch<T = unknown, Given extends Spelling = string>(
     range?: WatchRange<Given>,
@@ -229,15 +238,15 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * The keys that begin with a prefix, in memory and kept current: for what is read often and changes
-   * seldom, such as a configuration.
+   * Creates an in-memory copy of the keys under a prefix and keeps it up to date. Use it for data
+   * that is read often and changes rarely, such as configuration.
    *
    *     const config = client.mirror<string>('config:');
    *     await config.ready;
    *     config.get('config:colour');
    *
-   * Reading costs nothing and never fails. While no node answers, the mirror keeps what it has, and its
-   * `problem` says why it may be out of date.
+   * Reads are local and never fail. While the cluster is unreachable, the mirror serves its last
+   * known values and reports the cause in `problem`.
    */
   mirror<T = unknown>(prefix: string): Mirror<T> {
     checkOptions({ prefix }, viewOptions);
@@ -245,12 +254,11 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * Stores text, a `Uint8Array`, or anything that JSON gives back as it was, if a condition holds: in the
-   * same step, so that no other write can come between.
+   * Atomically stores a string, `Uint8Array` or JSON value if a condition holds (compare-and-set).
    *
    *     const { applied, current } = await client.put('seat:12A', 'Ada', { ifAbsent: true });
    *
-   * @throws QuorateError; its `mayHaveApplied` tells an uncertain outcome.
+   * @throws QuorateError with `mayHaveApplied` set if the outcome is unknown.
    */
   put(
     key: Key,
@@ -258,18 +266,23 @@ export class QuorateClient implements AsyncDisposable {
     options: PutOptions & PutCondition,
   ): Promise<WriteOutcome<UntypedValue>>;
   /**
-   * Stores text, a `Uint8Array`, or anything that JSON gives back as it was, and refuses the rest.
+   * Stores a string, `Uint8Array` or JSON value. Rejects values that would not survive a JSON round
+   * trip, such as a `Date`.
    *
-   * @throws QuorateError; its `mayHaveApplied` tells an uncertain outcome.
+   * @throws QuorateError with `mayHaveApplied` set if the outcome is unknown.
    */
   put(key: Key, value: AnyValue, options?: PutOptions & NoCondition): Promise<Written>;
   put(key: Key, value: AnyValue, options?: PutOptions): Promise<Written | WriteOutcome<unknown>> {
     return this.#values.put(key, value, options);
   }
 
-  /** Deletes a key if a condition holds, as {@link put} does. @throws QuorateError */
+  /**
+   * Atomically deletes a key if a condition holds.
+   *
+   * @throws QuorateError with `mayHaveApplied` set if the outcome is unknown.
+   */
   delete(key: Key, options: ExplainOptions & DeleteCondition): Promise<WriteOutcome<UntypedValue>>;
-  /** Deletes a key. @throws QuorateError; its `mayHaveApplied` tells an uncertain outcome. */
+  /** Deletes a key. @throws QuorateError with `mayHaveApplied` set if the outcome is unknown. */
   delete(key: Key, options?: ExplainOptions & NoCondition): Promise<Written>;
   delete(key: Key, options?: ExplainOptions): Promise<Written | WriteOutcome<unknown>> {
     return this.#values.delete(key, options);
@@ -285,15 +298,15 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * Changes a value: reads it, and stores what `change` makes of it unless somebody else has written the
-   * key in the meantime; then again with what is there now.
+   * Performs an atomic read-modify-write: reads the value, applies `change`, and stores the result
+   * with a compare-and-set. Retries with the current value after a conflict.
    *
    *     await client.update<Cart>('cart:7', (cart) => ({ ...cart, count: 2 }));
    *
-   * @param change gets `undefined` if the key is absent. It may run several times. What it throws ends
-   *   the update, and nothing is stored.
-   * @param options as for a put: without `ttlMs` the new value never expires.
-   * @throws QuorateError; its `mayHaveApplied` tells an uncertain outcome.
+   * @param change receives `undefined` if the key is absent, and may be called several times. If it
+   * throws, the update rejects with that error and stores nothing.
+   * @param options as for a put. Without `ttlMs`, the new value never expires.
+   * @throws QuorateError with `mayHaveApplied` set if the outcome is unknown.
    */
   update<T extends AnyValue>(
     key: Key,
@@ -305,29 +318,30 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * Adds to a whole number; an absent key counts as 0. No addition is lost, however many add at once.
+   * Atomically adds to an integer and returns the new value. An absent key counts as 0.
    *
    *     const { value } = await client.increment('hits');
    *
-   * @param by a whole number; below 0 it is taken away.
-   * @param options `ttlMs` counts only when the call creates the number.
-   * @throws QuorateError NOT_A_NUMBER if the key holds something else; its `mayHaveApplied` tells an
-   *   uncertain outcome.
+   * @param by a safe integer, which may be negative.
+   * @param options `ttlMs` applies only if this call creates the counter.
+   * @throws QuorateError NOT_A_NUMBER if the stored value is not an integer. On any error,
+   * `mayHaveApplied` is set if the increment may have taken effect.
    */
   increment(key: Key, by = 1, options: PutOptions = {}): Promise<Sum> {
     return increment(this.#calls, this.#options, key, by, options);
   }
 
   /**
-   * Runs a job in one of all processes that ask for it, such as a job that each replica of a service has
-   * on its schedule.
+   * Runs a job in at most one of the processes that call `runOnce` with the same name. Use it for a
+   * job that every instance of a service schedules.
    *
    *     const { ran } = await client.runOnce('mail:2026-12-17', sendMail);
    *
-   * It is run once at most. If its process dies in the middle, or the job throws, nobody runs it again.
+   * The job is not retried if it throws or its process crashes.
    *
-   * @throws QuorateError whose `mayHaveApplied` is true if it cannot be known whether this process was to
-   *   run it: then it did not, and no other will. And what the job throws.
+   * @throws QuorateError with `mayHaveApplied` set if it is unknown whether this process acquired
+   * the job. This process has then not run the job, and possibly no other will.
+   * @throws any error that the job throws.
    */
   async runOnce<T>(
     name: string,
@@ -339,16 +353,19 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * Waits for a lock, works, and gives the lock back. Waiters are served roughly in arrival order.
+   * Acquires a distributed lock, runs the callback, and releases the lock. Waiters are served
+   * roughly in arrival order.
    *
    *     await client.lock('report', async ({ token, signal }) => { … });
    *
-   * If the process dies, the lock is free after `ttlMs`. If it sleeps for longer, another gets the lock,
-   * and `signal` is aborted at waking up; what it writes until it looks at that, only `token` can stop.
+   * If the process crashes, the lock expires after `ttlMs`. If the process is paused for that long,
+   * another can acquire the lock, and `signal` is aborted when the paused process resumes. Only the
+   * fencing `token` protects against writes that it makes before noticing.
    *
-   * @returns what the work returns.
-   * @throws QuorateError LOCK_LOST if the lock was lost before the work was done, CANCELLED if the wait
-   *   was given up. And what the work throws.
+   * @returns the callback's result.
+   * @throws QuorateError LOCK_LOST if the lock was lost before the callback finished, or CANCELLED
+   * if the wait was aborted.
+   * @throws any error that the callback throws.
    */
   async lock<T>(
     name: string,
@@ -360,13 +377,15 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * Works for as long as this process is the leader of all that ask. Its signal is aborted before another
-   * can lead; then it stands again.
+   * Joins a leader election and runs the callback while this process is the leader. If leadership
+   * is lost, the callback's signal is aborted before another process can take over, and this
+   * process becomes a candidate again.
    *
    *     await client.lead('billing', async (signal) => { while (!signal.aborted) … });
    *
-   * @returns when the work is done, or the `signal` in the options is aborted.
-   * @throws what the work throws.
+   * @returns once the callback finishes as leader, `options.signal` is aborted, or the client
+   * closes.
+   * @throws any error that the callback throws before its signal is aborted.
    */
   async lead(
     name: string,
@@ -381,17 +400,20 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * Works on a request that may arrive several times, such as a payment that a browser sends again.
-   * Whoever comes second gets the stored answer, or `done: false` while the first is still at work.
+   * Deduplicates a request by idempotency key, such as a payment that a browser resubmits. The
+   * first caller runs the callback and stores its result. Later callers get that result as
+   * `answer`, or `done: false` while the callback is still running.
    *
    *     const { done, answer } = await client.claim(`order:${idempotencyKey}`, () => placeOrder(cart));
    *
-   * If the work throws, or its process dies, the next request does it anew: what was done until then must
-   * bear that.
+   * If the callback throws or its process crashes, the next caller runs it again, so partial work
+   * must be safe to repeat.
    *
-   * @throws QuorateError LOCK_LOST if another process has claimed the request meanwhile, because this one
-   *   slept; INVALID_VALUE if the answer cannot be stored, such as one with a Date: the work is not done
-   *   again then, and who asks later gets no answer. And what the work throws.
+   * @throws QuorateError LOCK_LOST if the claim expired, for example during a pause, and another
+   * process took it.
+   * @throws QuorateError INVALID_VALUE if the result cannot be stored, for example because it
+   * contains a `Date`. The request still counts as done, and later callers get no `answer`.
+   * @throws any error that the callback throws.
    */
   async claim<T>(
     name: string,
@@ -403,20 +425,21 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /**
-   * Takes no more calls, waits for the open ones, and disconnects. `await using` calls it too.
+   * Rejects new calls, waits for pending ones, and disconnects. `await using` calls this method.
    *
-   * Work under way in {@link lock}, {@link lead}, {@link claim} and {@link runOnce} is told to stop first, by
-   * its signal. It has 5 s for that, may use the client until then, and gives back what it holds.
+   * Running callbacks of {@link lock}, {@link lead}, {@link claim} and {@link runOnce} first get up
+   * to 5 s to finish and release their leases. Their signals, if any, are aborted at once, and they
+   * can use the client during that time.
    */
   close(): Promise<void> {
-    this.#end ??= this.#endAll();
-    return this.#end;
+    this.#closed ??= this.#shutDown();
+    return this.#closed;
   }
 
-  async #endAll(): Promise<void> {
+  async #shutDown(): Promise<void> {
     const { clock, openWork } = this.#recipes;
     const stopped = openWork.end(clock);
-    // Without such work no call is taken from now on.
+    // With no recipe running, skip the await so that new calls are rejected immediately.
     if (stopped !== undefined) await stopped;
     await this.#calls.close();
   }
@@ -426,7 +449,7 @@ export class QuorateClient implements AsyncDisposable {
   }
 }
 
-/** The options that are set: `undefined` must not override the target. */
-function definedOf(options: ConnectOptions): ConnectOptions {
+/** Drops `undefined` options so that they do not override the connection string. */
+function omitUndefined(options: ConnectOptions): ConnectOptions {
   return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined));
 }

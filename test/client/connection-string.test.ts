@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import { parseConnectionString } from '../../src/client/connection-string.ts';
 
 describe('a connection string', () => {
-  it('names nodes and options', () => {
+  it('specifies seed nodes and options', () => {
     const text =
       'quorate://127.0.0.1:9090,[::1]:9091,127.0.0.1:9090?consistency=one&timeout=1.5s&connect-timeout=10s&coordinator=replica0&pipelining=off&hedging=on';
     assert.deepEqual(parseConnectionString(text), {
@@ -25,7 +25,7 @@ describe('a connection string', () => {
     }
   });
 
-  it('names a ZooKeeper and the root of the cluster in it', () => {
+  it('specifies a ZooKeeper ensemble and root path', () => {
     const { seeds, options } = parseConnectionString(
       'zookeeper://zk1:2181,zk2:2181/shop?timeout=3s',
     );
@@ -42,7 +42,7 @@ describe('a connection string', () => {
     assert.deepEqual(options, { timeoutMs: 3_000 });
   });
 
-  it('that is wrong is refused with what to write', () => {
+  it('is rejected with the expected syntax if malformed', () => {
     const wrong: readonly [string, RegExp][] = [
       ['localhost', /write quorate:\/\/host:port/],
       ['http://localhost:9090', /write quorate:\/\/host:port/],

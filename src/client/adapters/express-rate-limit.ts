@@ -5,7 +5,9 @@ import type { QuorateClient } from '../quorate-client.ts';
 import { ttlOf } from './lifetime.ts';
 import { type OptionalView, prefixView } from './prefix-view.ts';
 
-/** What `quorate/express-rate-limit` exports: a limit that all processes of a service share. */
+/**
+ * Entry point of `quorate/express-rate-limit`: rate limits shared by all processes of a service.
+ */
 
 interface Hits {
   totalHits: number;
@@ -16,11 +18,11 @@ interface Hits {
 const consistency = 'QUORUM';
 
 /**
- * A store for the counts of express-rate-limit.
+ * Creates a store for express-rate-limit.
  *
  *     app.use(rateLimit({ windowMs: 60_000, limit: 100, store: rateLimitStore(client) }));
  *
- * @param prefix put before each key; limits that count apart need their own.
+ * @param prefix prepended to every key. Give each independent limiter its own prefix.
  */
 export function rateLimitStore(
   client: Pick<QuorateClient, 'increment' | 'delete'> & OptionalView,

@@ -2,23 +2,23 @@ import { SystemClock } from '../../runtime/system-clock.ts';
 import { type OptionalView, prefixView } from './prefix-view.ts';
 import { type SessionClient, SessionRecords, type WebSession } from './session-records.ts';
 
-/** What `quorate/express-session` exports: a store for the sessions of express-session. */
+/** Entry point of `quorate/express-session`: a session store for express-session. */
 
 export interface SessionStoreOptions {
-  /** Put before the id of each session; `session:` by default. */
+  /** Prepended to every session ID. Defaults to `session:`. */
   readonly prefix?: string;
-  /** How long sessions live whose cookie has no `maxAge`; a day by default. */
+  /** Lifetime of sessions whose cookie has no `maxAge`. Defaults to one day. */
   readonly ttlMs?: number;
 }
 
 type Done<Result = unknown> = (error?: unknown, result?: Result) => void;
 
 /**
- * A store for sessions.
+ * Creates a store for express-session.
  *
  *     app.use(session({ store: sessionStore(session, client), secret, resave: false, … }));
  *
- * @param host what express-session exports.
+ * @param host the default export of express-session.
  */
 export function sessionStore<Store extends object>(
   host: { readonly Store: abstract new () => Store },
@@ -65,16 +65,16 @@ export function sessionStore<Store extends object>(
     return session;
   });
   return Object.assign(store, {
-    get: (id: string, done: Done) => tell(get(id), done),
-    set: (id: string, session: WebSession, done?: Done) => tell(set(id, session), done),
-    touch: (id: string, session: WebSession, done?: Done) => tell(touch(id, session), done),
-    destroy: (id: string, done?: Done) => tell(destroy(id), done),
-    all: (done: Done) => tell(all(), done),
-    length: (done: Done<number>) => tell(length(), done),
-    clear: (done?: Done) => tell(clear(), done),
+    get: (id: string, done: Done) => toCallback(get(id), done),
+    set: (id: string, session: WebSession, done?: Done) => toCallback(set(id, session), done),
+    touch: (id: string, session: WebSession, done?: Done) => toCallback(touch(id, session), done),
+    destroy: (id: string, done?: Done) => toCallback(destroy(id), done),
+    all: (done: Done) => toCallback(all(), done),
+    length: (done: Done<number>) => toCallback(length(), done),
+    clear: (done?: Done) => toCallback(clear(), done),
   });
 }
 
-function tell<Result>(promise: Promise<Result>, done: Done<Result> = () => {}): void {
+function toCallback<Result>(promise: Promise<Result>, done: Done<Result> = () => {}): void {
   promise.then((result) => done(null, result), done);
 }

@@ -1,4 +1,4 @@
-/** What `quorate/keyv` exports: a store for Keyv. */
+/** Entry point of `quorate/keyv`: a store for Keyv. */
 import type { AnyValue } from '../keys/codec.ts';
 import { type KeyvClient, KeyvEntries } from './keyv-entries.ts';
 

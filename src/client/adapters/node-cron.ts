@@ -1,12 +1,12 @@
 import type { QuorateClient } from '../quorate-client.ts';
 
-/** What `quorate/node-cron` exports: one process runs a job that many have on their schedule. */
+/** Entry point of `quorate/node-cron`: runs each scheduled job in only one process. */
 
-/** Long after the last clock of all processes has passed the moment. */
+/** How long a run is remembered. Far exceeds any clock skew between the processes. */
 const ttlMs = 86_400_000;
 
 /**
- * Chooses the process that runs a job, for each time that it is due.
+ * Creates a node-cron run coordinator, which selects one process for each scheduled run.
  *
  *     cron.setRunCoordinator(runCoordinator(client));
  *     cron.schedule('0 3 * * *', cleanUp, { name: 'clean-up', distributed: true });

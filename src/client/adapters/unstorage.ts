@@ -5,7 +5,7 @@ import type { QuorateClient } from '../quorate-client.ts';
 import { ttlOf } from './lifetime.ts';
 import { type OnChange, watchStorage } from './unstorage-watch.ts';
 
-/** What `quorate/unstorage` exports: a driver for unstorage, which Nitro and Nuxt store with. */
+/** Entry point of `quorate/unstorage`: a driver for unstorage, as used by Nitro and Nuxt. */
 
 /** Options of one write. */
 interface WriteOptions {
@@ -14,11 +14,11 @@ interface WriteOptions {
 }
 
 /**
- * A driver for unstorage.
+ * Creates a driver for unstorage.
  *
  *     const storage = createStorage({ driver: unstorageDriver(client) });
  *
- * @param prefix put before each key; storages that keep apart need their own.
+ * @param prefix prepended to every key. Give each independent storage its own prefix.
  */
 export function unstorageDriver(
   client: Pick<QuorateClient, 'get' | 'getEntry' | 'getMany' | 'put' | 'delete' | 'view' | 'watch'>,

@@ -33,7 +33,7 @@ import type { Change, ListRange, Spelling, WatchOptions, WatchRange } from './ra
 import { list, type RangeView, watch } from './ranges.ts';
 import { update } from './update.ts';
 
-/** A view that turns requests into calls. Invalid arguments are refused before anything is sent. */
+/** A view's codec, key prefix and defaults. */
 export interface CallingViewInit<T> extends DeprecatedConnectOptions {
   readonly codec: Codec<T>;
   readonly prefix: string;
@@ -41,7 +41,6 @@ export interface CallingViewInit<T> extends DeprecatedConnectOptions {
   readonly timeoutMs: number;
 }
 
-/** What a view needs of the calls of a client. */
 type ViewCalls = Pick<Calls, 'make' | 'follow' | 'clock' | 'random'>;
 
 interface Conditions {
@@ -50,6 +49,7 @@ interface Conditions {
   readonly ifVersion?: string | undefined;
 }
 
+/** The `KeyView` implementation. Validates and encodes arguments before anything is sent. */
 export class CallingView<T> implements KeyView<T> {
   readonly #calls: ViewCalls;
   readonly #init: CallingViewInit<T>;
@@ -60,11 +60,11 @@ export class CallingView<T> implements KeyView<T> {
   }
 
   get(key: Key, options: CallOptions = {}): Promise<T | undefined> {
-    return this.#make('get', key, options, getOptions, this.#takeValue);
+    return this.#call('get', key, options, getOptions, this.#readValue);
   }
 
   getEntry(key: Key, options: ExplainOptions = {}): Promise<KeyEntry<T>> {
-    return this.#make('get', key, options, getOptions, this.#takeEntry);
+    return this.#call('get', key, options, getOptions, this.#readEntry);
   }
 
   put(key: Key, value: T, options: PutOptions & PutCondition): Promise<WriteOutcome<T>>;
@@ -75,12 +75,12 @@ export class CallingView<T> implements KeyView<T> {
     options: PutOptions & Conditions = {},
   ): Promise<Written | WriteOutcome<T>> {
     try {
-      return this.#make(
+      return this.#call(
         'put',
         key,
         options,
         putOptions,
-        this.#takerOf(options),
+        this.#readerFor(options),
         this.#encode(value),
       );
     } catch (error: unknown) {
@@ -91,7 +91,7 @@ export class CallingView<T> implements KeyView<T> {
   delete(key: Key, options: ExplainOptions & DeleteCondition): Promise<WriteOutcome<T>>;
   delete(key: Key, options?: ExplainOptions & NoCondition): Promise<Written>;
   delete(key: Key, options: ExplainOptions & Conditions = {}): Promise<Written | WriteOutcome<T>> {
-    return this.#make('delete', key, options, deleteOptions, this.#takerOf(options));
+    return this.#call('delete', key, options, deleteOptions, this.#readerFor(options));
   }
 
   update(
@@ -107,7 +107,7 @@ export class CallingView<T> implements KeyView<T> {
     return getMany(this, keys, options);
   }
 
-  // Which keys come back as text, and which have values, the types of the view say.
+  // The `KeyView` overloads determine the key type and whether entries have values.
   list(range: ListRange<Spelling> = {}, options: CallOptions = {}): AsyncIterable<never> {
     return list(this.#ranges, range, options) as AsyncIterable<never>;
   }
@@ -116,7 +116,7 @@ export class CallingView<T> implements KeyView<T> {
     return watch(this.#ranges, range, options) as AsyncIterable<never>;
   }
 
-  /** The keys that begin with a prefix, in memory. */
+  /** Implements `QuorateClient.mirror`. */
   mirror(prefix: string): Mirror<T> {
     const { clock, random } = this.#calls;
     const range = { prefix: encodeText(prefix), includeCurrent: true };
@@ -130,20 +130,21 @@ export class CallingView<T> implements KeyView<T> {
 
   async clear(options?: CallOptions): Promise<number> {
     if (this.#init.prefix !== '') return clear(this, options);
-    const sentence = 'this view has all keys of the cluster: clear one with a prefix';
-    throw QuorateError.invalid('prefix', sentence);
+    const message =
+      'clear() would delete every key in the cluster: call it on a view with a prefix';
+    throw QuorateError.invalid('prefix', message);
   }
 
   get #ranges(): RangeView<T> {
     return { ...this.#init, calls: this.#calls, decode: (value) => this.#decode(value) };
   }
 
-  #make<Result>(
+  #call<Result>(
     kind: 'get' | 'put' | 'delete',
     key: Key,
     given: PutOptions & Conditions,
     rules: OptionRules,
-    take: (answer: CallResponse) => Result,
+    readResult: (response: CallResponse) => Result,
     value?: OutgoingValue,
   ): Promise<Result> {
     try {
@@ -151,7 +152,7 @@ export class CallingView<T> implements KeyView<T> {
       const options = checkOptions(given, rules);
       const { consistency, timeoutMs } = this.#init;
       const conditional = isConditional(options) ? { version: options.ifVersion } : undefined;
-      // As an ordinary write it would replace whatever is there.
+      // Treating `ifVersion: undefined` as unconditional would silently overwrite the value.
       if (conditional === undefined && 'ifVersion' in options) throw noVersion();
       const outgoing = outgoingRequest(
         kind,
@@ -161,7 +162,7 @@ export class CallingView<T> implements KeyView<T> {
         options,
         conditional,
       );
-      return this.#calls.make(outgoing, options.timeoutMs ?? timeoutMs, options.signal, take);
+      return this.#calls.make(outgoing, options.timeoutMs ?? timeoutMs, options.signal, readResult);
     } catch (error: unknown) {
       return Promise.reject(error);
     }
@@ -193,18 +194,18 @@ export class CallingView<T> implements KeyView<T> {
     }
   }
 
-  readonly #takeValue = (answer: CallResponse): T | undefined => this.#decode(answer.value());
+  readonly #readValue = (response: CallResponse): T | undefined => this.#decode(response.value());
 
-  readonly #takeEntry = (answer: CallResponse): KeyEntry<T> => {
-    return this.#decodeEntry(answer.entry());
+  readonly #readEntry = (response: CallResponse): KeyEntry<T> => {
+    return this.#decodeEntry(response.entry());
   };
 
-  #takerOf(options: Conditions): (answer: CallResponse) => Written | WriteOutcome<T> {
-    return isConditional(options) ? this.#takeOutcome : takeWritten;
+  #readerFor(options: Conditions): (response: CallResponse) => Written | WriteOutcome<T> {
+    return isConditional(options) ? this.#readOutcome : readWritten;
   }
 
-  readonly #takeOutcome = (answer: CallResponse): WriteOutcome<T> => {
-    const outcome = answer.outcome();
+  readonly #readOutcome = (response: CallResponse): WriteOutcome<T> => {
+    const outcome = response.outcome();
     if (outcome.applied) return outcome;
     return { applied: false, current: this.#decodeEntry(outcome.current) };
   };
@@ -219,17 +220,17 @@ function isConditional({ ifAbsent, ifPresent, ifVersion }: Conditions): boolean 
 }
 
 function noVersion(): QuorateError {
-  const sentence = 'ifVersion is undefined: it must be a version that was read, or left out';
-  return QuorateError.invalid('ifVersion', sentence);
+  const message = 'ifVersion is undefined: it must be a version that was read, or left out';
+  return QuorateError.invalid('ifVersion', message);
 }
 
-function takeWritten(answer: CallResponse): Written {
-  return answer.written();
+function readWritten(response: CallResponse): Written {
+  return response.written();
 }
 
-function invalidValue(sentence: string, thrown: unknown): QuorateError {
+function invalidValue(summary: string, thrown: unknown): QuorateError {
   if (thrown instanceof QuorateError) return thrown;
   const reason = thrown instanceof Error ? thrown.message : String(thrown);
-  const message = `${sentence}: ${reason}`;
+  const message = `${summary}: ${reason}`;
   return new QuorateError('INVALID_VALUE', { mayHaveApplied: false }, message, { cause: thrown });
 }

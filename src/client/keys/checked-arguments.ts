@@ -1,6 +1,6 @@
 /**
- * Checks arguments for programs without types. A misspelt option is refused too: if it were ignored,
- * `{ ttl: 60 }` would keep a value for ever.
+ * Runtime argument validation for JavaScript callers. Unknown options are rejected: silently
+ * ignoring a misspelling such as `{ ttl: 60 }` would store a value that never expires.
  */
 
 import { inspect, types } from 'node:util';
@@ -25,7 +25,7 @@ export interface Rule {
   readonly holds: (value: unknown) => boolean;
   /** Converts an alternative spelling to one that `holds` accepts. */
   readonly normalize?: (value: unknown) => unknown;
-  /** What the option must be. */
+  /** Describes the valid values, for error messages. */
   readonly form: string;
   /** INVALID_ARGUMENT by default. */
   readonly code?: QuorateErrorCode;
@@ -33,7 +33,7 @@ export interface Rule {
 
 export type OptionRules = Readonly<Record<string, Rule | 'ignored'>>;
 
-/** A rule for each option that one place takes. */
+/** One validation rule for each property of `Options`. */
 export type Rules<Options> = { readonly [Name in keyof Required<Options>]: Rule };
 
 const levels: readonly unknown[] = consistencyLevels;
@@ -44,7 +44,7 @@ const consistency: Rule = {
   code: 'INVALID_CONSISTENCY',
 };
 const text: Rule = { holds: (value) => typeof value === 'string', form: 'text' };
-const truth: Rule = { holds: (value) => typeof value === 'boolean', form: 'true or false' };
+const flag: Rule = { holds: (value) => typeof value === 'boolean', form: 'true or false' };
 const timeoutMs = milliseconds(timeoutMsMax);
 
 function milliseconds(max: number): Rule {
@@ -56,7 +56,7 @@ function milliseconds(max: number): Rule {
 
 export const signal: Rule = {
   holds: (value) => typeof value === 'object' && value !== null && 'aborted' in value,
-  form: 'an AbortSignal, which an AbortController has as its signal',
+  form: 'an AbortSignal, such as controller.signal',
 };
 export const ttlMs: Rule = { ...milliseconds(ttlMsMax), code: 'INVALID_TTL' };
 const onlyTrue: Rule = { holds: (value) => value === true, form: 'true, or left out' };
@@ -70,7 +70,7 @@ function withSharedOptions<Options>(rules: Rules<Options>): OptionRules {
   return { ...rules, ...sharedOptions, ...rules };
 }
 
-const explainOptions: Rules<ExplainOptions> = { consistency, timeoutMs, signal, explain: truth };
+const explainOptions: Rules<ExplainOptions> = { consistency, timeoutMs, signal, explain: flag };
 export const getOptions: OptionRules = withSharedOptions<ExplainOptions>(explainOptions);
 export const incrementOptions: Rules<PutOptions> = { ...explainOptions, ttlMs };
 export const putOptions: OptionRules = withSharedOptions<PutOptions & PutCondition>({
@@ -84,29 +84,29 @@ export const deleteOptions: OptionRules = withSharedOptions<ExplainOptions & Del
   ifVersion: version,
 });
 
-const spelling: Rule = {
+const textOrBytes: Rule = {
   holds: (value) => (typeof value === 'string' ? value.isWellFormed() : types.isUint8Array(value)),
   form: 'text or a Uint8Array',
   code: 'INVALID_KEY',
 };
 
 export const listRange: Rules<ListRange> = {
-  prefix: spelling,
-  start: spelling,
-  end: spelling,
-  startAfter: spelling,
+  prefix: textOrBytes,
+  start: textOrBytes,
+  end: textOrBytes,
+  startAfter: textOrBytes,
   limit: {
     holds: (value) => Number.isInteger(value) && Number(value) > 0 && Number(value) < 2 ** 32,
     form: 'a whole number over 0; leave it out for all keys',
   },
-  reverse: truth,
-  keysOnly: truth,
+  reverse: flag,
+  keysOnly: flag,
 };
 export const listOptions: Rules<CallOptions> = { consistency, timeoutMs, signal };
 export const watchRange: Rules<WatchRange> = {
-  key: { ...spelling, holds: (value) => typeof value === 'number' || spelling.holds(value) },
-  prefix: spelling,
-  includeCurrent: truth,
+  key: { ...textOrBytes, holds: (value) => typeof value === 'number' || textOrBytes.holds(value) },
+  prefix: textOrBytes,
+  includeCurrent: flag,
 };
 export const watchOptions: Rules<WatchOptions> = { signal };
 
@@ -125,8 +125,8 @@ export const connectOptions: OptionRules = withSharedOptions<ConnectOptions>({
     holds: (value) => typeof value === 'string' && /^(any|first|[0-9a-f]{16})$/.test(value),
     form: "'any', 'first' or the clusterId from quorate status -o json",
   },
-  pipelining: truth,
-  hedging: truth,
+  pipelining: flag,
+  hedging: flag,
   certificate: text,
   tlsKey: text,
   tlsCa: text,
@@ -177,12 +177,12 @@ export function checkRange(range: object, rules: OptionRules): void {
   throw QuorateError.invalid('key', 'watch either a key or a prefix, not both');
 }
 
-/** The arguments of a recipe after its name: the options may be left out. */
+/** The arguments that follow a recipe's name: optional options, then the callback. */
 export type WorkArguments<Options, Work> =
   | readonly [work: Work]
   | readonly [options: Options, work: Work];
 
-/** The options and the work of a recipe. @throws QuorateError INVALID_ARGUMENT */
+/** Validates a recipe's arguments and returns its options and callback. @throws QuorateError */
 export function checkWork<Options extends object, Work>(
   name: string,
   args: WorkArguments<Options, Work>,
@@ -195,11 +195,11 @@ export function checkWork<Options extends object, Work>(
   return [options, work];
 }
 
-/** @throws QuorateError INVALID_KEY for anything of a wrong type; the length is checked elsewhere. */
+/** Checks a key's type and encoding, but not its length. @throws QuorateError INVALID_KEY */
 export function checkKey(key: Key): void {
   if (typeof key === 'string') {
     if (key.isWellFormed()) return;
-    const message = 'key is text with half a surrogate pair: use its bytes';
+    const message = 'key is text with an unpaired surrogate: use its bytes';
     throw new QuorateError('INVALID_KEY', { field: 'key', mayHaveApplied: false }, message);
   }
   if (typeof key === 'number' || types.isUint8Array(key)) return;
@@ -219,7 +219,7 @@ function invalid(
   code: QuorateErrorCode = 'INVALID_ARGUMENT',
 ): QuorateError {
   const short = { depth: 0, maxStringLength: 40, maxArrayLength: 3, breakLength: Infinity };
-  // An error would bring its stack.
+  // Keep the first line only, because inspecting an Error includes its stack.
   const [found] = inspect(value, short).split('\n', 1);
   return QuorateError.invalid(name, `${name} is ${found}: it must be ${form}`, code);
 }

@@ -3,33 +3,33 @@ import { QuorateError } from '../../base/quorate-error.ts';
 import { jsonDepthMax, type PlainValue } from '../../wire/value-proto.ts';
 
 /**
- * Converts a program's values to stored ones and back. A stored value remembers whether it is text,
- * bytes or JSON, so a codec notices a value that another one wrote.
+ * Converts between application values and stored values. Stored values are tagged as text, bytes or
+ * JSON, so a codec can detect a value of the wrong kind.
  */
 export interface Codec<T> {
-  /** What is stored. What it throws becomes INVALID_VALUE, and nothing is sent. */
+  /** Encodes a value. If it throws, the call fails with INVALID_VALUE before anything is sent. */
   encode(value: T): StoredValue;
-  /** The value of what is stored. What it throws becomes INVALID_VALUE. */
+  /** Decodes a stored value. If it throws, the call fails with INVALID_VALUE. */
   decode(stored: StoredValue): T;
 }
 
-/** A value as the store keeps it. */
+/** A stored value, tagged with its `kind`: text, bytes or JSON. */
 export type StoredValue = PlainValue;
 
-/** Values that are text. */
+/** Codec for strings. */
 export const text: Codec<string> = {
   encode: (value) => {
     if (typeof value !== 'string') throw invalidValue(`the value is ${kindOf(value)}, not text`);
-    if (!value.isWellFormed()) throw notKept('', value);
+    if (!value.isWellFormed()) throw unstorable('', value);
     return { kind: 'text', text: value };
   },
   decode: (stored) => {
     if (stored.kind === 'text') return stored.text;
-    throw otherKind('text', stored);
+    throw kindMismatch('text', stored);
   },
 };
 
-/** Values that are bytes. Do not change an array until its put has ended. */
+/** Codec for binary values. Do not modify an array until its put has settled. */
 export const bytes: Codec<Uint8Array> = {
   encode: (value) => {
     if (types.isUint8Array(value)) return { kind: 'bytes', bytes: value };
@@ -37,7 +37,7 @@ export const bytes: Codec<Uint8Array> = {
   },
   decode: (stored) => {
     if (stored.kind === 'bytes') return stored.bytes;
-    throw otherKind('bytes', stored);
+    throw kindMismatch('bytes', stored);
   },
 };
 
@@ -52,16 +52,16 @@ export function json<T>(parse?: (value: unknown) => T): Codec<T> {
   return {
     encode: (value) => ({ kind: 'json', json: toJson(value, '', [], true) }),
     decode: (stored) => {
-      if (stored.kind !== 'json') throw otherKind('json', stored);
+      if (stored.kind !== 'json') throw kindMismatch('json', stored);
       return parse === undefined ? (stored.json as T) : parse(stored.json);
     },
   };
 }
 
-/** What a client stores without a codec; of objects, only plain ones, arrays and `Uint8Array`. */
+/** A value that needs no codec. Objects must be plain objects, arrays or `Uint8Array`s. */
 export type AnyValue = string | number | boolean | object | null;
 
-/** Values that come back as the kind they were: text, bytes, and anything else as JSON. */
+/** The default codec: stores strings as text, `Uint8Array`s as bytes, and other values as JSON. */
 export const anyKind: Codec<unknown> = {
   encode: (value) => {
     if (typeof value === 'string') return text.encode(value);
@@ -76,22 +76,22 @@ export const anyKind: Codec<unknown> = {
 };
 
 /**
- * The value as JSON has it.
+ * Validates a value and returns a copy that contains only JSON types.
  *
- * @param path where it is in the whole value, such as `.lines[2].price`; empty for the whole.
- * @param around the objects that it is in.
+ * @param path location within the root value, such as `.lines[2].price`; empty for the root.
+ * @param ancestors the enclosing objects, for cycle detection.
  * @param isLenient whether to convert values as `JSON.stringify` does instead of rejecting them.
  */
-function toJson(value: unknown, path: string, around: object[], isLenient: boolean): unknown {
+function toJson(value: unknown, path: string, ancestors: object[], isLenient: boolean): unknown {
   if (isJsonScalar(value)) return value;
-  if (typeof value !== 'object' || value === null) throw notKept(path, value);
-  if (around.includes(value)) {
-    throw invalidValue(`the value refers back to itself at ${path.slice(1)}: store a tree`);
+  if (typeof value !== 'object' || value === null) throw unstorable(path, value);
+  if (ancestors.includes(value)) {
+    throw invalidValue(`the value has a circular reference at ${path.slice(1)}: store a tree`);
   }
-  // Deeper values are refused when they are sent.
-  if (around.length > jsonDepthMax) return value;
-  around.push(value);
-  const part = (name: string, inner: unknown) => toJson(inner, path + name, around, isLenient);
+  // The request encoder rejects values that are nested too deeply.
+  if (ancestors.length > jsonDepthMax) return value;
+  ancestors.push(value);
+  const part = (name: string, inner: unknown) => toJson(inner, path + name, ancestors, isLenient);
   let copy: unknown;
   if (Array.isArray(value)) {
     copy = Array.from(value, (inner: unknown, index) =>
@@ -106,10 +106,10 @@ function toJson(value: unknown, path: string, around: object[], isLenient: boole
       isLenient ? !isOmitted(inner) : inner !== undefined,
     );
     const broken = members.find(([name]) => !name.isWellFormed());
-    if (broken !== undefined) throw notKept(path, broken[0]);
+    if (broken !== undefined) throw unstorable(path, broken[0]);
     copy = Object.fromEntries(members.map(([name, inner]) => [name, part(`.${name}`, inner)]));
-  } else throw notKept(path, value);
-  around.pop();
+  } else throw unstorable(path, value);
+  ancestors.pop();
   return copy;
 }
 
@@ -123,7 +123,7 @@ function isJsonScalar(value: unknown): boolean {
   return value === null || typeof value === 'boolean' || Number.isFinite(value);
 }
 
-/** Whether the members of an object are all there is to it. */
+/** Whether an object's properties represent it fully, unlike those of a Map or Date. */
 function isRecord(value: object, isLenient: boolean): boolean {
   if (isLenient) return Object.prototype.toString.call(value) === '[object Object]';
   const prototype: unknown = Object.getPrototypeOf(value);
@@ -131,22 +131,22 @@ function isRecord(value: object, isLenient: boolean): boolean {
   return prototype === null || Object.getPrototypeOf(prototype) === null;
 }
 
-/** Refuses a part of a value that would not come back as it was, and says what to store instead. */
-function notKept(path: string, part: unknown): QuorateError {
+/** Builds the error for a value that would not survive a round trip, with a suggested fix. */
+function unstorable(path: string, part: unknown): QuorateError {
   const place = path === '' ? 'the value' : `value${path}`;
-  return invalidValue(`${place} is ${kindOf(part)}: ${insteadOf(part)}`);
+  return invalidValue(`${place} is ${kindOf(part)}: ${suggestionFor(part)}`);
 }
 
 function kindOf(value: unknown): string {
   if (typeof value === 'string') {
-    return value.isWellFormed() ? 'text' : 'text with half a surrogate pair';
+    return value.isWellFormed() ? 'text' : 'text with an unpaired surrogate';
   }
   if (typeof value === 'number' || value === undefined || value === null) return String(value);
   if (typeof value !== 'object') return `a ${typeof value}`;
   return `an instance of ${value.constructor?.name || 'no class'}`;
 }
 
-function insteadOf(value: unknown): string {
+function suggestionFor(value: unknown): string {
   switch (typeof value) {
     case 'undefined':
       return 'store null, or delete the key';
@@ -168,7 +168,7 @@ function invalidValue(message: string): QuorateError {
   return QuorateError.invalid('value', message, 'INVALID_VALUE');
 }
 
-function otherKind(expected: StoredValue['kind'], { kind }: StoredValue): QuorateError {
+function kindMismatch(expected: StoredValue['kind'], { kind }: StoredValue): QuorateError {
   const message = `the stored value is ${kind}, and ${expected} was expected: read it with another codec`;
   return new QuorateError('INVALID_VALUE', { expected, kind, mayHaveApplied: false }, message);
 }

@@ -8,7 +8,7 @@ import { checkKey, checkOptions, incrementOptions } from './checked-arguments.ts
 import { type DeprecatedConnectOptions, encodeNumberKey } from './deprecated.ts';
 import type { Key, PutOptions } from './key-view.ts';
 
-/** Adds to a number: `QuorateClient.increment`. @throws QuorateError */
+/** Implements `QuorateClient.increment`. @throws QuorateError */
 export async function increment(
   calls: Pick<Calls, 'make'>,
   defaults: DeprecatedConnectOptions & {
@@ -22,8 +22,8 @@ export async function increment(
   checkKey(key);
   const options = checkOptions(given, incrementOptions);
   if (!Number.isSafeInteger(by)) {
-    const sentence = `by is ${by}: it must be a whole number, exact as a number of JavaScript`;
-    throw QuorateError.invalid('by', sentence);
+    const message = `by is ${by}: it must be a whole number in the safe integer range`;
+    throw QuorateError.invalid('by', message);
   }
   const { timeoutMs = defaults.timeoutMs, signal } = options;
   const conditional = { by: BigInt(by) };
@@ -38,11 +38,11 @@ export async function increment(
   return calls.make(outgoing, timeoutMs, signal, sumOf);
 }
 
-function sumOf(answer: CallResponse): Sum {
-  const { value, version, expireTimeMs, explanation } = answer.entry();
+function sumOf(response: CallResponse): Sum {
+  const { value, version, expireTimeMs, explanation } = response.entry();
   const text = value?.kind === 'text' ? value.text : '';
   const sum = Number(text);
   if (Number.isSafeInteger(sum)) return { value: sum, version, expireTimeMs, explanation };
-  const sentence = `the sum is stored, but ${text} is not exact as a number of JavaScript: get it as text`;
-  throw new QuorateError('NOT_A_NUMBER', { mayHaveApplied: true }, sentence);
+  const message = `the sum is stored, but ${text} is outside the safe integer range: read it as text with get()`;
+  throw new QuorateError('NOT_A_NUMBER', { mayHaveApplied: true }, message);
 }

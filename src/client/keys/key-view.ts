@@ -15,47 +15,49 @@ import type {
   WatchRange,
 } from './range-options.ts';
 
-/** Text, which stands for its UTF-8 bytes, or bytes. A whole number is its text: 7 and `'7'` are one key. */
+/** A string (encoded as UTF-8), bytes, or an integer. 7 and `'7'` are the same key. */
 export type Key = WireKeySpelling;
 
 /** Unconditional access to single keys. Depend on this type where tests substitute a fake. */
 export interface BasicKeyView<T> {
-  /** The value of a key; `undefined` if it is absent. @throws QuorateError */
+  /** Returns a key's value, or `undefined` if it is absent. @throws QuorateError */
   get(key: Key, options?: CallOptions): Promise<T | undefined>;
-  /** The value of a key with all that is known of it. @throws QuorateError */
+  /** Returns a key's value, version, write time and expiry time. @throws QuorateError */
   getEntry(key: Key, options?: ExplainOptions): Promise<KeyEntry<T>>;
+  /** Stores a value. @throws QuorateError with `mayHaveApplied` set if the outcome is unknown. */
   put(key: Key, value: T, options?: PutOptions): Promise<Written>;
+  /** Deletes a key. @throws QuorateError with `mayHaveApplied` set if the outcome is unknown. */
   delete(key: Key, options?: ExplainOptions): Promise<Written>;
 }
 
-/** The keys with a prefix, which may be empty, and values of one type. */
+/** Typed access to the keys under a prefix, which may be empty. See `QuorateClient.view`. */
 export interface KeyView<T> extends BasicKeyView<T> {
-  /** The values of many keys, in the order of the keys; `undefined` where one is absent. @throws QuorateError */
+  /** Returns the values of `keys` in order, `undefined` for absent keys. @throws QuorateError */
   getMany(keys: readonly Key[], options?: CallOptions): Promise<(T | undefined)[]>;
   /**
-   * Stores a value if a condition holds, in one step: no other write can come between.
+   * Atomically stores a value if a condition holds (compare-and-set).
    *
-   * @throws QuorateError; its `mayHaveApplied` tells an uncertain outcome.
+   * @throws QuorateError with `mayHaveApplied` set if the outcome is unknown.
    */
   put(key: Key, value: T, options: PutOptions & PutCondition): Promise<WriteOutcome<T>>;
-  /** Stores a value. @throws QuorateError; its `mayHaveApplied` tells an uncertain outcome. */
+  /** Stores a value. @throws QuorateError with `mayHaveApplied` set if the outcome is unknown. */
   put(key: Key, value: T, options?: PutOptions & NoCondition): Promise<Written>;
   /**
-   * Deletes a key if a condition holds, in one step: no other write can come between.
+   * Atomically deletes a key if a condition holds.
    *
-   * @throws QuorateError; its `mayHaveApplied` tells an uncertain outcome.
+   * @throws QuorateError with `mayHaveApplied` set if the outcome is unknown.
    */
   delete(key: Key, options: ExplainOptions & DeleteCondition): Promise<WriteOutcome<T>>;
-  /** Deletes a key. @throws QuorateError; its `mayHaveApplied` tells an uncertain outcome. */
+  /** Deletes a key. @throws QuorateError with `mayHaveApplied` set if the outcome is unknown. */
   delete(key: Key, options?: ExplainOptions & NoCondition): Promise<Written>;
   /**
-   * Changes a value: reads it, and stores what `change` makes of it unless somebody else has written
-   * the key in the meantime; then again with what is there now.
+   * Performs an atomic read-modify-write: reads the value, applies `change`, and stores the result
+   * with a compare-and-set. Retries with the current value after a conflict.
    *
-   * @param change gets `undefined` if the key is absent. It may run several times. What it throws ends
-   *   the update, and nothing is stored.
-   * @returns what was stored.
-   * @throws QuorateError; its `mayHaveApplied` tells an uncertain outcome.
+   * @param change receives `undefined` if the key is absent, and may be called several times. If it
+   * throws, the update rejects with that error and stores nothing.
+   * @returns the stored value and its version.
+   * @throws QuorateError with `mayHaveApplied` set if the outcome is unknown.
    */
   update(
     key: Key,
@@ -63,90 +65,97 @@ export interface KeyView<T> extends BasicKeyView<T> {
     options?: PutOptions,
   ): Promise<Written & { readonly value: T }>;
   /**
-   * Lists keys in order, with their values. Each is as a get would have read it at some moment during the
-   * loop. If a node fails, another goes on behind the last key.
+   * Lists entries in byte order of their keys. The list is not a snapshot: each entry is what a get
+   * would have returned at some time during the iteration. If a node fails, the list resumes on
+   * another node after the last key.
    *
-   * @param options its `timeoutMs` says how long to go on while no node answers, not how long a list may take.
-   * @throws QuorateError, in the loop
+   * @param options `timeoutMs` limits how long to retry while no node responds, not the total
+   * duration.
+   * @throws QuorateError during iteration.
    */
   list<Given extends Spelling = string>(
     range?: ListRange<Given> & { readonly keysOnly?: false | undefined },
     options?: CallOptions,
   ): AsyncIterable<ListedEntry<T, SpelledLike<Given>>>;
-  /** Lists keys in order, without their values. @throws QuorateError, in the loop */
+  /** Lists keys in byte order, without values. @throws QuorateError during iteration. */
   list<Given extends Spelling = string>(
     range: ListRange<Given>,
     options?: CallOptions,
   ): AsyncIterable<ListedKey<SpelledLike<Given>>>;
   /**
-   * Tells what changes, until the loop is left or the signal is aborted. Every write that was acknowledged
-   * at QUORUM arrives, or a newer one of the same key; never an older one. If a node fails, another goes on
-   * where it was, for as long as it takes to find one.
+   * Yields changes until the caller exits the loop or aborts the signal. Every write acknowledged
+   * at QUORUM is delivered, unless a newer write of the same key is delivered instead. Changes to
+   * one key arrive in version order. If a node fails, the watch resumes on another node, retrying
+   * indefinitely.
    *
-   * @throws QuorateError, in the loop
+   * @throws QuorateError during iteration.
    */
   watch<Given extends Spelling = string>(
     range?: WatchRange<Given>,
     options?: WatchOptions,
   ): AsyncIterable<Change<T, SpelledLike<Given>>>;
   /**
-   * Deletes all keys of the view, which must have a prefix. Keys that are written meanwhile may stay.
+   * Deletes all keys in the view, which must have a prefix. Keys written concurrently may remain.
    *
-   * @returns how many were deleted.
-   * @throws QuorateError; some may be deleted by then.
+   * @returns the number of deleted keys.
+   * @throws QuorateError, possibly after deleting some keys.
    */
   clear(options?: CallOptions): Promise<number>;
 }
 
-/** What must be true of a key for a put: it is absent, or still has the version that was read. */
+/** Precondition of a put: the key is absent, or still has the given version. */
 export type PutCondition =
   | { readonly ifAbsent: true; readonly ifVersion?: undefined }
   | { readonly ifVersion: string; readonly ifAbsent?: undefined };
 
-/** What must be true of a key for a delete: it has a value, or still has the version that was read. */
+/** Precondition of a delete: the key has a value, or still has the given version. */
 export type DeleteCondition =
   | { readonly ifPresent: true; readonly ifVersion?: undefined }
   | { readonly ifVersion: string; readonly ifPresent?: undefined };
 
-/** Keeps options with a condition from passing for others, whose result has no `applied`. */
+/** Prevents conditional options from matching the overloads whose result has no `applied`. */
 export interface NoCondition {
   readonly ifAbsent?: undefined;
   readonly ifPresent?: undefined;
   readonly ifVersion?: undefined;
 }
 
-/** What can be chosen for one call. */
+/** Options of a single call. */
 export interface CallOptions extends Pick<RequestOptions, 'consistency'> {
-  /** How long to wait for the outcome, retries included; 2,000 by default, 30,000 at most. */
+  /** Timeout including retries. The default is 2,000, the maximum 30,000. */
   readonly timeoutMs?: number | undefined;
   /**
-   * Ends the call with CANCELLED when it is aborted. A write that was sent already may still be
-   * applied; the error says so.
+   * Aborting rejects the call with CANCELLED. A write that was already sent may still take effect,
+   * in which case the error has `mayHaveApplied` set.
    */
   readonly signal?: AbortSignal | undefined;
 }
 
+/** Options of a call that can report how each replica responded. */
 export interface ExplainOptions extends CallOptions, Pick<RequestOptions, 'explain'> {}
 
+/** Options of a put, update or increment. */
 export interface PutOptions extends CallOptions, RequestOptions {}
 
+/** Options of `QuorateClient.view`. */
 export interface ViewOptions {
-  /** Put before each key; its bytes count towards the length of the key. */
+  /** Prepended to every key. It counts towards the key length limit. */
   readonly prefix?: string | undefined;
-  /** The default level of its calls; the client's if left out. */
+  /** Default consistency level of the view. Defaults to the client's. */
   readonly consistency?: ConsistencyLevel | undefined;
-  /** The default timeout of its calls; the client's if left out. */
+  /** Default timeout of the view. Defaults to the client's. */
   readonly timeoutMs?: number | undefined;
 }
 
+/** Options of `QuorateClient.connect`. */
 export interface ConnectOptions extends Credentials, DeprecatedConnectOptions {
-  /** The default level of all calls; QUORUM if left out. */
+  /** Consistency level of calls that set none. Defaults to QUORUM. */
   readonly consistency?: ConsistencyLevel | undefined;
-  /** The default timeout of all calls; 2,000 if left out, 30,000 at most. */
+  /** Timeout of calls that set none. The default is 2,000, the maximum 30,000. */
   readonly timeoutMs?: number | undefined;
-  /** How long `connect` waits for a node that serves; by default 5,000 after DNS has responded. */
+  /** How long `connect` waits for a ready node. Defaults to 5,000, plus the DNS lookup time. */
   readonly connectTimeoutMs?: number | undefined;
-  /** The name or `host:port` of a node that gets all calls. */
+  /** Sends all calls to this node, given by name or as `host:port`. */
   readonly coordinator?: string | undefined;
   /**
    * The cluster that the client may use. By default it is the first one reached, unless that keeps
@@ -154,7 +163,7 @@ export interface ConnectOptions extends Credentials, DeprecatedConnectOptions {
    * recreated, and the `clusterId` from `quorate status -o json` accepts only that cluster.
    */
   readonly clusterId?: string | undefined;
-  /** Whether calls made at the same time share a message; true by default. */
+  /** Whether to batch concurrent calls on one stream per node. Defaults to true. */
   readonly pipelining?: boolean | undefined;
   /** Whether a slow read is also sent to a second node; true by default. */
   readonly hedging?: boolean | undefined;

@@ -1,9 +1,9 @@
 import type { CallOptions, Key, KeyView } from './key-view.ts';
 
-/** How many keys are read or deleted at once. */
-const atOnce = 1_000;
+/** Maximum number of concurrent gets or deletes. */
+const batchSize = 1_000;
 
-/** `KeyView.getMany`. */
+/** Implements `KeyView.getMany`. */
 export async function getMany<T>(
   view: Pick<KeyView<T>, 'get'>,
   keys: readonly Key[],
@@ -18,14 +18,14 @@ export async function mapInBatches<Given extends Key, Result>(
   call: (key: Given) => Promise<Result>,
 ): Promise<Result[]> {
   const values: Result[] = [];
-  for (let from = 0; from < keys.length; from += atOnce) {
-    const part = keys.slice(from, from + atOnce);
-    values.push(...(await Promise.all(part.map((key) => call(key)))));
+  for (let from = 0; from < keys.length; from += batchSize) {
+    const batch = keys.slice(from, from + batchSize);
+    values.push(...(await Promise.all(batch.map((key) => call(key)))));
   }
   return values;
 }
 
-/** `KeyView.clear`. */
+/** Implements `KeyView.clear`. */
 export async function clear(
   view: Pick<KeyView<unknown>, 'list' | 'delete'>,
   options: CallOptions | undefined,
@@ -37,11 +37,11 @@ export async function clear(
     deleted += keys.length;
     keys = [];
   };
-  // In bytes, since not every key may be text.
+  // A binary prefix returns binary keys, which covers keys that are not valid UTF-8.
   const all = { prefix: new Uint8Array(), keysOnly: true } as const;
   for await (const { key } of view.list(all, options)) {
     keys.push(key);
-    if (keys.length === atOnce) await deleteAll();
+    if (keys.length === batchSize) await deleteAll();
   }
   await deleteAll();
   return deleted;

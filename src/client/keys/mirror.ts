@@ -7,53 +7,52 @@ import { pause, restMs } from '../routing/backoff.ts';
 import { callListener } from '../transport/call-listener.ts';
 import type { Change, ListedEntry } from './range-options.ts';
 
-/** What a mirror is made of. */
+/** Dependencies of a mirror. */
 export interface MirrorInit<T> {
   readonly clock: Clock;
   readonly random: Random;
-  /** Watches the keys, with what is there first, and tells why changes do not arrive at the moment. */
+  /** Starts a watch that includes existing entries and reports interruptions to `onProblem`. */
   readonly watch: (
     signal: AbortSignal,
     onProblem: (problem: QuorateError | undefined) => void,
   ) => AsyncIterable<Change<T, Uint8Array>>;
 }
 
-/** A change that a mirror has taken over. */
+/** Payload of a mirror's `change` event. */
 export interface MirrorChange<T> {
   readonly key: string;
-  /** `undefined` if the key is gone. */
+  /** The new value; `undefined` if the key was deleted or has expired. */
   readonly value: T | undefined;
-  /** What it was before; `undefined` if the key is new. */
+  /** The previous value; `undefined` if the key is new. */
   readonly previous: T | undefined;
 }
 
-/** How many keys a mirror takes. */
 const keysMax = 100_000;
-/** Each new watch reads all keys, and may fail for as long as people do nothing about it. */
-const restMsMax = 60_000;
+/** Long, because each retry rereads all keys and the failure may last until an operator acts. */
+const backoffMsMax = 60_000;
 
 /**
- * The keys under a prefix, in memory and kept current, for what is read often and changes seldom. Reading
- * costs nothing and never fails: while no node answers, the mirror keeps what it has, and
- * {@link Mirror.problem} says why it may be out of date.
+ * An in-memory copy of the keys under a prefix, kept up to date by a watch. It holds at most
+ * 100,000 keys. Reads are local and never fail. While the cluster is unreachable, the mirror serves
+ * its last known values and reports the cause in {@link Mirror.problem}.
  *
  *     const config = client.mirror<string>('config:');
  *     await config.ready;
  *     config.get('config:colour');
  *     config.on('change', ({ key, value }) => …);
  *
- * What a listener throws ends the process unless it is caught, as with any emitter. The mirror goes on.
+ * An error thrown by a listener becomes an uncaught exception. It does not stop the mirror.
  */
 export class Mirror<T> extends EventEmitter<{ change: [MirrorChange<T>] }> {
-  /** Settles once the mirror has all keys; fails if it cannot have them, or is closed before. */
+  /** Resolves after the initial load. Rejects if the load fails or the mirror is closed first. */
   readonly ready: Promise<void>;
   readonly #init: MirrorInit<T>;
   readonly #entries = new Map<string, ListedEntry<T, Uint8Array>>();
-  /** Keys that were not told again since changes were missed. */
-  #doubted = new Set<string>();
-  readonly #ending = new AbortController();
+  /** Keys that the watch has not delivered again since the last resync began. */
+  #unconfirmed = new Set<string>();
+  readonly #closing = new AbortController();
   #problem: QuorateError | undefined;
-  /** How often in a row it could not become current. */
+  /** Consecutive watch failures, for backoff. */
   #failures = 0;
   #isReady = false;
 
@@ -63,7 +62,7 @@ export class Mirror<T> extends EventEmitter<{ change: [MirrorChange<T>] }> {
     this.ready = new Promise((resolve, reject) => {
       this.#run(resolve).catch(reject);
     });
-    // Who does not wait for it finds the problem below.
+    // Avoid an unhandled rejection. Callers that do not await `ready` can read `problem`.
     this.ready.catch(() => undefined);
   }
 
@@ -76,12 +75,12 @@ export class Mirror<T> extends EventEmitter<{ change: [MirrorChange<T>] }> {
     return this.#entries.size;
   }
 
-  /** The value of a key, `undefined` if it is absent. */
+  /** Returns a key's value, or `undefined` if it is absent. `key` includes the prefix. */
   get(key: string): T | undefined {
     return this.#entries.get(key)?.value;
   }
 
-  /** All keys with their values. */
+  /** Iterates over all `[key, value]` pairs. */
   *entries(): IterableIterator<[string, T]> {
     for (const [key, { value }] of this.#entries) yield [key, value];
   }
@@ -90,25 +89,25 @@ export class Mirror<T> extends EventEmitter<{ change: [MirrorChange<T>] }> {
     return this.entries();
   }
 
-  /** Takes over no more changes. What it has can still be read. */
+  /** Stops updating the mirror. Its contents remain readable. */
   close(): void {
-    this.#ending.abort();
+    this.#closing.abort();
   }
 
   async #run(onReady: () => void): Promise<void> {
-    const { signal } = this.#ending;
+    const { signal } = this.#closing;
     while (!signal.aborted) {
       try {
         await this.#follow(onReady);
-        // It was closed, or its client was.
+        // The mirror or its client was closed.
         break;
       } catch (thrown: unknown) {
         this.#problem = QuorateError.from(thrown);
         if (!this.#isReady) throw this.#problem;
-        // Its client was closed while it rested.
+        // The client was closed during the backoff.
         if (this.#problem.code === 'CANCELLED') break;
       }
-      await pause(this.#init, restMs(this.#init, this.#failures++, restMsMax), signal);
+      await pause(this.#init, restMs(this.#init, this.#failures++, backoffMsMax), signal);
     }
     this.#problem = new QuorateError('CANCELLED', {}, 'the mirror is closed');
     if (!this.#isReady) throw this.#problem;
@@ -118,13 +117,13 @@ export class Mirror<T> extends EventEmitter<{ change: [MirrorChange<T>] }> {
     const onProblem = (problem: QuorateError | undefined) => {
       this.#problem = problem;
     };
-    this.#doubt();
-    for await (const change of this.#init.watch(this.#ending.signal, onProblem)) {
+    this.#beginResync();
+    for await (const change of this.#init.watch(this.#closing.signal, onProblem)) {
       if (change.type === 'put') this.#put(change);
       else if (change.type === 'delete') this.#delete(decodeText(change.key));
-      else if (change.type === 'restart') this.#doubt();
+      else if (change.type === 'restart') this.#beginResync();
       else {
-        for (const key of this.#doubted) this.#delete(key);
+        for (const key of this.#unconfirmed) this.#delete(key);
         this.#problem = undefined;
         this.#failures = 0;
         this.#isReady = true;
@@ -133,35 +132,39 @@ export class Mirror<T> extends EventEmitter<{ change: [MirrorChange<T>] }> {
     }
   }
 
-  /** Changes were missed: what is not told again until the watch is current has gone. */
-  #doubt(): void {
-    this.#doubted = new Set(this.#entries.keys());
+  /** Keys that the watch does not deliver again before `current` are treated as deleted. */
+  #beginResync(): void {
+    this.#unconfirmed = new Set(this.#entries.keys());
   }
 
   #put(entry: ListedEntry<T, Uint8Array>): void {
     const key = decodeText(entry.key);
     if (key === undefined) return;
-    const isResync = this.#doubted.delete(key);
+    const isResync = this.#unconfirmed.delete(key);
     const known = this.#entries.get(key);
     if (known?.version === entry.version) return;
     // A resync returns older versions after the cluster was restored from a backup.
     if (known !== undefined && known.version > entry.version && !isResync) return;
     if (known === undefined && this.#entries.size >= keysMax) {
-      const sentence = `a mirror takes ${keysMax} keys at most: choose a longer prefix, or list and watch the keys`;
-      throw QuorateError.invalid('prefix', sentence);
+      const message = `a mirror is limited to ${keysMax} keys: choose a longer prefix, or list and watch the keys`;
+      throw QuorateError.invalid('prefix', message);
     }
     this.#entries.set(key, entry);
-    this.#tell(key, entry.value, known);
+    this.#emitChange(key, entry.value, known);
   }
 
   #delete(key: string | undefined): void {
     const known = key === undefined ? undefined : this.#entries.get(key);
     if (key === undefined || known === undefined) return;
     this.#entries.delete(key);
-    this.#tell(key, undefined, known);
+    this.#emitChange(key, undefined, known);
   }
 
-  #tell(key: string, value: T | undefined, known: ListedEntry<T, Uint8Array> | undefined): void {
+  #emitChange(
+    key: string,
+    value: T | undefined,
+    known: ListedEntry<T, Uint8Array> | undefined,
+  ): void {
     if (!this.#isReady) return;
     callListener(() => this.emit('change', { key, value, previous: known?.value }));
   }

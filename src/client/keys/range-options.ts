@@ -1,64 +1,65 @@
 import type { KeyEntry } from '../transport/responses.ts';
 
-/** What a list or a watch is asked for, and what it tells. */
+/** Arguments and results of lists and watches. */
 
-/** How a program names keys here. They come back in the same way: as text, or as bytes. */
+/** A key as text or bytes. Results use the same representation as the arguments. */
 export type Spelling = string | Uint8Array;
 
-/** The spelling of the keys that come back, where `'user:'` was one that was given. */
+/** The key type of results. Widens a literal type such as `'user:'` to `string`. */
 export type SpelledLike<Given extends Spelling> = Given extends string ? string : Uint8Array;
 
-/** The keys to list: all, without any of these. They come in the order of their bytes. */
+/** Selects the keys to list; all keys by default. Keys are ordered by their bytes. */
 export interface ListRange<Given extends Spelling = string> {
-  /** Those that begin with this. */
+  /** Lists only keys with this prefix. */
   readonly prefix?: Given | undefined;
-  /** Those from this key on, itself included. */
+  /** Inclusive lower bound. */
   readonly start?: Given | undefined;
-  /** Those before this key. */
+  /** Exclusive upper bound. */
   readonly end?: Given | undefined;
-  /** Goes on behind this key, the last one of an earlier list; in a reverse list before it. */
+  /** Resumes after the last key of an earlier list. A reverse list continues with smaller keys. */
   readonly startAfter?: Given | undefined;
-  /** How many at most. */
+  /** Maximum number of keys. */
   readonly limit?: number | undefined;
-  /** From the last key to the first. */
+  /** Lists in descending order. */
   readonly reverse?: boolean | undefined;
-  /** Leaves out the values, which makes it faster. */
+  /** Omits the values, which is faster. */
   readonly keysOnly?: boolean | undefined;
 }
 
-/** A key of a list. */
+/** A listed key and its metadata. */
 export interface ListedKey<Key = string>
   extends Pick<KeyEntry<never>, 'version' | 'writeTimeMs' | 'expireTimeMs'> {
   readonly key: Key;
 }
 
-/** A key of a list, and its value. */
+/** A listed key with its value and metadata. */
 export interface ListedEntry<T, Key = string> extends ListedKey<Key> {
   readonly value: T;
 }
 
-/** The keys to watch: one, those with a prefix, or all. */
+/** Selects one key or a prefix to watch; all keys by default. */
 export interface WatchRange<Given extends Spelling = string> {
   readonly key?: Given | number | undefined;
   readonly prefix?: Given | undefined;
-  /** First tells all that is there, as puts, until a change of the type `current`. */
+  /** First yields all existing entries as `put` events, followed by a `current` event. */
   readonly includeCurrent?: boolean | undefined;
 }
 
-/** How a watch ends. */
+/** Options of a watch. */
 export interface WatchOptions {
-  /** Ends the loop when it is aborted, without an error. */
+  /** Aborting ends the iteration without an error. */
   readonly signal?: AbortSignal | undefined;
 }
 
 /**
- * What a watch tells. Look at the `type` first: only a put and a delete have a key.
+ * A watch event. Check `type` first: only `put` and `delete` events have a key.
  *
- * - `put`: the key has this value now.
- * - `delete`: the key was deleted, or has expired.
- * - `current`: all that was there has been told, if that was asked for, and from now on every change is.
- * - `restart`: changes were missed, and nobody knows which. Forget all that this watch has told: what is
- *   there comes again now, as puts, until `current`. Keys that are not among it are gone.
+ * - `put`: the key now has this value.
+ * - `delete`: the key was deleted or has expired.
+ * - `current`: the watch has caught up. Existing entries, if requested, have been delivered, and
+ *   live changes follow.
+ * - `restart`: the watch missed an unknown set of changes. Discard any state built from it. All
+ *   existing entries follow as `put` events until `current`; keys not among them no longer exist.
  */
 export type Change<T, Key = string> =
   | ({ readonly type: 'put' } & ListedEntry<T, Key>)

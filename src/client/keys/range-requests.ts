@@ -1,4 +1,4 @@
-/** Requests for the keys of a view, and how their keys come back: without the prefix of the view. */
+/** Builds list and watch requests under a view's prefix, and strips the prefix from results. */
 import type { ListRequest, WatchRequest } from '../../../generated/quorate/v1/key_value.ts';
 import { asBuffer, compareBytes, encodeText } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
@@ -8,7 +8,7 @@ import { plainKey } from '../../wire/key-proto.ts';
 import { levelToWire } from '../../wire/level-proto.ts';
 import type { ListRange, Spelling, WatchRange } from './range-options.ts';
 
-/** The request of a list. */
+/** Requests the intersection of the prefix and the bounds as a single range. */
 export function listRequest(
   viewPrefix: string,
   range: ListRange<Spelling>,
@@ -17,8 +17,8 @@ export function listRequest(
   const fullKey = (key: Spelling) => withPrefix(viewPrefix, key);
   const { prefix = '', start, end, startAfter } = range;
   const all = rangeOfPrefix(fullKey(prefix));
-  const first = start === undefined ? all.start : later(all.start, fullKey(start));
-  const last = end === undefined ? all.end : earlier(all.end, fullKey(end));
+  const first = start === undefined ? all.start : maxKey(all.start, fullKey(start));
+  const last = end === undefined ? all.end : minKey(all.end, fullKey(end));
   return {
     keys: {
       $case: 'range',
@@ -36,7 +36,6 @@ export function listRequest(
   };
 }
 
-/** The request of a watch. */
 export function watchRequest(
   viewPrefix: string,
   { key, prefix = '', includeCurrent = false }: WatchRange<Spelling>,
@@ -48,22 +47,22 @@ export function watchRequest(
   return { keys, includeCurrent };
 }
 
-/** Whether the keys are named in bytes, so that they come back as bytes. */
+/** Whether any key argument is binary, in which case results have binary keys. */
 export function isInBytes(range: ListRange<Spelling> & WatchRange<Spelling>): boolean {
   const { key, prefix, start, end, startAfter } = range;
   return [key, prefix, start, end, startAfter].some((named) => typeof named === 'object');
 }
 
 /**
- * A key as the caller of a view knows it.
+ * Strips the view's prefix from a returned key.
  *
- * @throws QuorateError INVALID_KEY for one that is not text where text is expected.
+ * @throws QuorateError INVALID_KEY if the caller expects text and the key is not valid UTF-8.
  */
 export function keyInView(viewPrefix: string, key: Spelling, inBytes: boolean): Spelling {
   if (inBytes) return withPrefix('', key).subarray(encodeText(viewPrefix).length);
   if (typeof key === 'string') return key.slice(viewPrefix.length);
-  const sentence = `the key ${asBuffer(key).toString('hex')} (hexadecimal) is not text: name the keys in bytes, such as prefix: new Uint8Array(), and all come back as bytes`;
-  throw QuorateError.invalid('key', sentence, 'INVALID_KEY');
+  const message = `the key ${asBuffer(key).toString('hex')} (hexadecimal) is not text: pass a binary range, such as prefix: new Uint8Array(), to receive all keys as bytes`;
+  throw QuorateError.invalid('key', message, 'INVALID_KEY');
 }
 
 function withPrefix(viewPrefix: string, key: Spelling): Buffer {
@@ -71,10 +70,10 @@ function withPrefix(viewPrefix: string, key: Spelling): Buffer {
   return viewPrefix === '' ? asBuffer(key) : Buffer.concat([encodeText(viewPrefix), key]);
 }
 
-function later(left: Uint8Array, right: Uint8Array): Uint8Array {
+function maxKey(left: Uint8Array, right: Uint8Array): Uint8Array {
   return compareBytes(left, right) > 0 ? left : right;
 }
 
-function earlier(left: Uint8Array | undefined, right: Uint8Array): Uint8Array {
+function minKey(left: Uint8Array | undefined, right: Uint8Array): Uint8Array {
   return left !== undefined && compareBytes(left, right) < 0 ? left : right;
 }

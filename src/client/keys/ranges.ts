@@ -1,4 +1,4 @@
-/** Lists and watches of a view: what is asked of the nodes, and what the caller gets. */
+/** Validates and starts a view's lists and watches, and decodes their results. */
 import type { KeyValue } from '../../../generated/quorate/v1/key_value.ts';
 import type { QuorateError } from '../../base/quorate-error.ts';
 import type { ConsistencyLevel } from '../../model/consistency-level.ts';
@@ -37,7 +37,7 @@ export interface RangeView<T> extends DeprecatedConnectOptions {
   readonly decode: (value: PlainValue) => T;
 }
 
-/** `KeyView.list`. */
+/** Implements `KeyView.list`. */
 export function list<T>(
   view: RangeView<T>,
   range: ListRange<Spelling>,
@@ -53,9 +53,10 @@ export function list<T>(
 }
 
 /**
- * `KeyView.watch`.
+ * Implements `KeyView.watch`.
  *
- * @param onProblem told why changes do not arrive now; `undefined` once they do again.
+ * @param onProblem called with the error that interrupts the watch, and with `undefined` on
+ * recovery.
  */
 export function watch<T>(
   view: RangeView<T>,

@@ -6,12 +6,12 @@ import type {
 import type { QuorateError } from '../../base/quorate-error.ts';
 import type { LongCall, Streams } from '../routing/long-call.ts';
 
-/** What a watch tells between the changes. */
+/** A watch event that reports sync state instead of a changed key. */
 export type Turning = { readonly type: 'current' } | { readonly type: 'restart' };
 
 /**
- * A watch, and how far it has come. A position counts only from the moment when all that was there has been
- * told: a watch that is lost before begins anew, and says so if it has told anything.
+ * A resumable watch. Its position is usable only once the watch has caught up. A stream that fails
+ * earlier starts over, and emits `restart` if any events were already delivered.
  */
 export class WatchCall<Item> implements LongCall<WatchResponse, Item | Turning> {
   readonly operation = 'watch';
@@ -23,12 +23,11 @@ export class WatchCall<Item> implements LongCall<WatchResponse, Item | Turning> 
   #includeCurrent: boolean;
   #position: Buffer = noPosition;
   #isCurrent = false;
-  /** Whether it has told anything since it last began. */
-  #hasTold = false;
-  /** Whether what was told has to be forgotten. */
-  #isAnew = false;
+  #hasEmitted = false;
+  /** Whether the next batch must begin with a `restart` event. */
+  #needsRestart = false;
 
-  /** @param onProblem told why changes do not arrive now; `undefined` once they do again. */
+  /** @param onProblem called when the watch is interrupted, and with `undefined` on recovery. */
   constructor(
     { keys, includeCurrent }: Pick<WatchRequest, 'keys' | 'includeCurrent'>,
     itemOf: (change: KeyValue) => Item,
@@ -41,8 +40,8 @@ export class WatchCall<Item> implements LongCall<WatchResponse, Item | Turning> 
   }
 
   ask(node: Streams, signal: AbortSignal): AsyncIterable<WatchResponse> {
-    if (this.#position.length === 0 && this.#hasTold) {
-      this.#isAnew = true;
+    if (this.#position.length === 0 && this.#hasEmitted) {
+      this.#needsRestart = true;
       this.#includeCurrent = true;
     }
     const includeCurrent = this.#includeCurrent && this.#position.length === 0;
@@ -50,22 +49,22 @@ export class WatchCall<Item> implements LongCall<WatchResponse, Item | Turning> 
   }
 
   take({ changes, position, isCurrent, restart }: WatchResponse): readonly (Item | Turning)[] {
-    const news: (Item | Turning)[] = [];
-    if (restart || this.#isAnew) {
-      news.push({ type: 'restart' });
-      this.#isAnew = false;
+    const events: (Item | Turning)[] = [];
+    if (restart || this.#needsRestart) {
+      events.push({ type: 'restart' });
+      this.#needsRestart = false;
       this.#isCurrent = false;
       this.#position = noPosition;
     }
-    news.push(...changes.map(this.#itemOf));
+    events.push(...changes.map(this.#itemOf));
     if (isCurrent && !this.#isCurrent) {
-      news.push({ type: 'current' });
+      events.push({ type: 'current' });
       this.#isCurrent = true;
     }
     if (isCurrent) this.#onProblem(undefined);
     if (this.#isCurrent) this.#position = position;
-    this.#hasTold ||= news.length > 0;
-    return news;
+    this.#hasEmitted ||= events.length > 0;
+    return events;
   }
 
   onFailure(error: QuorateError): void {

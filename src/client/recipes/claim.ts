@@ -3,18 +3,18 @@ import type { RecipeContext } from './context.ts';
 import { create } from './create.ts';
 import { type HeldLock, Lease } from './lease.ts';
 
-/** How long a request that may arrive twice is remembered. */
+/** Options of `QuorateClient.claim`. */
 export interface ClaimOptions {
   /**
-   * How long a request stays under way after its process has died; 30,000 by default, 2,000 at least.
-   * The work may take longer.
+   * How long a claim outlives a crashed process. The default is 30,000, the minimum 2,000. The
+   * callback may run longer, because the claim is renewed automatically.
    */
   readonly ttlMs?: number | undefined;
-  /** For how long the answer is kept for others who ask; one day by default. */
+  /** How long the result is kept for duplicate requests. Defaults to one day. */
   readonly keepMs?: number | undefined;
 }
 
-/** The answer to a request, or `done: false` while somebody is still working on it. */
+/** The callback's result as `answer`, or `done: false` while another caller is still running it. */
 export type Claimed<T> =
   | { readonly done: true; readonly answer: T }
   | { readonly done: false; readonly answer?: undefined };
@@ -22,7 +22,7 @@ export type Claimed<T> =
 const ttlMsDefault = 30_000;
 const keepMsDefault = 86_400_000;
 
-/** Works on a request unless somebody does or has done so: `QuorateClient.claim`. */
+/** Implements `QuorateClient.claim`: holds a lease while working, then stores the result in it. */
 export async function claim<T>(
   context: RecipeContext,
   name: string,
@@ -31,10 +31,10 @@ export async function claim<T>(
 ): Promise<Claimed<T>> {
   const key = `claim:${name}`;
   const creation = await create(context, key, ttlMs, 0);
-  if (!creation.isCreated) return claimedIn<T>(creation.current.value ?? {});
+  if (!creation.isCreated) return parseClaim<T>(creation.current.value ?? {});
   const lease = new Lease(context, key, ttlMs, creation);
   if (lease.signal.aborted) {
-    // The answer came too late to rely on it.
+    // The lease expired before the response arrived.
     await lease.release();
     return claim(context, name, { ttlMs, keepMs }, work);
   }
@@ -42,26 +42,25 @@ export async function claim<T>(
   try {
     answer = await work(lease);
   } catch (thrown: unknown) {
-    // Whoever asks again may have more luck.
+    // Let the next caller retry.
     await lease.release();
     throw thrown;
   }
   try {
     await lease.leave({ done: true, answer }, keepMs);
   } catch (thrown: unknown) {
-    // The work is done all the same, and must not be done again.
-    if (isRefused(thrown)) await lease.leave({ done: true }, keepMs);
+    // The work has completed and must not be repeated, even if its result cannot be stored.
+    if (isInvalidValue(thrown)) await lease.leave({ done: true }, keepMs);
     throw thrown;
   }
   return { done: true, answer };
 }
 
-/** Whether an answer cannot be stored, such as one with a Date. */
-function isRefused(thrown: unknown): boolean {
+function isInvalidValue(thrown: unknown): boolean {
   return thrown instanceof QuorateError && thrown.code === 'INVALID_VALUE';
 }
 
-function claimedIn<T>(value: object): Claimed<T> {
+function parseClaim<T>(value: object): Claimed<T> {
   const { done, answer } = value as { readonly done?: true; readonly answer: T };
   return done ? { done, answer } : { done: false };
 }

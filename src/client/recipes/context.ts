@@ -5,18 +5,18 @@ import type { Change, WatchOptions } from '../keys/range-options.ts';
 import type { OpenWork } from '../routing/open-work.ts';
 import type { KeyEntry, WriteOutcome } from '../transport/responses.ts';
 
-/** What the recipes are made of: keys with conditions, time and chance. */
+/** Dependencies shared by a client's recipes: `lock`, `lead`, `claim` and `runOnce`. */
 export interface RecipeContext {
   readonly clock: Clock;
   readonly random: Random;
   readonly keys: ConditionalKeys;
-  /** What has to stop when the client closes. */
+  /** Running recipes, which the client stops when it closes. */
   readonly openWork: OpenWork;
-  /** Tells people which process holds a lock, such as `web-3:4711`. */
+  /** Identifies this process to operators, as `hostname:pid`. */
   readonly process: string;
 }
 
-/** The calls of a client that recipes make. */
+/** The client methods that recipes use. */
 export interface ConditionalKeys {
   get(key: string): Promise<unknown>;
   getEntry(key: string): Promise<KeyEntry<unknown>>;
@@ -35,7 +35,7 @@ export interface ConditionalKeys {
   ): AsyncIterable<Pick<Change<unknown>, 'type'>>;
 }
 
-/** A value that says whose it is. */
+/** The stored value of a lease. */
 export interface HeldValue {
   readonly holder: string;
 }

@@ -4,26 +4,27 @@ import { pause, restMs } from '../routing/backoff.ts';
 import type { KeyEntry } from '../transport/responses.ts';
 import { type HeldValue, isHeldBy, type RecipeContext } from './context.ts';
 
-/** Whether a key was created, or what is there instead. */
+/** The result of `create`: the new key's holder and version, or the existing entry. */
 export type Creation =
   | {
       readonly isCreated: true;
       readonly holder: string;
       readonly version: string;
-      /** A moment before the key was created, by the monotonic clock. */
+      /** Lower bound on the key's creation time, by the monotonic clock. */
       readonly sinceMs: number;
     }
   | { readonly isCreated: false; readonly current: KeyEntry<unknown> };
 
-/** How long to go on asking whether a key was created, if the answer was lost. */
-const lostPatienceMs = 10_000;
+/** How long to keep retrying to resolve a put whose outcome is unknown. */
+const resolveTimeoutMs = 10_000;
 
 /**
- * Creates a key in the name of a new holder, and makes sure of the outcome. A create whose answer is lost
- * may have been applied. The next one tells: only it can have left a value with this holder.
+ * Creates a key, if absent, with a unique holder ID. A put whose response is lost may have been
+ * applied. A retry resolves this, because only the earlier put can have stored that holder ID.
  *
- * @param patienceMs how long to go on while the cluster does not answer.
- * @throws QuorateError CANCELLED if the client is closing, and others; if its `mayHaveApplied` is true the key may appear with a holder that is nobody.
+ * @param patienceMs how long to retry while the cluster is unavailable.
+ * @throws QuorateError CANCELLED if the client is closing, or the put's error. If `mayHaveApplied`
+ * is set, the key may exist until it expires without any process acting as its holder.
  */
 export async function create(
   context: RecipeContext,
@@ -43,8 +44,9 @@ export async function create(
     } catch (thrown: unknown) {
       const error = QuorateError.from(thrown);
       if (error.mayHaveApplied) lost ??= { error, sentAtMs };
-      const endMs = lost === undefined ? startMs + patienceMs : lost.sentAtMs + lostPatienceMs;
-      if (!error.retryable || clock.monotonicMs() >= endMs) throw lost?.error ?? error;
+      const deadlineMs =
+        lost === undefined ? startMs + patienceMs : lost.sentAtMs + resolveTimeoutMs;
+      if (!error.retryable || clock.monotonicMs() >= deadlineMs) throw lost?.error ?? error;
     }
     await pause(context, restMs(context, tries));
   }

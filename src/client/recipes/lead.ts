@@ -1,37 +1,38 @@
 import { acquire } from './acquire.ts';
 import type { RecipeContext } from './context.ts';
 
-/** How a process stands for the one that leads. */
+/** Options of `QuorateClient.lead`. */
 export interface LeadOptions {
-  /** How long nobody leads after a leader has died; 10,000 by default, 2,000 at least. */
+  /** Failover delay after a leader crashes. The default is 10,000, the minimum 2,000. */
   readonly ttlMs?: number | undefined;
-  /** Ends it when aborted: the wait, or the work, whose own signal is aborted then. */
+  /** Aborting withdraws from the election and, on the leader, aborts the callback's signal. */
   readonly signal?: AbortSignal | undefined;
 }
 
 const ttlMsDefault = 10_000;
 
-/** Waits until this process leads, and works; again if it loses the lead: `QuorateClient.lead`. */
+/** Implements `QuorateClient.lead`: campaigns for a lease, and campaigns again after losing it. */
 export async function lead(
   context: RecipeContext,
   name: string,
   { ttlMs = ttlMsDefault, signal }: LeadOptions,
   work: (signal: AbortSignal, token: string) => Promise<void> | void,
 ): Promise<void> {
-  // While the cluster does not answer nobody else leads either.
-  // Candidates do not queue: a dead one would delay failover.
+  // Retry indefinitely, since no other candidate can lead while the cluster is down. Candidates do
+  // not queue: a dead one would delay failover.
   const options = { ttlMs, signal, patienceMs: Number.POSITIVE_INFINITY, isFair: false };
-  const isOver = () => signal?.aborted || context.openWork.signal.aborted;
-  while (!isOver()) {
-    let told: AbortSignal | undefined;
+  const isStopped = () => signal?.aborted || context.openWork.signal.aborted;
+  while (!isStopped()) {
+    let termSignal: AbortSignal | undefined;
     try {
       const lease = await acquire(context, `lead:${name}`, options);
-      const ends = signal === undefined ? lease.signal : AbortSignal.any([signal, lease.signal]);
-      told = ends;
-      return await lease.hold(() => work(ends, lease.token));
+      const workSignal =
+        signal === undefined ? lease.signal : AbortSignal.any([signal, lease.signal]);
+      termSignal = workSignal;
+      return await lease.hold(() => work(workSignal, lease.token));
     } catch (thrown: unknown) {
-      // Work that is told to stop may end in any way.
-      if (!told?.aborted && !isOver()) throw thrown;
+      // Ignore errors from a callback that was asked to stop.
+      if (!termSignal?.aborted && !isStopped()) throw thrown;
     }
   }
 }

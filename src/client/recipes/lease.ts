@@ -6,28 +6,29 @@ import type { WriteOutcome } from '../transport/responses.ts';
 import { type HeldValue, isHeldBy, type RecipeContext } from './context.ts';
 import type { Creation } from './create.ts';
 
-/** What the holder of a lock gets. */
+/** Passed to the callback that holds a lock or claim. */
 export interface HeldLock {
   /**
-   * Greater than that of every holder before, compared as text byte by byte. Send it with each write, and
-   * have the place that you write to refuse a lower one than it has seen: that stops a holder that slept.
+   * Fencing token: compares greater, as a string, than the token of every earlier holder. Send it
+   * with each write, and have the protected resource reject tokens lower than the highest it has
+   * seen. This stops a holder that was paused past the lock's expiry.
    */
   readonly token: string;
-  /** Aborted before anybody else can have the lock, and when the client closes. Stop then. */
+  /** Aborted before another process can take the lock, or when the client closes. Stop then. */
   readonly signal: AbortSignal;
 }
 
 /**
- * A key that one process holds, and renews for as long as it works.
+ * A key that one process holds and renews while it works. A TTL frees the key if the holder dies.
  *
- * The key has a time to live, so that it ends with its holder. Only the holder's own monotonic clock says
- * how long it may rely on the key: from the moment before a write was sent, and less than the time to
- * live, since the nodes that judge expiry may disagree by half a second. A process that slept past that
- * moment has lost the key, whatever answers it finds on waking up.
+ * The holder judges the lease's validity by its own monotonic clock only. Validity is measured from
+ * before the write was sent and is shorter than the TTL, because the clocks of the nodes that
+ * enforce expiry may differ by 500 ms. A process that is paused past that deadline has lost the
+ * lease, whatever responses it finds on resuming.
  *
- * No clock can stop a process that sleeps between its last look at the signal and its next write. For
- * that there is the token: a store that refuses tokens older than the newest it has seen is safe (Kleppmann,
- * "How to do distributed locking", 2016).
+ * No timeout can stop a process that is paused between checking the signal and writing. The fencing
+ * token covers that case: a resource is safe if it rejects tokens older than the newest it has seen
+ * (Kleppmann, "How to do distributed locking", 2016).
  */
 export class Lease implements HeldLock {
   readonly token: string;
@@ -37,8 +38,8 @@ export class Lease implements HeldLock {
   readonly #ttlMs: number;
   readonly #loss = new AbortController();
   #version: string;
-  #untilMs: number;
-  #alarm: Timer | undefined;
+  #validUntilMs: number;
+  #expiryTimer: Timer | undefined;
   #nextRenewal: Timer | undefined;
   #renewal: Promise<void> | undefined;
   #isEnded = false;
@@ -56,9 +57,9 @@ export class Lease implements HeldLock {
     this.#ttlMs = ttlMs;
     this.#version = version;
     this.token = version;
-    this.#untilMs = sinceMs + this.#reliableMs;
+    this.#validUntilMs = sinceMs + this.#validityMs;
     this.#stopListening = abortWith(this.#loss, [context.openWork.signal]);
-    this.#arm();
+    this.#scheduleTimers();
   }
 
   get signal(): AbortSignal {
@@ -66,14 +67,15 @@ export class Lease implements HeldLock {
   }
 
   /**
-   * Works, and gives the key back.
+   * Runs `work`, then releases the lease.
    *
-   * @throws QuorateError LOCK_LOST if the work took longer than the lease lasted; and what the work throws.
+   * @throws QuorateError LOCK_LOST if the lease was lost before `work` finished.
+   * @throws any error that `work` throws.
    */
   async hold<T>(work: (lock: HeldLock) => Promise<T> | T): Promise<T> {
     try {
       const result = await work(this);
-      if (!this.#isOver) return result;
+      if (!this.#isExpired) return result;
       this.#lose();
       throw lockLost(this.#key);
     } finally {
@@ -81,48 +83,48 @@ export class Lease implements HeldLock {
     }
   }
 
-  /** Gives the key back, so that others need not wait until it expires. */
+  /** Deletes the key so that waiters need not wait for its expiry. */
   async release(): Promise<void> {
     const { keys } = this.#context;
     try {
       await this.#finish((ifVersion) => keys.delete(this.#key, { ifVersion }));
     } catch {
-      // It expires by itself.
+      // Best effort: the TTL frees the key anyway.
     }
   }
 
   /**
-   * Ends the lease with a value that stays.
+   * Ends the lease by storing a final value with its own TTL.
    *
-   * @throws QuorateError LOCK_LOST if the key is held by another by now.
+   * @throws QuorateError LOCK_LOST if this process no longer holds the key.
    */
   async leave(value: object, ttlMs: number): Promise<void> {
     const { keys } = this.#context;
-    const left = { ...value, ...this.#value };
+    const finalValue = { ...value, ...this.#value };
     const isOurs = await this.#finish((ifVersion) =>
-      keys.put(this.#key, left, { ifVersion, ttlMs }),
+      keys.put(this.#key, finalValue, { ifVersion, ttlMs }),
     );
     if (!isOurs) throw lockLost(this.#key);
   }
 
-  /** How long the holder may rely on one write. */
-  get #reliableMs(): number {
-    return this.#ttlMs * 0.9 - clocksApartMs;
+  /** How long the lease is valid after a write is sent, with margins for clock drift and skew. */
+  get #validityMs(): number {
+    return this.#ttlMs * 0.9 - clockSkewMsMax;
   }
 
-  get #isOver(): boolean {
-    return this.#context.clock.monotonicMs() >= this.#untilMs;
+  get #isExpired(): boolean {
+    return this.#context.clock.monotonicMs() >= this.#validUntilMs;
   }
 
-  /** Sets the alarm for the end, and the next renewal long before it. */
-  #arm(): void {
-    if (this.#isOver) return this.#lose();
+  /** Schedules the expiry, and a renewal after one third of the validity period. */
+  #scheduleTimers(): void {
+    if (this.#isExpired) return this.#lose();
     const { clock } = this.#context;
-    const leftMs = this.#untilMs - clock.monotonicMs();
-    this.#alarm?.cancel();
-    this.#alarm = clock.schedule(leftMs, () => this.#lose());
-    const inMs = Math.max(0, leftMs - this.#reliableMs * (2 / 3));
-    this.#nextRenewal = clock.schedule(inMs, () => {
+    const leftMs = this.#validUntilMs - clock.monotonicMs();
+    this.#expiryTimer?.cancel();
+    this.#expiryTimer = clock.schedule(leftMs, () => this.#lose());
+    const renewInMs = Math.max(0, leftMs - this.#validityMs * (2 / 3));
+    this.#nextRenewal = clock.schedule(renewInMs, () => {
       this.#renewal = this.#renew();
     });
   }
@@ -130,26 +132,26 @@ export class Lease implements HeldLock {
   async #renew(): Promise<void> {
     const { clock, keys } = this.#context;
     for (let tries = 0; !this.#isEnded; tries++) {
-      // After a long sleep this may run before the alarm.
-      if (this.#isOver) return this.#lose();
+      // After a long process pause, this may run before the expiry timer.
+      if (this.#isExpired) return this.#lose();
       const sentAtMs = clock.monotonicMs();
-      const timeoutMs = Math.min(this.#reliableMs / 4, renewalMsMax);
+      const timeoutMs = Math.min(this.#validityMs / 4, renewalMsMax);
       const options = { ifVersion: this.#version, ttlMs: this.#ttlMs, timeoutMs };
       try {
         const outcome = await keys.put(this.#key, this.#value, options);
         if (outcome.applied) {
           this.#version = outcome.version;
           if (this.#isEnded) return;
-          // What comes back too late must not revive the lease.
-          if (this.#isOver) return this.#lose();
-          this.#untilMs = sentAtMs + this.#reliableMs;
-          return this.#arm();
+          // A late response must not revive an expired lease.
+          if (this.#isExpired) return this.#lose();
+          this.#validUntilMs = sentAtMs + this.#validityMs;
+          return this.#scheduleTimers();
         }
         if (!isHeldBy(this.#value.holder, outcome.current)) return this.#lose();
-        // An earlier renewal, whose answer was lost.
+        // An earlier renewal was applied, but its response was lost.
         this.#version = outcome.current.version;
       } catch {
-        // Whatever it was, the next try may succeed, and the alarm ends them all.
+        // Retry after any error. The expiry timer ends the loop.
         await pause(this.#context, restMs(this.#context, tries));
       }
     }
@@ -157,21 +159,26 @@ export class Lease implements HeldLock {
 
   #lose(): void {
     this.#stop();
-    this.#untilMs = 0;
+    this.#validUntilMs = 0;
     this.#loss.abort(lockLost(this.#key));
   }
 
   #stop(): void {
     this.#stopListening();
     this.#isEnded = true;
-    this.#alarm?.cancel();
+    this.#expiryTimer?.cancel();
     this.#nextRenewal?.cancel();
   }
 
-  /** Makes the last write. @returns `false` if the key is not ours any more. @throws QuorateError */
+  /**
+   * Stops renewing and makes the final conditional write.
+   *
+   * @returns false if this process no longer holds the key.
+   * @throws QuorateError
+   */
   async #finish(write: (version: string) => Promise<WriteOutcome<unknown>>): Promise<boolean> {
     this.#stop();
-    // It may give the key another version.
+    // A renewal in flight may change the key's version.
     await this.#renewal;
     for (let tries = 0; ; tries++) {
       try {
@@ -188,10 +195,10 @@ export class Lease implements HeldLock {
   }
 }
 
-/** The shortest time to live: less would leave too little time for a renewal. */
+/** Minimum lease TTL. A shorter one would leave too little time to renew. */
 export const leaseMsMin = 2_000;
-/** How far apart the clocks may be that judge what has expired. */
-const clocksApartMs = 500;
+/** Maximum skew between the clocks of the nodes that enforce expiry. */
+const clockSkewMsMax = 500;
 const renewalMsMax = 2_000;
 const triesMax = 5;
 

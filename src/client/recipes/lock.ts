@@ -2,22 +2,22 @@ import { acquire } from './acquire.ts';
 import type { RecipeContext } from './context.ts';
 import type { HeldLock } from './lease.ts';
 
-/** How to wait for a lock, and how long it outlives its process. */
+/** Options of `QuorateClient.lock`. */
 export interface LockOptions {
   /**
-   * How long others wait if this process dies; 30,000 by default, 2,000 at least. The work may take
-   * longer: the lock is renewed while the process lives.
+   * How long the lock outlives a crashed holder. The default is 30,000, the minimum 2,000. The
+   * callback may run longer, because the lock is renewed automatically.
    */
   readonly ttlMs?: number | undefined;
-  /** Ends the wait for the lock with CANCELLED when it is aborted. */
+  /** Aborting cancels the wait for the lock, which rejects with CANCELLED. */
   readonly signal?: AbortSignal | undefined;
 }
 
 const ttlMsDefault = 30_000;
-/** How long to wait for a cluster that does not answer. */
+/** How long to retry while the cluster is unavailable. */
 const patienceMs = 10_000;
 
-/** Waits for a lock, works, and gives it back: `QuorateClient.lock`. */
+/** Implements `QuorateClient.lock`. */
 export async function lock<T>(
   context: RecipeContext,
   name: string,

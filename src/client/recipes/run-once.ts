@@ -1,22 +1,22 @@
 import type { RecipeContext } from './context.ts';
 import { create } from './create.ts';
 
-/** How long a job counts as begun. */
+/** Options of `QuorateClient.runOnce`. */
 export interface RunOnceOptions {
-  /** For how long the cluster remembers that the job was begun; 30 days by default. */
+  /** How long the cluster remembers that the job was started. Defaults to 30 days. */
   readonly ttlMs?: number | undefined;
 }
 
-/** What `runOnce` did: it ran the job, or another process has. */
+/** The job's result, or `ran: false` if another caller had already started the job. */
 export type Run<T> =
   | { readonly ran: true; readonly value: T }
   | { readonly ran: false; readonly value?: undefined };
 
 const ttlMsDefault = 30 * 86_400_000;
-/** How long to wait for a cluster that does not answer: a job is not run later by itself. */
+/** How long to retry while the cluster is unavailable. Nothing reschedules a missed job. */
 const patienceMs = 10_000;
 
-/** Runs a job unless somebody has begun it: `QuorateClient.runOnce`. */
+/** Implements `QuorateClient.runOnce`: the caller that creates the job's key runs the job. */
 export async function runOnce<T>(
   context: RecipeContext,
   name: string,

@@ -1,100 +1,104 @@
 /**
- * Tells when so many calls wait for a node that one more would be answered too late. Pure.
+ * Client-side load shedding for one node: predicts whether another call would miss its deadline.
  *
- * If a node got more calls than it can handle, all of them would wait until shortly before their
- * deadlines, and some would be answered after their callers had left. So a call is refused at once
- * when the calls ahead of it will take more than half of its time, judged by their number and by how
- * many the node answers in a second. Half, because the node may slow down to half its speed and still
- * be in time.
+ * Without shedding, every call to an overloaded node waits until just before its deadline, and some
+ * complete after their callers have given up. A call is therefore rejected immediately if the calls
+ * ahead of it would use more than half of its remaining time, estimated from their number and the
+ * node's response rate. That margin lets the node slow to half its speed and still meet the
+ * deadline.
  *
- * The rate of answers shows what a node can do only while it is busy all the time. Late answers show
- * that it is, as in CoDel (Nichols and Jacobson 2012): nothing is refused unless the latest answers
- * took a quarter of the new call's time, not counting the round trip. So a burst is let in.
+ * The response rate reflects capacity only while the node is saturated. As in CoDel (Nichols and
+ * Jacobson 2012), queueing delay is the evidence of saturation: nothing is rejected unless the
+ * latest delay, excluding the round trip, exceeds a quarter of the new call's time. This admits
+ * bursts.
  */
 export class Backlog {
-  /** The fastest answer: the round trip to the node. */
-  #leastMs: number;
-  /** How long the latest answer took. */
+  /** The lowest latency seen, which approximates the network round trip. */
+  #latencyMsMin: number;
+  /** Latency of the latest call, including queueing. */
   #waitedMs = 0;
-  #answersPerMs: number | undefined;
-  /** When counting began, and how many answers have come since. */
+  #responsesPerMs: number | undefined;
+  /** Start of the current rate sample. */
   #sinceMs: number | undefined;
-  #answers = 0;
+  #responses = 0;
 
-  /** @param wayMs how long the first answer of the connection took. */
-  constructor(wayMs: number) {
-    this.#leastMs = wayMs;
+  /** @param roundTripMs latency of the connection's first call. */
+  constructor(roundTripMs: number) {
+    this.#latencyMsMin = roundTripMs;
   }
 
   /**
-   * Answers have come, including those whose callers have given up.
+   * Records a batch of responses, including those to abandoned calls.
    *
-   * @param waitedMs how long one of the calls took, time in the queue included; `undefined` if all of
-   * their callers had given up.
-   * @param pending how many calls still wait.
+   * @param waitedMs latency of one of the calls, including queueing; `undefined` if all were
+   * abandoned.
+   * @param pending number of calls still outstanding.
    */
-  answered(answers: number, waitedMs: number | undefined, pending: number, nowMs: number): void {
+  answered(responses: number, waitedMs: number | undefined, pending: number, nowMs: number): void {
     if (waitedMs !== undefined) {
-      this.#leastMs = Math.min(this.#leastMs, waitedMs);
+      this.#latencyMsMin = Math.min(this.#latencyMsMin, waitedMs);
       this.#waitedMs = waitedMs;
     }
     if (pending < pendingMin) this.clear();
-    else this.#count(answers, nowMs);
+    else this.#count(responses, nowMs);
   }
 
-  /** A caller gave up after this long, which says as much about the wait as an answer does. */
+  /** Records an abandoned call, whose wait also counts as a latency sample. */
   givenUp(waitedMs: number): void {
     this.#waitedMs = waitedMs;
   }
 
-  /** Nothing waits. */
+  /** Resets the estimates once the backlog has drained. */
   clear(): void {
     this.#waitedMs = 0;
-    this.#answersPerMs = undefined;
+    this.#responsesPerMs = undefined;
     this.#sinceMs = undefined;
   }
 
   /**
-   * @param pending how many calls the node has to do before it, wanted or not.
-   * @param withinMs the time that is left to the call.
+   * @param withinMs time left until the new call's deadline.
+   * @param pending number of calls ahead of it, including abandoned ones.
    */
   isTooLongFor(withinMs: number, pending: number): boolean {
-    if (pending < pendingMin || this.#waitedMs - this.#leastMs <= withinMs * partThatIsLate) {
+    if (
+      pending < pendingMin ||
+      this.#waitedMs - this.#latencyMsMin <= withinMs * saturationFraction
+    ) {
       return false;
     }
-    return this.waitMs(pending) > withinMs * partToWait;
+    return this.waitMs(pending) > withinMs * waitFractionMax;
   }
 
-  /** How long this many calls will take; 0 while that is not known. */
+  /** Estimated time to drain `pending` calls; 0 until the response rate is known. */
   waitMs(pending: number): number {
-    return this.#answersPerMs === undefined ? 0 : pending / this.#answersPerMs;
+    return this.#responsesPerMs === undefined ? 0 : pending / this.#responsesPerMs;
   }
 
-  #count(answers: number, nowMs: number): void {
-    if (this.#sinceMs === undefined) return this.#begin(nowMs);
-    this.#answers += answers;
+  #count(responses: number, nowMs: number): void {
+    if (this.#sinceMs === undefined) return this.#startSample(nowMs);
+    this.#responses += responses;
     const elapsedMs = nowMs - this.#sinceMs;
-    if (elapsedMs < countedMs || this.#answers < countedMin) return;
-    const perMs = this.#answers / elapsedMs;
-    const before = this.#answersPerMs ?? perMs;
-    this.#answersPerMs = before + (perMs - before) * weight;
-    this.#begin(nowMs);
+    if (elapsedMs < sampleMsMin || this.#responses < sampleResponsesMin) return;
+    const perMs = this.#responses / elapsedMs;
+    const before = this.#responsesPerMs ?? perMs;
+    this.#responsesPerMs = before + (perMs - before) * weight;
+    this.#startSample(nowMs);
   }
 
-  #begin(nowMs: number): void {
+  #startSample(nowMs: number): void {
     this.#sinceMs = nowMs;
-    this.#answers = 0;
+    this.#responses = 0;
   }
 }
 
-/** A quarter, so that a slow node is noticed before half of the time is over. */
-const partToWait = 1 / 2;
-const partThatIsLate = 1 / 4;
-/** Fewer calls than this are no backlog: the estimate would be too coarse. */
+const waitFractionMax = 1 / 2;
+/** Below `waitFractionMax`, so that saturation is detected before that limit is reached. */
+const saturationFraction = 1 / 4;
+/** With fewer outstanding calls, the estimate is too coarse to use. */
 const pendingMin = 16;
-/** A busy node sends a message of answers every 10 to 50 ms; this covers several of them. */
-const countedMs = 100;
-/** For slow nodes: with this many answers the rate is right to about a quarter. */
-const countedMin = 16;
-/** The share of the latest count: a lasting change shows within a second, a short stall hardly does. */
+/** Spans several response batches, which a busy node sends every 10 to 50 ms. */
+const sampleMsMin = 100;
+/** Keeps the sampling error near 25% for slow nodes. */
+const sampleResponsesMin = 16;
+/** EWMA weight: follows a lasting change within a second but smooths out a short stall. */
 const weight = 1 / 4;

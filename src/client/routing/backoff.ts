@@ -2,7 +2,7 @@ import type { Clock } from '../../runtime/clock.ts';
 import type { Random } from '../../runtime/random.ts';
 import { onAbort } from '../transport/on-abort.ts';
 
-/** Waits; a signal that is aborted ends the wait. */
+/** Resolves after `ms`, or as soon as the signal is aborted. */
 export function pause(
   { clock }: { readonly clock: Clock },
   ms: number,
@@ -20,15 +20,15 @@ export function pause(
   });
 }
 
-/** How long to wait before the next try: longer each time, and partly by chance. */
+/** Exponential backoff with jitter. */
 export function restMs(
   { random }: { readonly random: Random },
   tries: number,
-  maxMs = restMsMax,
+  maxMs = backoffMsMax,
 ): number {
-  const longestMs = Math.min(restMsMin * 2 ** tries, maxMs);
+  const longestMs = Math.min(backoffMsMin * 2 ** tries, maxMs);
   return longestMs * (0.5 + random.fraction() / 2);
 }
 
-const restMsMin = 25;
-const restMsMax = 500;
+const backoffMsMin = 25;
+const backoffMsMax = 500;

@@ -17,41 +17,42 @@ import type {
   Written,
 } from '../transport/responses.ts';
 
-/** One try of a call at one node, as the call and the sender see it. */
+/** One attempt of a call on one node. The call and the sender share this state. */
 export interface CallAttempt {
   readonly outgoing: OutgoingRequest;
   readonly deadlineMs: number;
-  /** Once it is `sent`, the node may have it. */
+  /** Once `sent`, the node may have received the request. */
   state: 'queued' | 'sent' | 'over';
-  /** Identifies it on its stream once it is sent. */
+  /** The call's ID on the pipeline stream, assigned when it is sent. */
   id: number;
-  /** When the link took it, and when it was sent. */
+  /** When the link queued the attempt, by the monotonic clock. */
   queuedAtMs: number;
   sentAtMs: number;
-  /** The node has answered. The answer may be read during this callback only. */
-  onResponse(answer: CallResponse): void;
+  /** The response is valid only during this callback. */
+  onResponse(response: CallResponse): void;
   onFailure(failure: Failure): void;
-  /** The node that has it is frozen, as far as the client can tell. */
+  /** The failure detector considers the attempt's node unresponsive. */
   onFrozen(): void;
 }
 
 /** Why an attempt failed, and whether the node can have acted on it. */
 export interface Failure {
   /**
-   * `unsent`: the node never looked at it. `refused`: the node answered with an error. `lost`: it
-   * was sent, and no answer will come.
+   * - `unsent`: the node never processed the request.
+   * - `refused`: the node responded with an error.
+   * - `lost`: the request was sent, and no response will arrive.
    */
   readonly fate: 'unsent' | 'refused' | 'lost';
   readonly error: QuorateError;
 }
 
-/** The answer to a call; only what the caller asks for is decoded. */
+/** A response that is decoded on demand. */
 export interface CallResponse {
   /** When it arrived, by the monotonic clock. */
   readonly atMs: number;
   /** For a get: only the value; `undefined` if the key is absent. */
   value(): PlainValue | undefined;
-  /** For a get: the whole answer. For an increment: the sum, as a get would show it. */
+  /** For a get or increment: the value and its metadata. */
   entry(): GetAnswer;
   /** For a put or delete. */
   written(): Written;
@@ -59,16 +60,16 @@ export interface CallResponse {
   outcome(): WriteOutcome<PlainValue>;
 }
 
-/** Sends calls over one connection, for as long as it lasts. */
+/** Sends attempts over one connection, and ends with that connection. */
 export interface Sender {
-  /** How many attempts are queued or have no answer yet. */
+  /** Number of attempts that are queued or awaiting a response. */
   readonly pending: number;
-  /** How many the node is still working on although their callers have given up. */
+  /** Number of abandoned attempts that the node is still processing. */
   readonly givenUp: number;
   send(attempt: CallAttempt): void;
-  /** What the node has, and has not answered. */
+  /** Attempts that were sent and await a response. */
   readonly unanswered: Iterable<CallAttempt>;
-  /** The caller has given up. */
+  /** Abandons an attempt. Its response will be ignored. */
   forget(attempt: CallAttempt): void;
   /** Fails all attempts that are left. */
   close(error: QuorateError): void;
@@ -78,13 +79,13 @@ export interface Sender {
 export interface OpenCall {
   readonly isOver: boolean;
   onDeadline(): void;
-  /** The answer is taking unusually long. */
+  /** The hedging delay has passed without a response. */
   onSlow(): void;
   /** A node has become available. */
   onNode(nowMs: number): void;
 }
 
-/** A connection to one node, as far as calls need it; `NodeClient` is the real one. */
+/** The part of `NodeClient` that routing uses. Tests substitute a fake. */
 export interface Connection {
   /** @throws QuorateError CONNECTION_FAILED */
   connect(timeoutMs: number): Promise<void>;
@@ -99,14 +100,14 @@ export interface Connection {
   close(): void;
 }
 
-/** What a sender needs, and whom it tells. */
+/** A sender's dependencies and callbacks. */
 export interface SenderInit {
   readonly clock: Clock;
   readonly connection: Pick<Connection, 'call' | 'openPipeline'>;
-  /** Told how long the node took to answer, once for each of its messages. */
+  /** Reports one latency sample per response message. */
   readonly onLatency: (ms: number) => void;
-  /** Told how many answers each message had, and how long one of the callers waited, if any still did. */
-  readonly onResponses: (answers: number, waitedMs: number | undefined) => void;
-  /** The connection is over; called before its attempts fail. */
+  /** Reports a message's response count and one caller's total wait, unless all gave up. */
+  readonly onResponses: (count: number, waitedMs: number | undefined) => void;
+  /** The connection has ended. Called before its attempts fail. */
   readonly onEnd: (error: QuorateError) => void;
 }

@@ -13,41 +13,43 @@ import { repeated, withName } from './repeatable-write.ts';
 import { backoffMs, type RetryBudget, speaksAgainstNode, verdictOf } from './retry-policy.ts';
 import type { SlowReads } from './slow-reads.ts';
 
-/** What all calls of a client share. */
+/** State shared by all calls of a client. */
 export interface CallSurroundings {
   readonly clock: Clock;
   readonly random: Random;
   readonly links: Pick<ClusterLinks, 'stalled' | 'choose' | 'isAnyUp' | 'problem'>;
   readonly deadlines: Deadlines<OpenCall>;
-  /** Tells reads that they are slow; `undefined` without hedging. */
+  /** Hedging timers; `undefined` if hedging is disabled. */
   readonly slowReads: SlowReads | undefined;
   readonly latencies: RecentLatencies;
   readonly budget: RetryBudget;
-  /** Calls that no node can take now. */
+  /** Calls waiting for a node to become available. */
   readonly waiting: Set<OpenCall>;
   /** Rejects a call because of overload. */
   readonly refuse: (reject: (error: QuorateError) => void, error: QuorateError) => void;
-  /** Told of each call that ends. */
+  /** Called once for each call that ends. */
   readonly onOver: () => void;
 }
 
-/** The request, its deadline, and who waits for the result. */
+/** A request with its deadline and completion callbacks. */
 export interface CallInit<Result> {
   readonly outgoing: OutgoingRequest;
   readonly deadlineMs: number;
   readonly signal: AbortSignal | undefined;
   readonly trace?: CallTrace | undefined;
-  /** Takes the result out of the answer. */
-  readonly take: (answer: CallResponse) => Result;
+  /** Extracts the result from the response. */
+  readonly take: (response: CallResponse) => Result;
   readonly resolve: (result: Result) => void;
   readonly reject: (error: QuorateError) => void;
 }
 
 /**
- * One call from start to outcome. If a node fails it, `retry-policy.ts` decides whether it goes to
- * another node, is sent later, or fails. The call is its own attempt, reused for each try; a slow
- * read gets a second attempt at another node, a write never does. `repeatable-write.ts` knows the writes
- * that may be sent again although they may have been applied.
+ * Drives one call through node selection, retries and hedging until it settles. After a failure,
+ * `retry-policy.ts` decides whether to fail over, back off or give up.
+ *
+ * The call doubles as its own attempt object, reused for each retry. A slow read gets one hedged
+ * attempt on another node; writes are never hedged. A write that may have been applied is resent
+ * only if `repeatable-write.ts` can make the retry idempotent.
  */
 export class Call<Result> implements CallAttempt, OpenCall {
   outgoing: OutgoingRequest;
@@ -57,25 +59,25 @@ export class Call<Result> implements CallAttempt, OpenCall {
   queuedAtMs = 0;
   sentAtMs = 0;
   readonly #init: CallInit<Result>;
-  readonly #around: CallSurroundings;
+  readonly #context: CallSurroundings;
   #isOver = false;
-  /** The node that has the attempt, if any. */
+  /** The link that carries the primary attempt, if one is in flight. */
   #link: NodeLink | undefined;
-  #second: SecondAttempt | undefined;
-  /** Nodes that have failed it in this round. */
+  #hedge: HedgedAttempt | undefined;
+  /** Links on which the call has failed in this round of retries. */
   #failed = noLinks;
   #tries = 0;
   #lastError: QuorateError | undefined;
-  /** Why it is not known whether an earlier try was applied. */
-  #doubt: QuorateError | undefined;
+  /** The error of an earlier attempt that may have been applied. */
+  #uncertainError: QuorateError | undefined;
   #deadline: Deadline<OpenCall> | undefined;
   #timer: Timer | undefined;
   #stopListening: (() => void) | undefined;
 
-  constructor(around: CallSurroundings, init: CallInit<Result>) {
-    this.#around = around;
+  constructor(context: CallSurroundings, init: CallInit<Result>) {
+    this.#context = context;
     this.#init = init;
-    this.outgoing = withName(init.outgoing, around.random);
+    this.outgoing = withName(init.outgoing, context.random);
     this.deadlineMs = init.deadlineMs;
   }
 
@@ -83,29 +85,29 @@ export class Call<Result> implements CallAttempt, OpenCall {
     return this.#isOver;
   }
 
-  /** Sends it, or queues it until a node is available. */
+  /** Sends the call, or queues it until a node is available. */
   start(nowMs: number): void {
     const { signal } = this.#init;
     if (signal?.aborted) return this.#cancel(signal);
     this.#dispatch(nowMs);
     if (this.#isOver) return;
-    this.#deadline = this.#around.deadlines.add(this, this.deadlineMs);
+    this.#deadline = this.#context.deadlines.add(this, this.deadlineMs);
     this.#stopListening = signal && onAbort(signal, () => this.#cancel(signal));
   }
 
   onNode(nowMs: number): void {
-    this.#around.waiting.delete(this);
+    this.#context.waiting.delete(this);
     this.#dispatch(nowMs);
   }
 
   onSlow(): void {
-    if (this.#link === undefined || this.#second !== undefined) return;
-    const { links, clock, budget } = this.#around;
+    if (this.#link === undefined || this.#hedge !== undefined) return;
+    const { links, clock, budget } = this.#context;
     const nowMs = clock.monotonicMs();
     const link = links.choose(this, [...this.#failed, this.#link], nowMs);
     if (link === undefined || link.isTooBusyFor(this.deadlineMs - nowMs)) return;
     if (!budget.withdraw(nowMs)) return;
-    const second: SecondAttempt = {
+    const hedge: HedgedAttempt = {
       link,
       outgoing: this.outgoing,
       deadlineMs: this.deadlineMs,
@@ -113,28 +115,28 @@ export class Call<Result> implements CallAttempt, OpenCall {
       id: 0,
       queuedAtMs: 0,
       sentAtMs: 0,
-      onResponse: (answer) => {
+      onResponse: (response) => {
         this.#init.trace?.setAddress(link.address);
-        this.#done(answer, second.sentAtMs);
+        this.#succeed(response, hedge.sentAtMs);
       },
       onFailure: (failure) => {
-        this.#second = undefined;
+        this.#hedge = undefined;
         this.#onFailure(link, failure);
       },
       onFrozen: () => undefined,
     };
-    this.#second = second;
-    link.send(second, nowMs);
+    this.#hedge = hedge;
+    link.send(hedge, nowMs);
   }
 
   onDeadline(): void {
     this.#deadline = undefined;
     if (this.#isSent) this.#link?.suspect();
-    this.#fail(this.#tooLate());
+    this.#fail(this.#deadlineError());
   }
 
-  onResponse(answer: CallResponse): void {
-    this.#done(answer, this.sentAtMs);
+  onResponse(response: CallResponse): void {
+    this.#succeed(response, this.sentAtMs);
   }
 
   onFailure(failure: Failure): void {
@@ -143,9 +145,9 @@ export class Call<Result> implements CallAttempt, OpenCall {
     if (link !== undefined) this.#onFailure(link, failure);
   }
 
-  /** A write that can be repeated leaves the node. Reads have been sent to another one already. */
+  /** Fails over a write that is safe to resend. Hedging already covers reads. */
   onFrozen(): void {
-    const { budget, clock, links } = this.#around;
+    const { budget, clock, links } = this.#context;
     const link = this.#link;
     const details = { mayHaveApplied: true, reason: 'the node says nothing' };
     const failure = {
@@ -164,18 +166,18 @@ export class Call<Result> implements CallAttempt, OpenCall {
     return this.outgoing.kind !== 'get';
   }
 
-  get #isUnderWay(): boolean {
-    return this.#link !== undefined || this.#second !== undefined;
+  get #isInFlight(): boolean {
+    return this.#link !== undefined || this.#hedge !== undefined;
   }
 
   get #isSent(): boolean {
-    if (this.#second?.state === 'sent') return true;
+    if (this.#hedge?.state === 'sent') return true;
     return this.#link !== undefined && this.state === 'sent';
   }
 
-  /** Sends it to the best node that has not failed it, or queues it until one is available. */
+  /** Sends the call to the best node that has not failed it, or waits for a node. */
   #dispatch(nowMs: number): void {
-    const { links, waiting } = this.#around;
+    const { links, waiting } = this.#context;
     const link = links.choose(this, this.#failed, nowMs);
     if (link !== undefined) return this.#send(link, nowMs);
     this.#failed = noLinks;
@@ -188,18 +190,18 @@ export class Call<Result> implements CallAttempt, OpenCall {
     this.#link = link;
     this.#init.trace?.setAddress(link.address);
     this.state = 'queued';
-    if (!this.#isWrite) this.#around.slowReads?.watch(this, nowMs);
+    if (!this.#isWrite) this.#context.slowReads?.watch(this, nowMs);
     link.send(this, nowMs);
   }
 
-  #done(answer: CallResponse, sentAtMs: number): void {
+  #succeed(response: CallResponse, sentAtMs: number): void {
     if (this.#isOver) return;
-    const { budget, latencies } = this.#around;
+    const { budget, latencies } = this.#context;
     budget.deposit();
-    if (!this.#isWrite) latencies.add(answer.atMs - sentAtMs);
+    if (!this.#isWrite) latencies.add(response.atMs - sentAtMs);
     this.#end();
     try {
-      this.#init.resolve(this.#init.take(answer));
+      this.#init.resolve(this.#init.take(response));
     } catch (error: unknown) {
       this.#init.reject(QuorateError.from(error));
     }
@@ -209,7 +211,7 @@ export class Call<Result> implements CallAttempt, OpenCall {
     if (!this.#isOver) this.#init.trace?.attemptFailed(link.address, failure.error);
     // A subscriber may have aborted the call.
     if (this.#isOver) return;
-    const { clock, links } = this.#around;
+    const { clock, links } = this.#context;
     const nowMs = clock.monotonicMs();
     if (speaksAgainstNode(failure, this.outgoing.level)) {
       link.score.failed(nowMs);
@@ -221,21 +223,21 @@ export class Call<Result> implements CallAttempt, OpenCall {
     this.#failed = [...this.#failed, link];
     this.#lastError = failure.error;
     // The other attempt may still succeed.
-    if (this.#isUnderWay) return;
-    if (failure.error.mayHaveApplied) this.#doubt = failure.error;
-    const again = repeated(this.outgoing, failure);
-    this.outgoing = again ?? this.outgoing;
-    const verdict = verdictOf(failure, this.#isWrite && again === undefined);
+    if (this.#isInFlight) return;
+    if (failure.error.mayHaveApplied) this.#uncertainError = failure.error;
+    const retry = repeated(this.outgoing, failure);
+    this.outgoing = retry ?? this.outgoing;
+    const verdict = verdictOf(failure, this.#isWrite && retry === undefined);
     if (verdict === 'final') return this.#fail(failure.error);
-    if (verdict === 'later') return this.#tryLater(failure, nowMs);
+    if (verdict === 'later') return this.#retryAfterBackoff(failure, nowMs);
     const other = links.choose(this, this.#failed, nowMs);
     if (other !== undefined) this.#send(other, nowMs);
-    else if (links.isAnyUp) this.#tryLater(failure, nowMs);
+    else if (links.isAnyUp) this.#retryAfterBackoff(failure, nowMs);
     else this.#dispatch(nowMs);
   }
 
-  #tryLater(failure: Failure, nowMs: number): void {
-    const { budget, clock, random, links } = this.#around;
+  #retryAfterBackoff(failure: Failure, nowMs: number): void {
+    const { budget, clock, random, links } = this.#context;
     const delayMs = backoffMs(failure, this.#tries++, random);
     if (nowMs + delayMs >= this.deadlineMs || !budget.withdraw(nowMs)) {
       return this.#fail(failure.error);
@@ -245,29 +247,29 @@ export class Call<Result> implements CallAttempt, OpenCall {
       // Prefer any node but the last one, unless it is the only one.
       const last = this.#failed.slice(-1);
       const atMs = clock.monotonicMs();
-      const isOther = links.choose(this, last, atMs) !== undefined;
-      this.#failed = isOther ? last : noLinks;
+      const hasAlternative = links.choose(this, last, atMs) !== undefined;
+      this.#failed = hasAlternative ? last : noLinks;
       this.#dispatch(atMs);
     });
   }
 
   #cancel({ reason }: AbortSignal): void {
-    const mayHaveApplied = this.#isWrite && (this.#isSent || this.#doubt !== undefined);
+    const mayHaveApplied = this.#isWrite && (this.#isSent || this.#uncertainError !== undefined);
     const cause: unknown = reason;
     this.#fail(new QuorateError('CANCELLED', { mayHaveApplied }, undefined, { cause }));
   }
 
-  #tooLate(): QuorateError {
+  #deadlineError(): QuorateError {
     const isSent = this.#isSent;
     // The links know better than an earlier broken connection why no node is available now.
-    const isOutdated = this.#lastError?.code === 'CONNECTION_FAILED' && !this.#isUnderWay;
-    if (isOutdated && !this.#around.links.isAnyUp) {
-      const reason = this.#around.links.problem;
+    const isOutdated = this.#lastError?.code === 'CONNECTION_FAILED' && !this.#isInFlight;
+    if (isOutdated && !this.#context.links.isAnyUp) {
+      const reason = this.#context.links.problem;
       return new QuorateError('CONNECTION_FAILED', { mayHaveApplied: false, reason });
     }
     if (!isSent && this.#lastError !== undefined) return this.#lastError;
-    if (!this.#isUnderWay) {
-      const reason = this.#around.links.problem;
+    if (!this.#isInFlight) {
+      const reason = this.#context.links.problem;
       return new QuorateError('NO_COORDINATOR', { mayHaveApplied: false, reason });
     }
     const reason = isSent ? 'no answer in time' : 'it was queued behind other calls for too long';
@@ -275,36 +277,36 @@ export class Call<Result> implements CallAttempt, OpenCall {
     return new QuorateError('WRITE_TIMEOUT', { mayHaveApplied: isSent, reason });
   }
 
-  /** Ends it without a result. */
+  /** An earlier uncertain outcome takes precedence over an error that reports "not applied". */
   #fail(error: QuorateError): void {
     if (this.#isOver) return;
     this.#end();
-    this.#init.reject(error.mayHaveApplied ? error : (this.#doubt ?? error));
+    this.#init.reject(error.mayHaveApplied ? error : (this.#uncertainError ?? error));
   }
 
   #refuse(error: QuorateError): void {
-    // What an earlier try may have done counts for more.
-    if (this.#doubt !== undefined) return this.#fail(this.#doubt);
+    // An overload error would hide that an earlier attempt may have been applied.
+    if (this.#uncertainError !== undefined) return this.#fail(this.#uncertainError);
     this.#end();
-    this.#around.refuse(this.#init.reject, error);
+    this.#context.refuse(this.#init.reject, error);
   }
 
   #end(): void {
     this.#isOver = true;
-    const { deadlines, waiting, onOver } = this.#around;
+    const { deadlines, waiting, onOver } = this.#context;
     deadlines.remove(this.#deadline);
     this.#stopListening?.();
     this.#timer?.cancel();
     if (waiting.size > 0) waiting.delete(this);
     if (this.state !== 'over') this.#link?.forget(this);
-    if (this.#second?.state !== 'over') this.#second?.link.forget(this.#second);
+    if (this.#hedge?.state !== 'over') this.#hedge?.link.forget(this.#hedge);
     onOver();
   }
 }
 
 const noLinks: readonly NodeLink[] = [];
 
-/** A second try of a slow read, at another node, while the first is still open. */
-interface SecondAttempt extends CallAttempt {
+/** A slow read's second attempt, sent to another node while the first is in flight. */
+interface HedgedAttempt extends CallAttempt {
   readonly link: NodeLink;
 }

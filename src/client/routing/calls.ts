@@ -13,7 +13,7 @@ import { RecentLatencies } from './recent-latencies.ts';
 import { RetryBudget } from './retry-policy.ts';
 import { SlowReads } from './slow-reads.ts';
 
-/** How calls are sent. */
+/** Routing options. See `ConnectOptions`. */
 export interface CallsInit {
   readonly coordinator: string | undefined;
   readonly clusterId?: string | undefined;
@@ -21,28 +21,28 @@ export interface CallsInit {
   readonly isHedging: boolean;
 }
 
-/** How many calls may be open at once. */
+/** Maximum number of concurrent calls. */
 const openMax = 65_536;
-/** How many calls are refused at once; the rest wait for the next turn of the event loop. */
-const refusedAtOnceMax = 1_000;
+/** Overload rejections per event loop iteration. Further ones are deferred to the next. */
+const immediateRejectionsMax = 1_000;
 const deadlineStepMs = 16;
 
-/** All calls of one client, from the first connection to the end of the last call. */
+/** Starts and tracks a client's calls, and owns the connections and retry state that they share. */
 export class Calls {
   readonly clock: Clock;
   readonly random: Random;
   readonly #links: ClusterLinks;
-  readonly #around: CallSurroundings & LongCallSurroundings;
+  readonly #context: CallSurroundings & LongCallSurroundings;
   #open = 0;
   #onEmpty: () => void = () => undefined;
   #onFirstNode: () => void = () => undefined;
   #isClosed = false;
-  /** Settles once it is closed. */
-  #end: Promise<void> | undefined;
+  /** Set by the first call to `close`. */
+  #closed: Promise<void> | undefined;
   readonly #closing = new AbortController();
-  /** How many calls were refused in this turn, and those to be refused in the next. */
-  #refused = 0;
-  #refusals: (() => void)[] = [];
+  /** Number of overload rejections in this event loop iteration. */
+  #rejections = 0;
+  #deferredRejections: (() => void)[] = [];
 
   constructor(components: ClusterLinksComponents, init: CallsInit) {
     const { clock, random } = components;
@@ -52,7 +52,7 @@ export class Calls {
     const latencies = new RecentLatencies();
     const onUp = () => this.#onUp();
     this.#links = new ClusterLinks(components, { clusterId, coordinator, isPipelining, onUp });
-    this.#around = {
+    this.#context = {
       clock,
       random,
       links: this.#links,
@@ -67,7 +67,7 @@ export class Calls {
     };
   }
 
-  /** Waits for a node that takes calls. @throws QuorateError NO_COORDINATOR */
+  /** Waits until a node is ready. @throws QuorateError NO_COORDINATOR */
   async connect(timeoutMs: number): Promise<void> {
     await this.#links.start(timeoutMs);
     if (this.#links.isAnyUp) return;
@@ -84,16 +84,16 @@ export class Calls {
   }
 
   /**
-   * Makes a call.
+   * Makes a single-key call.
    *
-   * @param take takes the result out of the answer.
+   * @param take extracts the result from the response.
    * @throws QuorateError
    */
   make<Result>(
     outgoing: OutgoingRequest,
     timeoutMs: number,
     signal: AbortSignal | undefined,
-    take: (answer: CallResponse) => Result,
+    take: (response: CallResponse) => Result,
   ): Promise<Result> {
     const trace = CallTrace.start(this.clock, outgoing.kind, outgoing.level);
     const result = new Promise<Result>((resolve, reject) => {
@@ -102,7 +102,7 @@ export class Calls {
       const nowMs = this.clock.monotonicMs();
       const deadlineMs = nowMs + timeoutMs;
       const init = { outgoing, deadlineMs, signal, trace, take, resolve, reject };
-      const call = new Call(this.#around, init);
+      const call = new Call(this.#context, init);
       this.#open++;
       call.start(nowMs);
     });
@@ -110,24 +110,24 @@ export class Calls {
   }
 
   /**
-   * Makes a call with many answers. It begins when the first is asked for, and ends when the caller breaks
-   * out of the loop, the signal is aborted, or the client is closed.
+   * Makes a streaming call. It starts on the first iteration and is cancelled when the caller exits
+   * the loop, the signal is aborted, or the client closes.
    *
-   * @param patienceMs how long to go on while no node answers.
+   * @param patienceMs how long to retry while no node responds.
    * @throws QuorateError
    */
-  follow<Answer, Item>(
-    call: LongCall<Answer, Item>,
+  follow<Response, Item>(
+    call: LongCall<Response, Item>,
     patienceMs: number,
     signal?: AbortSignal,
   ): AsyncIterableIterator<Item> {
     if (this.#isClosed) throw clientClosed();
     const ending = new AbortController();
     const signals = [this.#closing.signal, signal];
-    const items = follow(this.#around, call, patienceMs, ending, signals);
+    const items = follow(this.#context, call, patienceMs, ending, signals);
     return {
       next: () => items.next(),
-      // The generator itself would wait for the next answer first.
+      // Abort first: a generator's `return` waits for any pending `next`.
       return: () => {
         ending.abort();
         return items.return();
@@ -139,15 +139,15 @@ export class Calls {
   }
 
   /**
-   * Takes no more calls, ends lists and watches, waits for the other open calls, each of which has a
-   * deadline, and disconnects.
+   * Rejects new calls, cancels lists and watches, waits for the remaining calls (bounded by their
+   * deadlines), and disconnects.
    */
   close(): Promise<void> {
-    this.#end ??= this.#endAll();
-    return this.#end;
+    this.#closed ??= this.#shutDown();
+    return this.#closed;
   }
 
-  async #endAll(): Promise<void> {
+  async #shutDown(): Promise<void> {
     this.#isClosed = true;
     this.#closing.abort(clientClosed());
     if (this.#open > 0) {
@@ -161,19 +161,19 @@ export class Calls {
   #onUp(): void {
     this.#onFirstNode();
     const nowMs = this.clock.monotonicMs();
-    for (const call of [...this.#around.waiting]) call.onNode(nowMs);
+    for (const call of [...this.#context.waiting]) call.onNode(nowMs);
   }
 
-  /** Refuses at once, except to callers that retry in a tight loop: answers must get through. */
+  /** Defers excess rejections, so that callers retrying in a tight loop cannot starve I/O. */
   #refuse(reject: (error: QuorateError) => void, error: QuorateError): void {
-    if (++this.#refused <= refusedAtOnceMax) reject(error);
-    else this.#refusals.push(() => reject(error));
-    if (this.#refused > 1) return;
+    if (++this.#rejections <= immediateRejectionsMax) reject(error);
+    else this.#deferredRejections.push(() => reject(error));
+    if (this.#rejections > 1) return;
     this.clock.schedule(0, () => {
-      const refusals = this.#refusals;
-      this.#refusals = [];
-      this.#refused = 0;
-      for (const refuse of refusals) refuse();
+      const deferred = this.#deferredRejections;
+      this.#deferredRejections = [];
+      this.#rejections = 0;
+      for (const refuse of deferred) refuse();
     });
   }
 
@@ -184,6 +184,6 @@ export class Calls {
 }
 
 function overloaded(): QuorateError {
-  const message = `${openMax} calls of this client are open already: wait for some of them`;
+  const message = `this client already has ${openMax} calls in flight: wait for some to finish`;
   return QuorateError.overloaded({ inFlight: openMax }, message);
 }

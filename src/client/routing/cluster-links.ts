@@ -10,11 +10,7 @@ import { knownRingOf, Routes } from './routes.ts';
 import type { Seeds } from './seeds.ts';
 import { StalledNodes } from './stalled-nodes.ts';
 
-/**
- * The links to all nodes of a cluster. The first node that answers lists the others; the list is
- * refreshed whenever a node comes up, and every 15 s. While no node is up, the seeds are looked up
- * again, since the nodes may have moved.
- */
+/** Dependencies of `ClusterLinks`. */
 export interface ClusterLinksComponents extends Omit<NodeLinkComponents, 'pin'> {
   readonly seeds: Seeds;
 }
@@ -32,6 +28,11 @@ export interface ClusterLinksInit {
 const refreshMs = 15_000;
 const relistMs = 2_000;
 
+/**
+ * Maintains a link to every node of a cluster and selects one for each call. The first seed that
+ * responds supplies the topology, which is refreshed whenever a node comes up and every 15 s. While
+ * no node is up, the seeds are resolved again in case the nodes have moved.
+ */
 export class ClusterLinks {
   readonly stalled = new StalledNodes();
   readonly #components: ClusterLinksComponents & NodeLinkComponents;
@@ -42,7 +43,7 @@ export class ClusterLinks {
   readonly #draining = new Set<NodeLink>();
   #routes = new Routes(undefined, []);
   #timer: Timer | undefined;
-  #isLooking = false;
+  #isRefreshing = false;
   #isClosed = false;
 
   constructor(components: ClusterLinksComponents, init: ClusterLinksInit) {
@@ -53,7 +54,7 @@ export class ClusterLinks {
   /** Begins to connect. @throws QuorateError NO_COORDINATOR if the seeds cannot be found. */
   async start(timeoutMs: number): Promise<void> {
     await this.#addSeeds(timeoutMs);
-    this.#schedule();
+    this.#scheduleRefresh();
   }
 
   /** Whether any node can take calls. */
@@ -61,22 +62,25 @@ export class ClusterLinks {
     return this.#links.some((link) => this.#isUsable(link));
   }
 
-  /** Why no node can take calls, as far as is known. */
+  /** The last connection error of each node, for error messages. */
   get problem(): string {
     const problems = this.#links.map(({ name, address, problem }) => {
-      const who = name === undefined ? address : `${name} at ${address}`;
-      return `${who}: ${problem?.details['reason'] ?? problem?.message ?? 'no answer yet'}`;
+      const label = name === undefined ? address : `${name} at ${address}`;
+      return `${label}: ${problem?.details['reason'] ?? problem?.message ?? 'no answer yet'}`;
     });
     return problems.join('; ') || 'no node is known';
   }
 
   /**
-   * The node to send a call to: the best of the key's replicas, otherwise the best of all. Conditional
-   * writes of a key go to its first replica, where they wait in line: at several nodes they would outvote
-   * each other. So they leave it only when it is frozen or stalled, not when another one is faster.
+   * Selects the lowest-cost replica of the key, or else the lowest-cost node.
    *
-   * @param avoided nodes not to use.
-   * @returns a node that is too busy only if all are; `undefined` if none is left.
+   * Conditional writes go to the key's first replica, which serializes them; on different
+   * coordinators their Paxos rounds would preempt each other. They move to another replica only if
+   * the first is unavailable, overloaded, frozen or stalled, not because another is faster.
+   *
+   * @param avoided links to exclude.
+   * @returns an overloaded link only if all candidates are overloaded; `undefined` if there are
+   * none.
    */
   choose(
     { outgoing, deadlineMs }: Pick<CallAttempt, 'outgoing' | 'deadlineMs'>,
@@ -88,18 +92,18 @@ export class ClusterLinks {
     const isEligible = (link: NodeLink) => this.#isUsable(link) && !avoided.includes(link);
     const isFree = (link: NodeLink) =>
       isEligible(link) && !link.isFrozen && !link.isTooBusyFor(withinMs);
-    const isSound = (link: NodeLink) => isFree(link) && !this.stalled.has(link.name, nowMs);
+    const isHealthy = (link: NodeLink) => isFree(link) && !this.stalled.has(link.name, nowMs);
     return (
-      (outgoing.conditional && (replicas.find(isSound) ?? replicas.find(isFree))) ??
+      (outgoing.conditional && (replicas.find(isHealthy) ?? replicas.find(isFree))) ??
       cheapestLink(replicas, isEligible, nowMs, withinMs) ??
       cheapestLink(this.#links, isEligible, nowMs, withinMs)
     );
   }
 
   /**
-   * A node for a call that lasts, if possible none that is frozen; chance spreads them over all nodes.
+   * Selects a random node for a streaming call, preferring nodes that are not frozen.
    *
-   * @param avoided nodes not to use unless there are no others.
+   * @param avoided links to use only as a last resort.
    */
   any(avoided: readonly NodeLink[]): NodeLink | undefined {
     const usable = this.#links.filter((link) => this.#isUsable(link));
@@ -177,7 +181,7 @@ export class ClusterLinks {
   #onDown(link: NodeLink): void {
     if (this.#draining.delete(link)) link.close();
     else if (this.#twinOf(link) !== undefined) this.#remove(link);
-    if (!this.isAnyUp) this.#schedule();
+    if (!this.isAnyUp) this.#scheduleRefresh();
   }
 
   #remove(link: NodeLink): void {
@@ -211,31 +215,31 @@ export class ClusterLinks {
     this.#routes = new Routes(this.#ring, this.#links);
   }
 
-  /** Looks again later: soon while no node is up. */
-  #schedule(): void {
+  /** Schedules the next topology refresh, sooner while no node is up. */
+  #scheduleRefresh(): void {
     this.#timer?.cancel();
     const delayMs = this.isAnyUp ? refreshMs : relistMs;
     this.#timer = this.#components.clock.schedule(delayMs, () => {
-      // The links know what is wrong with the nodes, and reconnect by themselves.
-      this.#look().catch(() => undefined);
+      // Each link records its own error and reconnects independently.
+      this.#refresh().catch(() => undefined);
     });
   }
 
-  async #look(): Promise<void> {
-    if (this.#isLooking) return;
-    this.#isLooking = true;
+  async #refresh(): Promise<void> {
+    if (this.#isRefreshing) return;
+    this.#isRefreshing = true;
     this.#closeDrained();
     try {
       const link = this.#pick(this.#links.filter((each) => each.isUp));
       if (link === undefined) await this.#addSeeds(relistMs);
       else {
         const cluster = await link.describeCluster();
-        // Closing does not keep an answer from coming that is on its way.
+        // A response in flight can still arrive after `close`.
         if (!this.#isClosed) this.#adopt(cluster);
       }
     } finally {
-      this.#isLooking = false;
-      if (!this.#isClosed) this.#schedule();
+      this.#isRefreshing = false;
+      if (!this.#isClosed) this.#scheduleRefresh();
     }
   }
 }

@@ -1,26 +1,27 @@
 import type { Clock, Timer } from '../../runtime/clock.ts';
 
-/**
- * Notices that a node is frozen: it owes answers, gives none, and does not even say who it is. Without that
- * question, a node that has only slow calls to answer would look the same.
- */
-export interface FreezeWatchInit {
+/** Dependencies and callbacks of a `FailureDetector`. */
+export interface FailureDetectorInit {
   readonly clock: Clock;
-  /** How long a silence of this node has to be before it is asked, and how long it then may take. */
+  /** How long the node may be silent before it is probed. Also the probe's timeout. */
   readonly patienceMs: () => number;
-  /** Since when it has said nothing; `undefined` if it owes no answer. */
+  /** When the node's silence began; `undefined` if no calls are outstanding. */
   readonly silentSinceMs: () => number | undefined;
-  /** Asks it something that it can answer by itself. */
-  readonly ask: () => Promise<unknown>;
+  /** Sends a probe that the node can serve without contacting its peers. */
+  readonly probe: () => Promise<unknown>;
   readonly onFrozen: () => void;
 }
 
+/**
+ * Detects a frozen node: one that responds neither to its outstanding calls nor to a probe. The
+ * probe distinguishes it from a healthy node whose calls are all slow.
+ */
 export class FailureDetector {
-  readonly #init: FreezeWatchInit;
+  readonly #init: FailureDetectorInit;
   #timer: Timer | undefined;
   #isFrozen = false;
 
-  constructor(init: FreezeWatchInit) {
+  constructor(init: FailureDetectorInit) {
     this.#init = init;
   }
 
@@ -28,13 +29,13 @@ export class FailureDetector {
     return this.#isFrozen;
   }
 
-  /** The node gets a call: watches it until it owes nothing, or is frozen. */
+  /** Monitors the node until it has no outstanding calls or is found frozen. */
   start(): void {
     if (this.#isFrozen) return;
-    this.#timer ??= this.#init.clock.schedule(this.#init.patienceMs(), () => this.#look());
+    this.#timer ??= this.#init.clock.schedule(this.#init.patienceMs(), () => this.#check());
   }
 
-  /** The node has said something. */
+  /** Records a response from the node. */
   heard(): void {
     this.#isFrozen = false;
   }
@@ -43,28 +44,28 @@ export class FailureDetector {
     this.#timer?.cancel();
   }
 
-  #look(): void {
+  #check(): void {
     const { clock, patienceMs, silentSinceMs } = this.#init;
     this.#timer = undefined;
     const sinceMs = silentSinceMs();
     if (sinceMs === undefined) return;
     const leftMs = sinceMs + patienceMs() - clock.monotonicMs();
-    if (leftMs <= 0) this.#ask(sinceMs);
-    else this.#timer = clock.schedule(leftMs, () => this.#look());
+    if (leftMs <= 0) this.#probe(sinceMs);
+    else this.#timer = clock.schedule(leftMs, () => this.#check());
   }
 
-  #ask(sinceMs: number): void {
-    const { ask, clock, onFrozen, patienceMs, silentSinceMs } = this.#init;
-    let isAnswered = false;
+  #probe(sinceMs: number): void {
+    const { probe, clock, onFrozen, patienceMs, silentSinceMs } = this.#init;
+    let hasResponded = false;
     const onResponse = () => {
-      isAnswered = true;
+      hasResponded = true;
     };
-    ask().then(onResponse, onResponse);
+    probe().then(onResponse, onResponse);
     this.#timer = clock.schedule(patienceMs(), () => {
-      // This process may have been busy itself: what has come is read first.
+      // This process may itself have been blocked, so handle pending I/O before deciding.
       this.#timer = clock.schedule(0, () => {
         this.#timer = undefined;
-        this.#isFrozen = !isAnswered && silentSinceMs() === sinceMs;
+        this.#isFrozen = !hasResponded && silentSinceMs() === sinceMs;
         if (this.#isFrozen) onFrozen();
         else this.start();
       });

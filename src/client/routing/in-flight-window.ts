@@ -1,50 +1,50 @@
 import { pipelineCallsMax } from '../../base/limits.ts';
 
 /**
- * How many calls of one pipeline a node may have at once. Pure.
+ * Adaptive limit on the calls in flight on one pipeline.
  *
- * Just enough to keep it busy: a call that waits here can still be refused, go to another node, or fail
- * as certainly not applied; one that waits at the node cannot. When answers come late, the window
- * shrinks step by step until they are fast again. It follows the delay, as TCP Vegas does (Brakmo and
- * Peterson 1995), and starts at its largest size, so that a burst meets no slow start.
+ * The window should be just large enough to keep the node busy. A call queued in the client can
+ * still be rejected, rerouted, or failed as definitely not applied; a call queued on the node
+ * cannot. Like TCP Vegas (Brakmo and Peterson 1995), the window shrinks while latency is elevated
+ * and grows when it recovers. It starts at its maximum, so bursts see no slow start.
  */
 export class InFlightWindow {
   #size = sizeMax;
-  /** The fastest answer: the round trip. */
-  #leastMs = Number.POSITIVE_INFINITY;
-  #answerMs = 0;
+  /** The lowest latency seen, which approximates the network round trip. */
+  #latencyMsMin = Number.POSITIVE_INFINITY;
+  #averageMs = 0;
   #steppedAtMs = 0;
 
-  /** How many calls the node may have. */
+  /** Maximum number of calls in flight. */
   get size(): number {
     return this.#size;
   }
 
-  /** How long answers take at the moment. */
+  /** Moving average of the response latency. */
   get answerMs(): number {
-    return this.#answerMs;
+    return this.#averageMs;
   }
 
-  /** An answer took this long; one of each message is enough. */
+  /** Records a latency sample. One per response message is enough. */
   answered(ms: number, nowMs: number): void {
-    this.#leastMs = Math.min(this.#leastMs, ms);
-    this.#answerMs += (ms - this.#answerMs) / averagedOver;
+    this.#latencyMsMin = Math.min(this.#latencyMsMin, ms);
+    this.#averageMs += (ms - this.#averageMs) / averagedOver;
     if (nowMs - this.#steppedAtMs < stepMs) return;
     this.#steppedAtMs = nowMs;
-    const isLate = this.#answerMs - this.#leastMs > lateMs;
-    const size = isLate ? this.#size * shrinking : this.#size / shrinking;
+    const isLate = this.#averageMs - this.#latencyMsMin > delayMsMax;
+    const size = isLate ? this.#size * shrinkFactor : this.#size / shrinkFactor;
     this.#size = Math.min(Math.max(Math.ceil(size), sizeMin), sizeMax);
   }
 }
 
 /** Half of what a node accepts on one stream, and a quarter of what it coordinates at once. */
 const sizeMax = pipelineCallsMax / 2;
-/** A node that is late because it waits for its peers can still work on many calls at once. */
+/** A node that is slow because it waits for peers can still handle many concurrent calls. */
 const sizeMin = 512;
-/** An eighth of the default timeout; a busy node answers in a fifth of this. */
-const lateMs = 250;
-/** From the largest size to the smallest in less than a second. */
+/** Queueing delay limit: an eighth of the default timeout, five times a busy node's latency. */
+const delayMsMax = 250;
+/** Lets the window shrink from its maximum to its minimum in under a second. */
 const stepMs = 100;
-const shrinking = 0.8;
+const shrinkFactor = 0.8;
 /** How many messages, roughly, the average covers. */
 const averagedOver = 16;

@@ -8,25 +8,22 @@ import { CallTrace, type TracedCall } from './call-trace.ts';
 import type { ClusterLinks } from './cluster-links.ts';
 import type { NodeLink } from './node-link.ts';
 
-/** The calls with many answers that a node takes. */
+/** A node's server-streaming calls. */
 export type Streams = Pick<Connection, 'list' | 'watch'>;
 
-/**
- * A call whose answers come one after the other, for as long as the caller takes them: a list or a watch.
- * It knows how far it has come, so that another node can go on there.
- */
-export interface LongCall<Answer, Item> extends TracedCall {
-  /** Asks a node for what is missing. */
-  ask(node: Streams, signal: AbortSignal): AsyncIterable<Answer>;
-  /** What the caller gets of an answer. */
-  take(answer: Answer): readonly Item[];
-  /** Whether only the caller can end it. Then a node that ends its answers has merely stopped. */
+/** A list or watch. It tracks its progress so that it can resume on another node. */
+export interface LongCall<Response, Item> extends TracedCall {
+  /** Opens a stream that resumes from the current progress. */
+  ask(node: Streams, signal: AbortSignal): AsyncIterable<Response>;
+  /** Records a response's progress and returns the items to yield. */
+  take(response: Response): readonly Item[];
+  /** Whether only the caller can end the call. If so, a stream that ends is reopened. */
   readonly isEndless: boolean;
-  /** A node has failed, and another is asked soon. */
+  /** Called after a stream fails and before it is retried. */
   onFailure?(error: QuorateError): void;
 }
 
-/** What a long call needs of the client. */
+/** Dependencies of a streaming call. */
 export interface LongCallSurroundings {
   readonly clock: Clock;
   readonly random: Random;
@@ -34,48 +31,50 @@ export interface LongCallSurroundings {
 }
 
 /**
- * How long a node may wait for a caller that is busy with what it has got. A node cuts off a client that
- * takes nothing for 30 s, and with it all other calls on the connection. So the call lets go before that,
- * and asks again when the caller comes back.
+ * How long a slow consumer may stall a stream. A node closes the whole connection of a client that
+ * reads nothing for 30 s, so the stream is cancelled before then and reopened when the consumer
+ * continues.
  */
-const heldMsMax = 20_000;
+const stallMsMax = 20_000;
 
 /**
- * Makes a long call: through one node for as long as it answers, then through another.
+ * Runs a streaming call, failing over to another node whenever the current one fails.
  *
- * @param patienceMs how long to go on while no node answers.
- * @param ending ends it when aborted: an endless call without an error, any other with CANCELLED.
- * @param signals end it too.
+ * @param patienceMs how long to retry while no node responds.
+ * @param ending aborting it ends an endless call normally, and any other call with CANCELLED.
+ * @param signals further signals that abort `ending`.
  * @throws QuorateError
  */
-export async function* follow<Answer, Item>(
-  around: LongCallSurroundings,
-  call: LongCall<Answer, Item>,
+export async function* follow<Response, Item>(
+  context: LongCallSurroundings,
+  call: LongCall<Response, Item>,
   patienceMs: number,
   ending: AbortController,
   signals: readonly (AbortSignal | undefined)[],
 ): AsyncGenerator<Item, void> {
   const { signal } = ending;
-  const failures = new Failures(around, patienceMs);
-  const trace = CallTrace.start(around.clock, call.operation, call.consistency);
+  const failures = new RetryState(context, patienceMs);
+  const trace = CallTrace.start(context.clock, call.operation, call.consistency);
   const stopListening = abortWith(ending, signals);
   try {
     while (!signal.aborted) {
-      const link = around.links.any(failures.links);
+      const link = context.links.any(failures.links);
       try {
-        const node = streamsOf(link, around.links);
+        const node = streamsOf(link, context.links);
         trace?.setAddress(link?.address);
-        const isEnd = yield* throughOne(around.clock, call, node, signal, () => failures.clear());
+        const isEnd = yield* streamFromNode(context.clock, call, node, signal, () =>
+          failures.clear(),
+        );
         if (!isEnd) continue;
         if (!call.isEndless) return;
       } catch (thrown: unknown) {
         if (signal.aborted) break;
         const error = QuorateError.from(thrown);
         trace?.attemptFailed(link?.address, error);
-        failures.bear(error);
+        failures.throwIfFinal(error);
         call.onFailure?.(error);
       }
-      await failures.rest(link, signal);
+      await failures.backOff(link, signal);
     }
     if (call.isEndless) return;
     const cause: unknown = signal.reason;
@@ -90,34 +89,34 @@ export async function* follow<Answer, Item>(
 }
 
 /**
- * What one node answers.
+ * Yields the items of one stream.
  *
- * @returns whether the node has ended its answers; otherwise nobody takes them at the moment.
+ * @returns true if the node ended the stream, false if the consumer stalled or aborted.
  */
-async function* throughOne<Answer, Item>(
+async function* streamFromNode<Response, Item>(
   clock: Clock,
-  call: LongCall<Answer, Item>,
+  call: LongCall<Response, Item>,
   node: Streams,
   signal: AbortSignal,
   onResponse: () => void,
 ): AsyncGenerator<Item, boolean> {
-  const letGo = new AbortController();
+  const cancellation = new AbortController();
   let timer: Timer | undefined;
   const end = () => {
     timer?.cancel();
-    letGo.abort();
+    cancellation.abort();
   };
   signal.addEventListener('abort', end);
   try {
-    for await (const answer of call.ask(node, letGo.signal)) {
+    for await (const response of call.ask(node, cancellation.signal)) {
       onResponse();
-      timer = clock.schedule(heldMsMax, end);
-      for (const item of call.take(answer)) {
+      timer = clock.schedule(stallMsMax, end);
+      for (const item of call.take(response)) {
         yield item;
         if (signal.aborted) break;
       }
       timer.cancel();
-      if (letGo.signal.aborted) return false;
+      if (cancellation.signal.aborted) return false;
     }
     return true;
   } finally {
@@ -126,16 +125,16 @@ async function* throughOne<Answer, Item>(
   }
 }
 
-/** The nodes that have failed since the last answer, and for how long there has been none. */
-class Failures {
-  readonly #around: LongCallSurroundings;
+/** Retry state since the last response: the failed links and the duration of the outage. */
+class RetryState {
+  readonly #context: LongCallSurroundings;
   readonly #patienceMs: number;
   #links: readonly NodeLink[] = [];
   #sinceMs: number | undefined;
   #tries = 0;
 
-  constructor(around: LongCallSurroundings, patienceMs: number) {
-    this.#around = around;
+  constructor(context: LongCallSurroundings, patienceMs: number) {
+    this.#context = context;
     this.#patienceMs = patienceMs;
   }
 
@@ -149,19 +148,19 @@ class Failures {
     this.#tries = 0;
   }
 
-  /** Throws the error if no other node can help, or none has for too long. */
-  bear(error: QuorateError): void {
-    const nowMs = this.#around.clock.monotonicMs();
+  /** Rethrows the error if it is not retryable or the retry period has run out. */
+  throwIfFinal(error: QuorateError): void {
+    const nowMs = this.#context.clock.monotonicMs();
     this.#sinceMs ??= nowMs;
-    // A connection that is closed cancels the calls on it.
-    const isOfNode = error.retryable || error.code === 'CANCELLED';
-    if (!isOfNode || nowMs - this.#sinceMs >= this.#patienceMs) throw error;
+    // Closing a connection fails its streams with CANCELLED.
+    const isRetryable = error.retryable || error.code === 'CANCELLED';
+    if (!isRetryable || nowMs - this.#sinceMs >= this.#patienceMs) throw error;
   }
 
-  /** Waits until the next node may be asked. */
-  rest(link: NodeLink | undefined, signal: AbortSignal): Promise<void> {
+  /** Marks the link as failed and waits before the next attempt. */
+  backOff(link: NodeLink | undefined, signal: AbortSignal): Promise<void> {
     if (link !== undefined) this.#links = [...this.#links, link];
-    return pause(this.#around, restMs(this.#around, this.#tries++), signal);
+    return pause(this.#context, restMs(this.#context, this.#tries++), signal);
   }
 }
 

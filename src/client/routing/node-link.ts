@@ -12,18 +12,15 @@ import { StreamPool } from './stream-pool.ts';
 import { UnarySender } from './unary-sender.ts';
 import { type ConnectionComponents, verifyConnection } from './verify-connection.ts';
 
-/**
- * The link to one node: connects, asks who the node is and whether it serves, and reconnects for as
- * long as the client is open. It never reuses a connection, so that no old state can get in the way.
- */
+/** Dependencies of a `NodeLink`. */
 export interface NodeLinkComponents extends ConnectionComponents {
   readonly random: Random;
 }
 
 export interface NodeLinkInit {
-  /** Where the node is, as `host:port`. */
+  /** The node's address, as `host:port`. */
   readonly address: string;
-  /** The name that it is expected to have; the node's own answer counts. */
+  /** The expected node name. The name that the node reports replaces it. */
   readonly name: string | undefined;
   readonly isPipelining: boolean;
   readonly onUp: (link: NodeLink, cluster: ClusterAnswer) => void;
@@ -37,6 +34,11 @@ const rebalanceMs = 1_000;
 const retryMsMin = 50;
 const retryMsMax = 1_000;
 
+/**
+ * The link to one node. It connects, verifies the node's identity and readiness, and reconnects
+ * with backoff until it is closed. Each attempt uses a new connection, so no stale state carries
+ * over.
+ */
 export class NodeLink {
   readonly address: string;
   readonly score = new NodeScore();
@@ -50,7 +52,7 @@ export class NodeLink {
   #rebalanceAtMs = Number.POSITIVE_INFINITY;
   #backlog = new Backlog(0);
   #timer: Timer | undefined;
-  #freezeWatch: FailureDetector | undefined;
+  #failureDetector: FailureDetector | undefined;
   #failures = 0;
   #problem: QuorateError | undefined;
   #isClosed = false;
@@ -67,7 +69,7 @@ export class NodeLink {
     return this.#name;
   }
 
-  /** Whether the node takes calls, as far as the client knows. */
+  /** Whether the link has a verified connection. */
   get isUp(): boolean {
     return this.#sender !== undefined;
   }
@@ -77,31 +79,31 @@ export class NodeLink {
     return this.#problem;
   }
 
-  /** Whether the node owes answers and says nothing at all. */
+  /** Whether the node responds neither to outstanding calls nor to probes. */
   get isFrozen(): boolean {
-    return this.#freezeWatch?.isFrozen === true;
+    return this.#failureDetector?.isFrozen === true;
   }
 
   get pending(): number {
     return this.#sender?.pending ?? 0;
   }
 
-  /** What asking this node next is likely to cost. */
+  /** Estimated cost of sending the next call to this node. See `NodeScore`. */
   costMs(nowMs: number): number {
-    return this.score.costMs(this.#toDo, nowMs);
+    return this.score.costMs(this.#outstanding, nowMs);
   }
 
-  /** Whether a call with this much time left would be answered too late. */
+  /** Whether the backlog would put a call with `withinMs` left at risk of timing out. */
   isTooBusyFor(withinMs: number): boolean {
-    return this.#backlog.isTooLongFor(withinMs, this.#toDo);
+    return this.#backlog.isTooLongFor(withinMs, this.#outstanding);
   }
 
-  /** The error of a call for which it {@link isTooBusyFor}. */
+  /** Builds the OVERLOADED error for a call that {@link isTooBusyFor} rejects. */
   tooBusy(withinMs: number): QuorateError {
-    const inFlight = this.#toDo;
+    const inFlight = this.#outstanding;
     const waitMs = Math.round(this.#backlog.waitMs(inFlight));
-    const who = this.#name ?? this.address;
-    const message = `${inFlight} calls of this client wait for ${who}, which needs about ${waitMs} ms for them: one more would not be answered within ${Math.round(withinMs)} ms`;
+    const node = this.#name ?? this.address;
+    const message = `this client has ${inFlight} calls pending on ${node}, which will take about ${waitMs} ms: another is unlikely to finish within ${Math.round(withinMs)} ms`;
     return QuorateError.overloaded({ inFlight, waitMs }, message);
   }
 
@@ -111,17 +113,17 @@ export class NodeLink {
 
   /** Sends a call; only while {@link isUp}. */
   send(attempt: CallAttempt, nowMs: number): void {
-    // A frozen node owes answers also when all its callers have given up.
-    if (this.#toDo === 0) {
+    // Abandoned calls count here, or a frozen node would look idle once its callers time out.
+    if (this.#outstanding === 0) {
       this.score.heard(nowMs);
       this.#backlog.clear();
     }
-    this.#freezeWatch?.start();
+    this.#failureDetector?.start();
     attempt.queuedAtMs = nowMs;
     this.#sender?.send(attempt);
   }
 
-  /** The caller has given up. */
+  /** Abandons an attempt. */
   forget(attempt: CallAttempt): void {
     this.#sender?.forget(attempt);
     attempt.state = 'over';
@@ -152,7 +154,7 @@ export class NodeLink {
     return this.#streams ?? this.#disconnected();
   }
 
-  /** Closes the link for good; open calls fail. */
+  /** Closes the link permanently and fails its pending calls. */
   close(): void {
     this.#isClosed = true;
     this.#drop(new QuorateError('CANCELLED', { reason: 'the client is closed' }));
@@ -162,8 +164,8 @@ export class NodeLink {
     throw new QuorateError('CONNECTION_FAILED', { target: this.address, reason: 'no connection' });
   }
 
-  /** How many calls the node has to answer before the next one. */
-  get #toDo(): number {
+  /** Number of calls without a response, including abandoned ones. */
+  get #outstanding(): number {
     return this.pending + (this.#sender?.givenUp ?? 0);
   }
 
@@ -187,19 +189,19 @@ export class NodeLink {
       clock,
       connection,
       onLatency: (ms: number) => this.score.answered(ms, clock.monotonicMs()),
-      onResponses: (answers: number, waitedMs: number | undefined) => {
-        this.#freezeWatch?.heard();
+      onResponses: (count: number, waitedMs: number | undefined) => {
+        this.#failureDetector?.heard();
         this.score.heard(clock.monotonicMs());
-        backlog.answered(answers, waitedMs, this.#toDo, clock.monotonicMs());
+        backlog.answered(count, waitedMs, this.#outstanding, clock.monotonicMs());
       },
       onEnd: (error: QuorateError) => this.#onFailed(error),
     };
     this.#sender = this.#init.isPipelining ? new PipelineSender(init) : new UnarySender(init);
-    this.#freezeWatch = new FailureDetector({
+    this.#failureDetector = new FailureDetector({
       clock,
       patienceMs: () => this.score.patienceMs,
-      silentSinceMs: () => (this.#toDo === 0 ? undefined : this.score.silentSinceMs),
-      ask: () => this.describeCluster(),
+      silentSinceMs: () => (this.#outstanding === 0 ? undefined : this.score.silentSinceMs),
+      probe: () => this.describeCluster(),
       onFrozen: () => {
         for (const attempt of [...(this.#sender?.unanswered ?? [])]) attempt.onFrozen();
       },
@@ -223,8 +225,8 @@ export class NodeLink {
 
   #drop(error: QuorateError): void {
     this.#timer?.cancel();
-    this.#freezeWatch?.stop();
-    this.#freezeWatch = undefined;
+    this.#failureDetector?.stop();
+    this.#failureDetector = undefined;
     const sender = this.#sender;
     const connection = this.#connection;
     this.#sender = undefined;

@@ -1,40 +1,42 @@
 /**
- * How well a node answers, as a cost in milliseconds; the cheapest node gets the next call.
+ * Scores a node for load balancing, as a cost in milliseconds. The cheapest node gets the next
+ * call.
  *
- * The cost is a moving average of the measured latency, and a failure counts as a long latency. It
- * fades while the node gets no calls, so that one that was slow or down is tried again. A node that
- * owes answers costs at least as much as it has been silent for, or a frozen node would get calls
- * until they time out. This is "peak EWMA" from Finagle, except that calls in flight weigh little: a
- * pipeline has many of them, and they must not go to a far node when a near one is faster.
+ * The cost is a moving average of latency, in which a failure counts as a high latency. It decays
+ * while the node is idle, so that a node that was slow or down is tried again. With calls
+ * outstanding, the cost is at least the time since the last response; otherwise a frozen node would
+ * receive calls until they timed out. This is Finagle's "peak EWMA", except that calls in flight
+ * have little weight: a pipeline has many, and they must not divert traffic from a near node to a
+ * slower, distant one.
  */
 export class NodeScore {
   #averageMs = 0;
   #sampledAtMs = 0;
-  /** When the node last answered, or became busy. */
+  /** When the node last responded, or received a call while idle. */
   #silentSinceMs = 0;
 
-  /** A new connection, whose first answer took this long. What was measured before is forgotten. */
+  /** Resets the average to the latency of a new connection's first call. */
   connected(latencyMs: number, nowMs: number): void {
     this.#averageMs = latencyMs;
     this.#sampledAtMs = nowMs;
   }
 
-  /** An answer took this long. */
+  /** Records a latency sample. */
   answered(latencyMs: number, nowMs: number): void {
-    const averageMs = this.#fadedMs(nowMs);
+    const averageMs = this.#decayedMs(nowMs);
     this.#averageMs = averageMs + weight * (latencyMs - averageMs);
     this.#sampledAtMs = nowMs;
     this.#silentSinceMs = nowMs;
   }
 
-  /** The connection broke, or the node does not serve. */
+  /** Penalizes a connection failure or a node-specific error. */
   failed(nowMs: number): void {
-    this.#averageMs = Math.max(this.#fadedMs(nowMs), failureMs);
+    this.#averageMs = Math.max(this.#decayedMs(nowMs), failureMs);
     this.#sampledAtMs = nowMs;
     this.#silentSinceMs = nowMs;
   }
 
-  /** It gets a call while it owes no others, or has answered callers that have given up. */
+  /** Restarts the silence period, after any response or when an idle node receives a call. */
   heard(nowMs: number): void {
     this.#silentSinceMs = nowMs;
   }
@@ -43,20 +45,20 @@ export class NodeScore {
     return this.#silentSinceMs;
   }
 
-  /** For how long it rarely says nothing while it owes answers. */
+  /** How long a silence must last to be unusual for this node. */
   get patienceMs(): number {
-    return Math.max(patienceMsMin, this.#averageMs * patienceTimes);
+    return Math.max(silenceMsMin, this.#averageMs * silenceFactor);
   }
 
-  /** @param owed how many answers it owes, wanted or not. */
-  costMs(owed: number, nowMs: number): number {
-    const silentMs = owed === 0 ? 0 : nowMs - this.#silentSinceMs;
-    const answerMs = Math.max(this.#fadedMs(nowMs), silentMs, leastMs);
-    return answerMs * (1 + owed / owedThatDoubles);
+  /** @param outstanding number of calls without a response, including abandoned ones. */
+  costMs(outstanding: number, nowMs: number): number {
+    const silentMs = outstanding === 0 ? 0 : nowMs - this.#silentSinceMs;
+    const latencyMs = Math.max(this.#decayedMs(nowMs), silentMs, costMsMin);
+    return latencyMs * (1 + outstanding / outstandingToDoubleCost);
   }
 
-  #fadedMs(nowMs: number): number {
-    const idleMs = nowMs - this.#sampledAtMs - fadeAfterMs;
+  #decayedMs(nowMs: number): number {
+    const idleMs = nowMs - this.#sampledAtMs - decayAfterMs;
     return idleMs <= 0 ? this.#averageMs : this.#averageMs * 0.5 ** (idleMs / halfLifeMs);
   }
 }
@@ -64,9 +66,9 @@ export class NodeScore {
 const weight = 0.1;
 const failureMs = 500;
 /** Spreads calls over nodes that have not been measured yet. */
-const leastMs = 0.05;
-const owedThatDoubles = 64;
-const fadeAfterMs = 500;
-const patienceMsMin = 50;
-const patienceTimes = 4;
+const costMsMin = 0.05;
+const outstandingToDoubleCost = 64;
+const decayAfterMs = 500;
+const silenceMsMin = 50;
+const silenceFactor = 4;
 const halfLifeMs = 1_000;

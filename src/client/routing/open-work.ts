@@ -1,12 +1,12 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { Clock } from '../../runtime/clock.ts';
 
-/** Less than the 10 s after which containers are killed. */
-const patienceMs = 5_000;
+/** Below the 10 s that Docker allows between SIGTERM and SIGKILL. */
+const gracePeriodMs = 5_000;
 
 /**
- * The work that recipes of a client have under way. A client that closes tells it to stop, and stays open
- * until it has: so that it is not cut off in the middle, and gives back what it holds.
+ * Tracks a client's running recipes. A closing client signals them to stop and stays open until
+ * they have, so that they can finish cleanly and release their leases.
  */
 export class OpenWork {
   readonly #closing = new AbortController();
@@ -17,7 +17,7 @@ export class OpenWork {
     return this.#closing.signal;
   }
 
-  /** Has the client stay open until some work has ended. @returns the same promise. */
+  /** Delays closing until `work` settles. @returns the same promise. */
   add<T>(work: Promise<T>): Promise<T> {
     const remove = () => this.#open.delete(work);
     this.#open.add(work);
@@ -25,12 +25,12 @@ export class OpenWork {
     return work;
   }
 
-  /** Tells all work to stop, and waits until it has, but not for ever: it may wait for the client. */
+  /** Signals all work to stop. The wait is bounded, because the work may itself await `close`. */
   end(clock: Clock): Promise<void> | undefined {
     this.#closing.abort(clientClosed());
     if (this.#open.size === 0) return undefined;
     return new Promise((resolve) => {
-      const timer = clock.schedule(patienceMs, resolve);
+      const timer = clock.schedule(gracePeriodMs, resolve);
       void Promise.allSettled(this.#open).then(() => {
         timer.cancel();
         resolve();
@@ -39,7 +39,7 @@ export class OpenWork {
   }
 }
 
-/** Why a client takes no more calls. */
+/** The error for calls on a closed client. */
 export function clientClosed(): QuorateError {
   return new QuorateError('CANCELLED', { mayHaveApplied: false }, 'the client is closed');
 }

@@ -8,17 +8,17 @@ import { getAnswer, outcomeAnswer, sumAnswer, writeAnswer } from '../transport/r
 import type { CallAttempt, CallResponse, Sender, SenderInit } from './call-attempt.ts';
 import { InFlightWindow } from './in-flight-window.ts';
 
-/** How many calls that were sent may stay in the queue before it is trimmed. */
+/** The queue is compacted once it retains more than this many sent calls. */
 const trimmedAfter = 4_096;
 /** A message is sent once it has this many bytes. */
 const messageBytes = 256 * 1024;
 
 /**
- * Many calls on one stream: those of one turn of the event loop share a message.
+ * Multiplexes calls over one Pipeline stream, batching those made in one event loop iteration.
  *
- * Calls that the node has no room for wait here, where they can still go to another node. When the
- * stream ends with OK, as it does when the node stops, the node never looked at the calls without an
- * answer. When it ends with an error, it may have.
+ * Calls beyond the in-flight window stay queued here, where they can still be rerouted. If the
+ * stream ends with OK, as on a graceful shutdown, the node never processed the calls that have no
+ * response. If it ends with an error, their outcome is unknown.
  */
 export class PipelineSender implements Sender {
   readonly #init: SenderInit;
@@ -29,11 +29,11 @@ export class PipelineSender implements Sender {
   #queue: CallAttempt[] = [];
   #next = 0;
   readonly #open = new Map<number, CallAttempt>();
-  #givenUp = 0;
+  #abandoned = 0;
   #lastId = 0;
   #isFlushing = false;
   #isBlocked = false;
-  /** Whether calls wait for room at the node. */
+  /** Whether calls are queued behind the ones in flight. */
   #isBacklogged = false;
   #isOver = false;
 
@@ -54,7 +54,7 @@ export class PipelineSender implements Sender {
   }
 
   get givenUp(): number {
-    return this.#givenUp;
+    return this.#abandoned;
   }
 
   get unanswered(): Iterable<CallAttempt> {
@@ -65,7 +65,7 @@ export class PipelineSender implements Sender {
     this.#queue.push(attempt);
     if (this.#isFlushing || this.#isBlocked) return;
     this.#isFlushing = true;
-    // Other calls of this turn go with it.
+    // Defer the flush to batch the other calls of this event loop iteration.
     this.#init.clock.schedule(0, () => {
       this.#isFlushing = false;
       this.#flush();
@@ -73,8 +73,8 @@ export class PipelineSender implements Sender {
   }
 
   forget(attempt: CallAttempt): void {
-    // It takes up room at the node until the node has answered.
-    if (attempt.state === 'sent' && this.#open.delete(attempt.id)) this.#givenUp++;
+    // An abandoned call counts against the window until the node responds.
+    if (attempt.state === 'sent' && this.#open.delete(attempt.id)) this.#abandoned++;
     attempt.state = 'over';
   }
 
@@ -89,7 +89,7 @@ export class PipelineSender implements Sender {
     while (this.#next < this.#queue.length && !this.#isBlocked && !this.#isOver) {
       while (
         this.#writer.bytes < messageBytes &&
-        this.#open.size + this.#givenUp < this.#window.size
+        this.#open.size + this.#abandoned < this.#window.size
       ) {
         const attempt = this.#queue[this.#next];
         if (attempt === undefined) break;
@@ -101,14 +101,14 @@ export class PipelineSender implements Sender {
       this.#isBlocked = !this.#stream.write(this.#writer.finish());
     }
     // With no calls in flight the client could not learn that the node is fast again.
-    this.#isBacklogged = this.#next < this.#queue.length && this.#open.size + this.#givenUp > 0;
+    this.#isBacklogged = this.#next < this.#queue.length && this.#open.size + this.#abandoned > 0;
     this.#trimQueue();
   }
 
   /**
-   * Whether the answer would come too late. After too large a burst, or when a node has slowed down,
-   * calls wait here until shortly before their deadlines. Sending them then would keep the node busy
-   * for nothing. `backlog.ts` refuses others before they get here.
+   * Whether the response would arrive after the deadline. After a large burst or a slowdown, calls
+   * can stay queued until just before their deadlines, and sending them would waste the node's
+   * capacity. `backlog.ts` rejects later calls before they are queued.
    */
   #isTooLate(attempt: CallAttempt, nowMs: number): boolean {
     return attempt.deadlineMs <= nowMs + (this.#isBacklogged ? this.#window.answerMs : 0);
@@ -133,24 +133,24 @@ export class PipelineSender implements Sender {
   #onMessage(message: Buffer): void {
     if (this.#isOver) return;
     const reader = new PipelineResponseReader(message);
-    const answer = new PipelinedAnswer(reader, this.#init.clock.monotonicMs());
-    let answers = 0;
+    const response = new PipelinedResponse(reader, this.#init.clock.monotonicMs());
+    let count = 0;
     let waitedMs: number | undefined;
     try {
       while (reader.next()) {
         const attempt = this.#open.get(reader.id);
-        answers++;
+        count++;
         if (attempt === undefined) {
-          if (this.#givenUp > 0) this.#givenUp--;
+          if (this.#abandoned > 0) this.#abandoned--;
           continue;
         }
         this.#open.delete(reader.id);
         attempt.state = 'over';
         if (waitedMs === undefined) {
-          waitedMs = answer.atMs - attempt.queuedAtMs;
-          this.#onLatency(answer.atMs - attempt.sentAtMs, answer.atMs);
+          waitedMs = response.atMs - attempt.queuedAtMs;
+          this.#onLatency(response.atMs - attempt.sentAtMs, response.atMs);
         }
-        if (reader.kind !== 'error') attempt.onResponse(answer);
+        if (reader.kind !== 'error') attempt.onResponse(response);
         else {
           const error = reader.error(attempt.outgoing.kind !== 'get');
           attempt.onFailure({ fate: 'refused', error });
@@ -159,8 +159,8 @@ export class PipelineSender implements Sender {
     } catch (error: unknown) {
       this.close(QuorateError.from(error));
     }
-    this.#init.onResponses(answers, waitedMs);
-    this.#flushRest();
+    this.#init.onResponses(count, waitedMs);
+    this.#flushQueued();
   }
 
   #onLatency(ms: number, nowMs: number): void {
@@ -168,8 +168,8 @@ export class PipelineSender implements Sender {
     this.#init.onLatency(ms);
   }
 
-  /** There is room again for the calls in the queue. */
-  #flushRest(): void {
+  /** Sends queued calls after responses have freed space in the window. */
+  #flushQueued(): void {
     if (this.#next < this.#queue.length && !this.#isFlushing) this.#flush();
   }
 
@@ -207,8 +207,8 @@ function connectionFailed(cause: QuorateError, mayHaveApplied: boolean): Quorate
   return new QuorateError('CONNECTION_FAILED', { mayHaveApplied, reason }, undefined, { cause });
 }
 
-/** The answer that a reader is at. */
-class PipelinedAnswer implements CallResponse {
+/** A view of the reader's current response. */
+class PipelinedResponse implements CallResponse {
   readonly atMs: number;
   readonly #reader: PipelineResponseReader;
 

@@ -1,19 +1,19 @@
 /**
- * A histogram of recent read latencies, in which each class is a twelfth wider than the one before and
- * old samples lose weight. Says after how long a read counts as slow.
+ * A decaying histogram of read latencies, from which the hedging delay is derived. Each bucket is
+ * about 8% wider than the previous one.
  */
 export class RecentLatencies {
-  readonly #counts = new Float64Array(classes);
+  readonly #counts = new Float64Array(buckets);
   #sum = 0;
-  #sinceLook = 0;
+  #samplesSinceUpdate = 0;
   #slowMs: number | undefined;
 
   add(ms: number): void {
-    const index = Math.ceil(Math.log2(Math.max(ms, shortestMs) / shortestMs) * classesPerDouble);
-    const clipped = Math.min(index, classes - 1);
+    const index = Math.ceil(Math.log2(Math.max(ms, shortestMs) / shortestMs) * bucketsPerDoubling);
+    const clipped = Math.min(index, buckets - 1);
     this.#counts[clipped] = (this.#counts[clipped] ?? 0) + 1;
     this.#sum++;
-    if (++this.#sinceLook >= lookEvery) this.#look();
+    if (++this.#samplesSinceUpdate >= samplesPerUpdate) this.#updatePercentile();
   }
 
   /** The 95th percentile; `undefined` until enough reads were measured. */
@@ -21,13 +21,13 @@ export class RecentLatencies {
     return this.#slowMs;
   }
 
-  #look(): void {
-    this.#sinceLook = 0;
+  #updatePercentile(): void {
+    this.#samplesSinceUpdate = 0;
     let above = this.#sum / 20;
-    let index = classes;
+    let index = buckets;
     while (above > 0 && index > 0) above -= this.#counts[--index] ?? 0;
-    this.#slowMs = shortestMs * 2 ** (index / classesPerDouble);
-    if (this.#sum < forgetAbove) return;
+    this.#slowMs = shortestMs * 2 ** (index / bucketsPerDoubling);
+    if (this.#sum < decayThreshold) return;
     this.#sum = 0;
     for (const [at, count] of this.#counts.entries()) {
       this.#counts[at] = count / 2;
@@ -37,8 +37,8 @@ export class RecentLatencies {
 }
 
 const shortestMs = 0.1;
-/** Up to half a minute. */
-const classes = 160;
-const classesPerDouble = 8.66;
-const lookEvery = 100;
-const forgetAbove = 4_000;
+/** Covers latencies up to about 30 s. */
+const buckets = 160;
+const bucketsPerDoubling = 8.66;
+const samplesPerUpdate = 100;
+const decayThreshold = 4_000;

@@ -1,11 +1,12 @@
 /**
- * Which writes may be sent again although an earlier try may have been applied. A plain one never: it would
- * be another write. One that depends on what is there takes effect under the version after the one that it
- * was judged by, which nobody else can have then, so it can be asked for again:
+ * Idempotent retries of writes that may already have been applied.
  *
- * - with what the error of the earlier try said of how far it had come, its `attempt`;
- * - or, if no answer came, with the one that the client writes itself, provided that the request names the
- *   version that it follows.
+ * An unconditional write is never resent, because the retry would be a second write. A conditional
+ * write takes the version that follows the one it was checked against, and only one write can be
+ * chosen for that version. It can therefore be retried with an `attempt` that names the version:
+ *
+ * - the `attempt` from the previous error; or
+ * - if no response arrived, one that the client derives from the request's `ifVersion`.
  */
 import { formatAttempt, unheardAttempt } from '../../model/attempt.ts';
 import { parseVersion } from '../../model/version.ts';
@@ -13,7 +14,7 @@ import type { Random } from '../../runtime/random.ts';
 import type { OutgoingConditional, OutgoingRequest } from '../../wire/outgoing-request.ts';
 import type { Failure } from './call-attempt.ts';
 
-/** The same request, with a name if it may have to be repeated without an `attempt`. */
+/** Adds a request ID to an `ifVersion` write, so that it can be retried after a lost response. */
 export function withName(outgoing: OutgoingRequest, random: Random): OutgoingRequest {
   const { conditional } = outgoing;
   if (conditional?.version === undefined) return outgoing;
@@ -21,26 +22,26 @@ export function withName(outgoing: OutgoingRequest, random: Random): OutgoingReq
   return { ...outgoing, conditional: { ...conditional, requestId } };
 }
 
-/** The request that finds out what became of a failed try; `undefined` if none can. */
+/** Returns the request that safely retries a failed attempt, or `undefined` if there is none. */
 export function repeated(
   outgoing: OutgoingRequest,
   { fate, error }: Failure,
 ): OutgoingRequest | undefined {
   const { conditional } = outgoing;
   if (conditional === undefined) return undefined;
-  const told = error.details['attempt'];
+  const reported = error.details['attempt'];
   // A lost retry of an increment may have added under a later version, which its attempt does not name.
-  const known =
+  const derived =
     fate === 'lost' && conditional.by === undefined
       ? (conditional.attempt ?? attemptOf(conditional))
       : undefined;
-  const attempt = typeof told === 'string' ? told : known;
+  const attempt = typeof reported === 'string' ? reported : derived;
   return attempt === undefined
     ? undefined
     : { ...outgoing, conditional: { ...conditional, attempt } };
 }
 
-/** How far a try can have come at most of which nothing was heard. */
+/** Derives an `attempt` that assumes the most progress that the lost request could have made. */
 function attemptOf({ version, requestId }: OutgoingConditional): string | undefined {
   const base = version === undefined ? undefined : parseVersion(version);
   if (base === undefined || requestId === undefined) return undefined;

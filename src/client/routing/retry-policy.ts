@@ -4,17 +4,18 @@ import type { Random } from '../../runtime/random.ts';
 import type { Failure } from './call-attempt.ts';
 
 /**
- * What to do with a call whose attempt failed. `final`: fail it. `elsewhere`: the problem is this node,
- * so try another one at once. `later`: the problem is the cluster or its load, so wait before trying
- * again.
+ * How to handle a failed attempt.
  *
- * A write that may have been applied is never sent again: that would be a second write, which could
- * bring the value back after others had replaced it.
+ * - `final`: fail the call.
+ * - `elsewhere`: the problem is specific to the node, so fail over immediately.
+ * - `later`: the problem is the cluster or its load, so retry after a backoff.
+ *
+ * A non-idempotent write that may have been applied is never resent. The retry would be a second
+ * write, which could restore the value after another client had replaced it.
  */
 export type Verdict = 'final' | 'elsewhere' | 'later';
 
-/** Errors that are the problem of one node, not of the cluster. */
-const ofOneNode: readonly QuorateErrorCode[] = [
+const nodeSpecificCodes: readonly QuorateErrorCode[] = [
   'CONNECTION_FAILED',
   'NODE_NOT_READY',
   'CLOCK_SKEW',
@@ -24,38 +25,38 @@ const ofOneNode: readonly QuorateErrorCode[] = [
 export function verdictOf({ fate, error }: Failure, isWrite: boolean): Verdict {
   if (fate === 'unsent') return 'elsewhere';
   if (fate === 'lost') return isWrite ? 'final' : 'elsewhere';
-  const mayBeDone = isWrite && error.details['mayHaveApplied'] !== false;
-  if (!error.retryable || mayBeDone) return 'final';
-  return ofOneNode.includes(error.code) ? 'elsewhere' : 'later';
+  const isUncertain = isWrite && error.details['mayHaveApplied'] !== false;
+  if (!error.retryable || isUncertain) return 'final';
+  return nodeSpecificCodes.includes(error.code) ? 'elsewhere' : 'later';
 }
 
 /** These levels need every replica, so any of them can be the problem. */
-const ofAllReplicas: readonly ConsistencyLevel[] = ['THREE', 'ALL'];
+const allReplicaLevels: readonly ConsistencyLevel[] = ['THREE', 'ALL'];
 
 /** Whether the node's next calls are likely to fail too. */
 export function speaksAgainstNode({ fate, error }: Failure, level: ConsistencyLevel): boolean {
   if (fate !== 'refused' || !error.retryable) return false;
-  return ofOneNode.includes(error.code) || !ofAllReplicas.includes(level);
+  return nodeSpecificCodes.includes(error.code) || !allReplicaLevels.includes(level);
 }
 
 const backoffMsMin = 20;
 const backoffMsMax = 1_000;
 
 /**
- * How long to wait before the next try: longer each time, with jitter, so that callers that failed
- * together do not retry together.
+ * Exponential backoff, added to any delay that the node requested. Jitter keeps callers that failed
+ * together from retrying together.
  *
- * @param tries how many tries have failed.
+ * @param tries number of earlier backoffs of this call.
  */
 export function backoffMs({ error }: Failure, tries: number, random: Random): number {
-  const asked = Number(error.details['retryDelayMs'] ?? 0);
+  const requestedMs = Number(error.details['retryDelayMs'] ?? 0);
   const longestMs = Math.min(backoffMsMin * 2 ** tries, backoffMsMax);
-  return asked + longestMs * (0.5 + random.fraction() / 2);
+  return requestedMs + longestMs * (0.5 + random.fraction() / 2);
 }
 
 /**
- * Limits retries to a tenth of the calls plus ten a second. Without it, a cluster that is too slow would
- * get every call several times. A reserve covers a burst of failures.
+ * A token bucket that limits retries to 10% of successful calls plus ten per second, so that they
+ * cannot multiply the load on a slow cluster. The reserve absorbs a burst of failures.
  */
 export class RetryBudget {
   #balance = reserve;
@@ -65,9 +66,9 @@ export class RetryBudget {
     this.#atMs = nowMs;
   }
 
-  /** A call was answered. */
+  /** Credits a successful call. */
   deposit(): void {
-    if (this.#balance < reserve) this.#balance += perAnswer;
+    if (this.#balance < reserve) this.#balance += perSuccess;
   }
 
   /** @returns whether one more retry may be sent. */
@@ -82,5 +83,5 @@ export class RetryBudget {
 }
 
 const reserve = 200;
-const perAnswer = 0.1;
+const perSuccess = 0.1;
 const perSecond = 10;

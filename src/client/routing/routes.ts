@@ -5,8 +5,8 @@ import type { ClusterAnswer } from '../transport/responses.ts';
 import type { NodeLink } from './node-link.ts';
 
 /**
- * Which nodes hold a key: one of them answers fastest, since it has a copy of its own. A client that
- * does not know the kind of ring does without, since every node takes every call.
+ * Maps keys to the links of their replicas. A replica is the fastest coordinator because it has a
+ * local copy. This is only an optimization: if the ring is unknown, any node can coordinate.
  */
 export class Routes {
   readonly #ring: Ring | undefined;
@@ -32,7 +32,7 @@ export class Routes {
   }
 }
 
-/** The ring of a cluster as a node describes it, unless this client does not know its kind. */
+/** Builds the ring from a node's description; `undefined` if it is incomplete or unsupported. */
 export function knownRingOf(cluster: ClusterAnswer): Ring | undefined {
   const { ringEpoch: epoch, replicationFactor, tokenRanges } = cluster;
   const name = partitionerNames.find((known) => known === cluster.partitioner);

@@ -3,21 +3,21 @@ import type { Target } from '../../model/target.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Random } from '../../runtime/random.ts';
 
-/** Where a client starts to look for the nodes of a cluster. */
+/** The source of the initial addresses from which a client discovers the cluster. */
 export interface Seeds {
   /**
-   * Nodes that may serve, at least one.
+   * Returns at least one seed.
    *
-   * @throws QuorateError NO_COORDINATOR that says what is missing and what to do.
+   * @throws QuorateError NO_COORDINATOR with the cause and a suggested fix.
    */
   list(timeoutMs: number): Promise<readonly Seed[]>;
 }
 
-/** A node that may serve. */
+/** A node to try. It may be down. */
 export interface Seed {
   /** As `host:port`. */
   readonly address: string;
-  /** Its name, where that is known. */
+  /** The node's name, if known. */
   readonly name?: string;
 }
 

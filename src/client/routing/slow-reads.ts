@@ -3,14 +3,13 @@ import type { OpenCall } from './call-attempt.ts';
 import type { RecentLatencies } from './recent-latencies.ts';
 
 /**
- * Tells a read that it is slow once 95 % of all reads would have been answered. Most reads have their
- * answer by then, so reads that start at nearly the same time share a timer and a list, from which
- * none is removed.
+ * Triggers hedging for reads that exceed the p95 latency. Most reads finish before then, so to keep
+ * their cost low, reads that start close together share one timer and an append-only batch.
  */
 export class SlowReads {
   readonly #clock: Clock;
   readonly #latencies: RecentLatencies;
-  #list: OpenCall[] = [];
+  #batch: OpenCall[] = [];
   #untilMs = 0;
 
   constructor(clock: Clock, latencies: RecentLatencies) {
@@ -18,25 +17,25 @@ export class SlowReads {
     this.#latencies = latencies;
   }
 
-  /** A read is about to be sent. */
+  /** Starts the hedging delay of a read that is about to be sent. */
   watch(call: OpenCall, nowMs: number): void {
     const { slowMs } = this.#latencies;
     if (slowMs === undefined) return;
-    if (nowMs > this.#untilMs) this.#begin(nowMs, Math.max(slowMs, slowMsMin));
-    this.#list.push(call);
+    if (nowMs > this.#untilMs) this.#startBatch(nowMs, Math.max(slowMs, slowMsMin));
+    this.#batch.push(call);
   }
 
-  #begin(nowMs: number, slowMs: number): void {
-    const list: OpenCall[] = [];
-    this.#list = list;
-    this.#untilMs = nowMs + listMs;
-    this.#clock.schedule(listMs + slowMs, () => {
-      for (const call of list) if (!call.isOver) call.onSlow();
+  #startBatch(nowMs: number, slowMs: number): void {
+    const batch: OpenCall[] = [];
+    this.#batch = batch;
+    this.#untilMs = nowMs + batchMs;
+    this.#clock.schedule(batchMs + slowMs, () => {
+      for (const call of batch) if (!call.isOver) call.onSlow();
     });
   }
 }
 
-/** An earlier second attempt would cost more than it gains. */
+/** Hedging sooner would cost more than it gains. */
 const slowMsMin = 2;
-/** How long one list collects reads. */
-const listMs = 2;
+/** How long one batch collects reads. */
+const batchMs = 2;

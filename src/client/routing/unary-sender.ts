@@ -11,14 +11,14 @@ import type { CallAttempt, CallResponse, Sender, SenderInit } from './call-attem
 /** A node sheds uploads once 64 MiB from all its clients are incomplete; stay well below that. */
 const inFlightBytesMax = 8 * 1024 * 1024;
 
-/** Sends each call by itself, for networks whose proxies do not pass streams. Much slower. */
+/** Sends each call as a unary RPC, for proxies that cannot stream. Much slower than pipelining. */
 export class UnarySender implements Sender {
   readonly #init: SenderInit;
   readonly #open = new Set<CallAttempt>();
   /** Puts that wait for earlier uploads, in arrival order. */
   readonly #queued = new Set<CallAttempt>();
   #inFlightBytes = 0;
-  #givenUp = 0;
+  #abandoned = 0;
   #isOver = false;
 
   constructor(init: SenderInit) {
@@ -30,7 +30,7 @@ export class UnarySender implements Sender {
   }
 
   get givenUp(): number {
-    return this.#givenUp;
+    return this.#abandoned;
   }
 
   get unanswered(): Iterable<CallAttempt> {
@@ -64,26 +64,26 @@ export class UnarySender implements Sender {
     response
       .finally(() => this.#onUploadEnd(bytes))
       .then(
-        (answer) => {
-          if (!this.#take(attempt)) return this.#onUnwanted();
+        (result) => {
+          if (!this.#complete(attempt)) return this.#onAbandonedResponse();
           const atMs = clock.monotonicMs();
           onLatency(atMs - nowMs);
           onResponses(1, atMs - nowMs);
-          attempt.onResponse(answerOf(answer, atMs));
+          attempt.onResponse(toCallResponse(result, atMs));
         },
         (thrown: unknown) => {
-          if (this.#take(attempt)) this.#onError(attempt, QuorateError.from(thrown));
-          else this.#onUnwanted();
+          if (this.#complete(attempt)) this.#onError(attempt, QuorateError.from(thrown));
+          else this.#onAbandonedResponse();
         },
       );
   }
 
   forget(attempt: CallAttempt): void {
     this.#queued.delete(attempt);
-    if (this.#take(attempt)) this.#givenUp++;
+    if (this.#complete(attempt)) this.#abandoned++;
   }
 
-  /** The calls that are open end with their connection. */
+  /** Fails the queued calls. Calls in flight fail when the connection closes. */
   close(): void {
     this.#isOver = true;
     for (const attempt of this.#queued) {
@@ -93,14 +93,14 @@ export class UnarySender implements Sender {
     }
   }
 
-  /** @returns whether its caller still waits. */
-  #take(attempt: CallAttempt): boolean {
+  /** Marks an attempt as finished. @returns false if it had already been abandoned. */
+  #complete(attempt: CallAttempt): boolean {
     attempt.state = 'over';
     return this.#open.delete(attempt);
   }
 
-  #onUnwanted(): void {
-    this.#givenUp--;
+  #onAbandonedResponse(): void {
+    this.#abandoned--;
     this.#init.onResponses(1, undefined);
   }
 
@@ -122,14 +122,14 @@ function valueBytes({ outgoing: { value } }: CallAttempt): number {
   return 'text' in value ? Buffer.byteLength(value.text) : value.encoded.length;
 }
 
-/** The answer is of the kind that the call asked for. */
-function answerOf(answer: KeyAnswer, atMs: number): CallResponse {
-  const entry = () => answer as GetAnswer;
+/** The casts are safe because each caller uses the accessor that matches its request. */
+function toCallResponse(result: KeyAnswer, atMs: number): CallResponse {
+  const entry = () => result as GetAnswer;
   return {
     atMs,
     entry,
     value: () => entry().value,
-    written: () => answer as Written,
-    outcome: () => answer as WriteOutcome<PlainValue>,
+    written: () => result as Written,
+    outcome: () => result as WriteOutcome<PlainValue>,
   };
 }

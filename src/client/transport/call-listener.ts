@@ -1,6 +1,6 @@
 /**
- * Calls a listener of the program. What it throws is uncaught, as with the emitters of Node.js, and does not
- * end what has called it.
+ * Calls an application's listener. An error that it throws becomes an uncaught exception, as with
+ * Node.js emitters, without interrupting the caller.
  */
 export function callListener(listener: () => unknown): void {
   try {

@@ -20,8 +20,8 @@ import { resolveAddress } from './resolve-address.ts';
 import { RotatingPipeline } from './rotating-pipeline.ts';
 
 /**
- * How a client connects: nothing is sent twice behind its back, and a node that comes back is found
- * again within a second. The benchmark's bare client connects in the same way, for a fair comparison.
+ * gRPC options for clients: no automatic retries, and at most one second of reconnect backoff. The
+ * benchmark's raw gRPC client uses the same options, for a fair comparison.
  */
 export const channelOptions: ChannelOptions = {
   'grpc.enable_channelz': 0,
@@ -36,7 +36,7 @@ export const channelOptions: ChannelOptions = {
   'grpc.keepalive_timeout_ms': 3_000,
 };
 
-/** When a call with many answers ends at the latest. */
+/** Deadline and cancellation of a server-streaming call. */
 export interface StreamOptions {
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal | undefined;
@@ -50,7 +50,7 @@ export interface ChannelInit extends Credentials {
   readonly isSingleUse?: boolean;
 }
 
-/** One connection to a node, for calls by the table of methods, which says whether they write. */
+/** A gRPC connection to one node. Converts gRPC errors to `QuorateError`. */
 export class Channel {
   /** The node, as `host:port`. */
   readonly target: string;
@@ -59,12 +59,12 @@ export class Channel {
   readonly #metadata: Metadata;
   readonly #isSingleUse: boolean;
   #resolved: Promise<void> | undefined;
-  /** Why the last connection was given up, if there was one. */
+  /** Why the last TLS handshake failed, if it did. */
   #problem: string | undefined;
   /** Whether a response came through a proxy. Nodes send neither a `server` nor a `via` header. */
   #isProxied: boolean | undefined;
 
-  /** @throws QuorateError CONFIGURATION for wrong credentials. */
+  /** @throws QuorateError CONFIGURATION for invalid credentials. */
   constructor(target: string, credentials: ChannelInit = {}) {
     this.#isSingleUse = credentials.isSingleUse ?? false;
     this.target = target;
@@ -84,7 +84,7 @@ export class Channel {
     // The owner of a single-use channel retries, and needs the cause of a delay early.
     this.#resolved ??= resolveAddress(this.target, this.#isSingleUse ? timeoutMs : undefined);
     await this.#resolved;
-    const { deadline } = this.#within(timeoutMs);
+    const { deadline } = this.#deadlineAfter(timeoutMs);
     const channel = this.#client.getChannel();
     return new Promise((resolve, reject) => {
       const fail = (reason: string) => {
@@ -93,10 +93,10 @@ export class Channel {
         const message =
           this.#problem === undefined
             ? `nothing answers at ${target}: ${reason}`
-            : `${target} is not to be trusted: ${reason}`;
+            : `${target} failed the TLS handshake: ${reason}`;
         reject(new QuorateError('CONNECTION_FAILED', details, message));
       };
-      const look = () => {
+      const checkState = () => {
         const isClosed = channel.getConnectivityState(false) === connectivityState.SHUTDOWN;
         const state = channel.getConnectivityState(!isClosed);
         if (state === connectivityState.READY) resolve();
@@ -105,16 +105,16 @@ export class Channel {
         else if (state === connectivityState.SHUTDOWN) fail('the client is closed');
         else {
           channel.watchConnectivityState(state, deadline, (error) => {
-            if (error === undefined) look();
+            if (error === undefined) checkState();
             else fail('no connection in time');
           });
         }
       };
-      look();
+      checkState();
     });
   }
 
-  /** One request, one answer. @throws QuorateError */
+  /** Makes a unary call. @throws QuorateError */
   call<Request, Response>(
     method: Method<Request, Response>,
     request: Request,
@@ -129,7 +129,7 @@ export class Channel {
         responseDeserialize,
         request,
         this.#metadata.clone(),
-        this.#within(timeoutMs),
+        this.#deadlineAfter(timeoutMs),
         (error, response) => {
           if (error !== null) reject(toQuorateError(error, isWrite));
           else resolve(response as Response);
@@ -143,7 +143,7 @@ export class Channel {
   }
 
   /**
-   * One request, many answers; whoever stops taking them ends the call, and so does a signal.
+   * Makes a server-streaming call. Exiting the iteration or aborting the signal cancels it.
    *
    * @throws QuorateError
    */
@@ -160,13 +160,13 @@ export class Channel {
       responseDeserialize,
       request,
       this.#metadata.clone(),
-      this.#within(timeoutMs),
+      this.#deadlineAfter(timeoutMs),
     );
     const cancel = () => stream.cancel();
     signal?.addEventListener('abort', cancel);
     try {
       if (signal?.aborted) cancel();
-      for await (const answer of stream) yield answer as Response;
+      for await (const response of stream) yield response as Response;
     } catch (error: unknown) {
       throw toQuorateError(error as ServiceError, isWrite);
     } finally {
@@ -175,7 +175,7 @@ export class Channel {
     }
   }
 
-  /** Many requests and answers on one stream, whose messages are the caller's business. */
+  /** Opens a Pipeline stream. The caller encodes and decodes its messages. */
   openPipeline(events: PipelineEvents): PipelineStream {
     if (this.#isProxied !== true) return this.#openStream(events);
     return new RotatingPipeline(this.#clock, (each) => this.#openStream(each), events);
@@ -195,7 +195,7 @@ export class Channel {
     );
     stream.on('data', (message: Buffer) => events.onMessage(message));
     stream.on('drain', () => events.onDrain());
-    // The status says the same.
+    // The status handler reports the error.
     stream.on('error', () => undefined);
     stream.on('status', ({ code, details }: StatusObject) => {
       const reason = connectionProblem(details);
@@ -209,7 +209,7 @@ export class Channel {
     };
   }
 
-  /** Ends the connection; calls in flight end with CANCELLED or UNAVAILABLE. */
+  /** Closes the connection. Calls in flight fail with CANCELLED or UNAVAILABLE. */
   close(): void {
     this.#client.close();
   }
@@ -226,7 +226,7 @@ export class Channel {
     throw new QuorateError('CONNECTION_FAILED', details);
   }
 
-  #within(timeoutMs = Number.POSITIVE_INFINITY): CallOptions & { deadline: number } {
+  #deadlineAfter(timeoutMs = Number.POSITIVE_INFINITY): CallOptions & { deadline: number } {
     return { deadline: this.#clock.realtimeMs() + timeoutMs };
   }
 }

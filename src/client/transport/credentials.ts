@@ -49,7 +49,7 @@ export function channelCredentials(
     if (option === undefined) return ChannelCredentials.createInsecure();
     const problem =
       option === 'secret' ? 'a secret is only sent over TLS' : `${option} requires TLS`;
-    const message = `${problem}: name the certificate of the cluster too`;
+    const message = `${problem}: also specify the cluster's certificate`;
     throw new QuorateError('CONFIGURATION', { mayHaveApplied: false }, message);
   }
   // Report unusable files to the caller now, instead of as a retryable connection failure.

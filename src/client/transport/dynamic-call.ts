@@ -3,7 +3,7 @@ import { type JsonMethod, jsonMethods } from '../../wire/json-methods.ts';
 import { Channel } from './channel.ts';
 import type { Credentials } from './credentials.ts';
 
-/** Calls by name, with requests and answers in JSON. */
+/** Options for calling an RPC by name, with JSON requests and responses. */
 export interface DynamicCallOptions extends Credentials {
   /** The node, as `host:port`. */
   readonly target: string;
@@ -16,10 +16,10 @@ export function dynamicMethods(): readonly string[] {
 }
 
 /**
- * Makes a call and gives its answers as JSON: one, or as many as the stream has.
+ * Calls an RPC and yields each response as JSON.
  *
- * @param name one of {@link dynamicMethods}; the package may be left out.
- * @throws QuorateError CONFIGURATION before the call is made; else what the node said.
+ * @param name one of {@link dynamicMethods}. The package name is optional.
+ * @throws QuorateError CONFIGURATION for invalid arguments, or the call's error.
  */
 export async function* callDynamically(
   name: string,

@@ -48,13 +48,11 @@ import {
   writeAnswer,
 } from './responses.ts';
 
-/**
- * A client of one node. It never sends anything twice; an error says whether a retry is safe.
- */
+/** Credentials and call defaults of a `NodeClient`. */
 export interface NodeClientOptions extends ChannelInit {
-  /** The default level; QUORUM if left out. */
+  /** Defaults to QUORUM. */
   readonly consistency?: ConsistencyLevel;
-  /** The default timeout; 2,000 ms if left out, 30,000 at most. */
+  /** The default is 2,000, the maximum 30,000. */
   readonly timeoutMs?: number;
 }
 
@@ -63,42 +61,42 @@ export interface NodeCallOptions extends RequestOptions {
 }
 
 export interface ListEntriesOptions {
-  /** How many entries at most; all by default. */
+  /** Maximum number of entries; unlimited by default. */
   readonly limit?: number;
   readonly timeoutMs?: number;
 }
 
-/** What became of an imported record. */
+/** Outcome of importing one record. */
 export type ImportOutcome = 'stored' | 'ahead-of-clock' | 'older-than-deletes' | 'kept' | 'gone';
 
-/** How records are imported: under their own versions by default. */
+/** Import options. By default, records keep their original versions. */
 export interface ImportMode {
-  /** Writes the values as new ones, where the key has none. */
+  /** Writes the values under new versions, skipping keys that have a value. */
   readonly asNew: boolean;
-  /** With `asNew`: also where the key has a value. */
+  /** With `asNew`: also replaces existing values. */
   readonly overwrite: boolean;
   /** With `asNew`: only reports what would happen. */
   readonly dryRun: boolean;
 }
 
-/** Lists may take longer than a call. */
 const listTimeoutMsDefault = 30_000;
-/** Each call has its own time, so a node may hold more than it can list in one. */
-const entriesInCall = 10_000;
+/** Each page gets its own deadline, so the timeout does not limit the size of a listing. */
+const pageSize = 10_000;
 const importTimeoutMs = 10_000;
 
+/** A client for a single node. It never retries; each error indicates whether a retry is safe. */
 export class NodeClient {
-  /** Where the coordinator is, as `host:port`. */
+  /** The coordinator's address, as `host:port`. */
   readonly target: string;
   readonly #channel: Channel;
   readonly #options: NodeClientOptions &
     Required<Pick<NodeClientOptions, 'consistency' | 'timeoutMs'>>;
 
   /**
-   * The connection is made at the first call.
+   * Connects lazily, on the first call.
    *
    * @param target the coordinator, as `host:port`.
-   * @throws QuorateError CONFIGURATION for wrong credentials.
+   * @throws QuorateError CONFIGURATION for invalid credentials.
    */
   constructor(
     target: string,
@@ -114,19 +112,18 @@ export class NodeClient {
     this.#channel = channel;
   }
 
-  /** What it shows to the node. */
   get credentials(): Credentials {
     return credentialsOf(this.#options);
   }
 
-  /** The same connection with another default timeout. */
+  /** Returns a client that shares this connection but has a different default timeout. */
   within(timeoutMs: number): NodeClient {
     return new NodeClient(this.target, { ...this.#options, timeoutMs }, this.#channel);
   }
 
   /**
-   * Connects, which the first call would do otherwise. If this fails, certainly nothing was sent; a call
-   * that loses its connection may have been.
+   * Connects eagerly. A failure here guarantees that nothing was sent, whereas a connection failure
+   * during a call leaves its outcome unknown.
    *
    * @throws QuorateError CONNECTION_FAILED
    */
@@ -136,21 +133,21 @@ export class NodeClient {
 
   /** Reads a key. @throws QuorateError */
   get(key: WireKeySpelling, options?: NodeCallOptions): Promise<GetAnswer> {
-    return this.#make('get', key, undefined, options);
+    return this.#callForKey('get', key, undefined, options);
   }
 
-  /** Stores a value. @throws QuorateError; its `mayHaveApplied` tells an uncertain outcome. */
+  /** Stores a value. @throws QuorateError with `mayHaveApplied` set if the outcome is unknown. */
   async put(key: WireKeySpelling, value: PlainValue, options?: NodeCallOptions): Promise<Written> {
-    return this.#make('put', key, outgoingValue(value), options);
+    return this.#callForKey('put', key, outgoingValue(value), options);
   }
 
-  /** Deletes a key. @throws QuorateError; its `mayHaveApplied` tells an uncertain outcome. */
+  /** Deletes a key. @throws QuorateError with `mayHaveApplied` set if the outcome is unknown. */
   delete(key: WireKeySpelling, options?: NodeCallOptions): Promise<Written> {
-    return this.#make('delete', key, undefined, options);
+    return this.#callForKey('delete', key, undefined, options);
   }
 
   /**
-   * Stores a value if the key is absent, or has the version that is given.
+   * Stores a value if the key has `version` or, without a version, if the key is absent.
    *
    * @throws QuorateError as {@link put}
    */
@@ -160,11 +157,11 @@ export class NodeClient {
     version: string | undefined,
     options?: NodeCallOptions,
   ): Promise<WriteOutcome<PlainValue>> {
-    return this.#make('put', key, outgoingValue(value), options, { version });
+    return this.#callForKey('put', key, outgoingValue(value), options, { version });
   }
 
   /**
-   * Deletes a key if it has a value, or the version that is given.
+   * Deletes a key if it has `version` or, without a version, if it has any value.
    *
    * @throws QuorateError as {@link delete}
    */
@@ -173,15 +170,15 @@ export class NodeClient {
     version: string | undefined,
     options?: NodeCallOptions,
   ): Promise<WriteOutcome<PlainValue>> {
-    return this.#make('delete', key, undefined, options, { version });
+    return this.#callForKey('delete', key, undefined, options, { version });
   }
 
   /** Adds to a number. @returns the sum. @throws QuorateError as {@link put}, and NOT_A_NUMBER */
   increment(key: WireKeySpelling, by: bigint, options?: NodeCallOptions): Promise<GetAnswer> {
-    return this.#make('increment', key, undefined, options, { by });
+    return this.#callForKey('increment', key, undefined, options, { by });
   }
 
-  /** Makes a call that was checked. @throws QuorateError */
+  /** Sends an already validated request. @throws QuorateError */
   async call(request: OutgoingRequest, timeoutMs?: number): Promise<KeyAnswer> {
     const { kind, conditional } = request;
     if (kind === 'get') return getAnswer(await this.#call(methods.get, request, timeoutMs));
@@ -193,7 +190,7 @@ export class NodeClient {
     return conditional === undefined ? writeAnswer(response) : outcomeAnswer(response);
   }
 
-  /** Opens a stream of many calls, whose messages are the caller's business. */
+  /** Opens a Pipeline stream. The caller encodes and decodes its messages. */
   openPipeline(events: PipelineEvents): PipelineStream {
     return this.#channel.openPipeline(events);
   }
@@ -208,7 +205,7 @@ export class NodeClient {
     return this.#channel.stream(methods.watch, request, { signal });
   }
 
-  /** Says where a key lives. @throws QuorateError */
+  /** Returns a key's token and preference list. @throws QuorateError */
   async locate(key: WireKeySpelling): Promise<LocateAnswer> {
     const response = await this.#call(methods.locateKey, { keyForm: spellingToWire(key) });
     return { ...response, token: response.token ?? 0 };
@@ -219,16 +216,16 @@ export class NodeClient {
     return clusterAnswer(await this.#call(methods.describeCluster, {}));
   }
 
-  /** The missed writes that the coordinator keeps for others. @throws QuorateError */
+  /** Summarizes the hints stored on this node, by target. @throws QuorateError */
   async listHints(): Promise<readonly HintTargetAnswer[]> {
     const { targets } = await this.#call(methods.listHints, {});
     return targets.map(hintTargetAnswer);
   }
 
   /**
-   * Drops the missed writes that the coordinator keeps for a node; their tokens become dirty.
+   * Discards this node's hints for `node` and marks their tokens dirty.
    *
-   * @returns how many were dropped.
+   * @returns the number of discarded hints.
    * @throws QuorateError
    */
   async dropHints(node: string): Promise<number> {
@@ -236,59 +233,59 @@ export class NodeClient {
   }
 
   /**
-   * Plans a change of the ring, begins it, or steers the one that is under way.
+   * Plans or starts a ring change, or controls the one in progress.
    *
-   * @param wish which tokens go where, and the id of the plan if that is to be carried out.
+   * @param change the action's arguments. Include `planId` to execute the plan.
    * @throws QuorateError
    */
-  changeRing(action: RingAction, wish: Partial<RingWish> = {}): Promise<RingPlanAnswer> {
-    const nothing = { node: '', replaced: '', first: 0, last: 0, planId: '', without: '' };
-    return this.#call(methods.changeRing, { ...nothing, ...wish, action: ringActions[action] });
+  changeRing(action: RingAction, change: Partial<RingWish> = {}): Promise<RingPlanAnswer> {
+    const defaults = { node: '', replaced: '', first: 0, last: 0, planId: '', without: '' };
+    return this.#call(methods.changeRing, { ...defaults, ...change, action: ringActions[action] });
   }
 
-  /** What this one node itself holds, in key order, tombstones included. @throws QuorateError */
+  /** Lists this node's local records in key order, including tombstones. @throws QuorateError */
   async *listEntries(options: ListEntriesOptions = {}): AsyncIterable<EntryAnswer> {
     const { timeoutMs = listTimeoutMsDefault } = options;
-    let left = options.limit || Number.POSITIVE_INFINITY;
+    let remaining = options.limit || Number.POSITIVE_INFINITY;
     let pageToken: Buffer = Buffer.alloc(0);
     do {
-      const request = { limit: Math.min(left, entriesInCall), pageToken };
+      const request = { limit: Math.min(remaining, pageSize), pageToken };
       for await (const page of this.#channel.stream(methods.listEntries, request, { timeoutMs })) {
         yield* page.entries.map(entryAnswer);
-        left -= page.entries.length;
+        remaining -= page.entries.length;
         pageToken = page.nextPageToken;
       }
-    } while (left > 0 && pageToken.length > 0);
+    } while (remaining > 0 && pageToken.length > 0);
   }
 
   /**
-   * Has the node write a copy of what it keeps into a directory of its machine.
+   * Makes the node write a snapshot to a directory on its own machine.
    *
-   * @returns how many bytes are written so far, every now and then; the last is the size of the copy.
+   * @returns periodic counts of the bytes written. The last is the snapshot's size.
    * @throws QuorateError
    */
   async *snapshot(directory: string): AsyncIterable<number> {
-    const answers = this.#channel.stream(methods.snapshot, { directory });
-    for await (const { bytes } of answers) yield Number(bytes);
+    const responses = this.#channel.stream(methods.snapshot, { directory });
+    for await (const { bytes } of responses) yield Number(bytes);
   }
 
   /**
-   * The newest record of every key of the whole cluster, in key order, some at a time.
+   * Yields the newest record of every key in the cluster, in batches and in key order.
    *
-   * @param after starts after this key; with the first one if left out.
-   * @throws QuorateError NOT_ENOUGH_REPLICAS and others; the records up to then are good.
+   * @param after the key to resume after.
+   * @throws QuorateError such as NOT_ENOUGH_REPLICAS. Records already yielded remain valid.
    */
   async *exportEntries(after?: WireKeySpelling): AsyncIterable<readonly EntryAnswer[]> {
     const keyForm = after === undefined ? undefined : spellingToWire(after);
-    const answers = this.#channel.stream(methods.exportEntries, { keyForm });
-    for await (const { entries } of answers) yield entries.map(entryAnswer);
+    const responses = this.#channel.stream(methods.exportEntries, { keyForm });
+    for await (const { entries } of responses) yield entries.map(entryAnswer);
   }
 
   /**
-   * Stores records. Doing so again under their own versions changes nothing.
+   * Imports records. An import under the original versions is idempotent.
    *
-   * @returns what became of each, in order.
-   * @throws QuorateError; some records may have been stored by then.
+   * @returns the outcome of each record, in order.
+   * @throws QuorateError, possibly after storing some records.
    */
   async importEntries(
     entries: readonly ImportedEntry[],
@@ -299,21 +296,21 @@ export class NodeClient {
     return outcomes.map((outcome) => importOutcomes[outcome] ?? 'ahead-of-clock');
   }
 
-  /** Ends the connection; calls in flight end with CANCELLED or UNAVAILABLE. */
+  /** Closes the connection. Calls in flight fail with CANCELLED or UNAVAILABLE. */
   close(): void {
     this.#channel.close();
   }
 
-  async #make<Answer extends KeyAnswer>(
+  async #callForKey<Result extends KeyAnswer>(
     kind: OutgoingRequest['kind'],
     key: WireKeySpelling,
     value: OutgoingValue | undefined,
     options: NodeCallOptions = {},
     conditional?: OutgoingConditional,
-  ): Promise<Answer> {
+  ): Promise<Result> {
     const { consistency } = this.#options;
     const request = outgoingRequest(kind, key, value, consistency, options, conditional);
-    return (await this.call(request, options.timeoutMs)) as Answer;
+    return (await this.call(request, options.timeoutMs)) as Result;
   }
 
   #call<Request, Response>(

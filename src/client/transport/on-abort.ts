@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events';
 
-/** Calls back once a signal is aborted. @returns what ends that. */
+/** Adds an abort listener and returns a function that removes it. */
 export function onAbort(signal: AbortSignal, callback: () => void): () => void {
   // Many calls may share a signal, which Node.js would report as a leak.
   if (signal instanceof EventTarget) setMaxListeners(0, signal);
@@ -9,10 +9,11 @@ export function onAbort(signal: AbortSignal, callback: () => void): () => void {
 }
 
 /**
- * Aborts a controller when one of some signals is aborted. `AbortSignal.any` would leave a trace of each call
- * in a signal that lives on, and would not keep one alive that nobody else has, such as that of a timeout.
+ * Aborts `controller` when any of the signals is aborted. `AbortSignal.any` is unsuitable: it leaks
+ * memory per call in a long-lived signal, and lets an otherwise unreferenced signal, such as a
+ * timeout, be garbage-collected.
  *
- * @returns what ends that.
+ * @returns a function that removes the listeners.
  */
 export function abortWith(
   controller: AbortController,
@@ -20,9 +21,9 @@ export function abortWith(
 ): () => void {
   const signals = given.filter((signal) => signal !== undefined);
   const abort = () => controller.abort(signals.find(({ aborted }) => aborted)?.reason);
-  const ends = signals.map((signal) => onAbort(signal, abort));
+  const removers = signals.map((signal) => onAbort(signal, abort));
   if (signals.some(({ aborted }) => aborted)) abort();
   return () => {
-    for (const end of ends) end();
+    for (const remove of removers) remove();
   };
 }

@@ -1,6 +1,6 @@
 import type { QuorateError } from '../../base/quorate-error.ts';
 
-/** A stream of messages to a node and back, as bytes. */
+/** The sending side of a bidirectional stream of encoded Pipeline messages. */
 export interface PipelineStream {
   /** @returns whether more may be sent before `onDrain`. */
   write(message: Buffer): boolean;
@@ -10,7 +10,7 @@ export interface PipelineStream {
 export interface PipelineEvents {
   onMessage(message: Buffer): void;
   onDrain(): void;
-  /** The stream is over; `error` is why, unless the node has answered all that it took. */
+  /** The stream ended. `error` is `undefined` if the node responded to every call it accepted. */
   onEnd(error: QuorateError | undefined): void;
 }
 

@@ -1,4 +1,4 @@
-/** What a client gets back, in plain types, and how it is read from the contract's. Times are milliseconds. */
+/** The client's result types, and their conversion from protobuf responses. */
 import type {
   ChangeRingResponse,
   Entry,
@@ -25,32 +25,32 @@ import { durationToMs, timestampToMs, timestampToWire } from '../../wire/version
 
 export type { ClusterAnswer, Explanation, PlainValue };
 
-/** What a key has, or that it has nothing. */
+/** The result of reading a key: its value, if any, and metadata. */
 export interface KeyEntry<T> {
   /** `undefined` if the key is absent. */
   readonly value: T | undefined;
   /**
-   * The version of what was read or of its deletion, empty if the key was never written. An opaque
-   * text: a newer version compares greater.
+   * Version of the value or tombstone; empty if the key was never written. Versions are opaque
+   * strings, and a newer one compares greater.
    */
   readonly version: string;
-  /** When the version was made, in milliseconds since 1970, by the clock of its coordinator. */
+  /** Time of the write in Unix milliseconds, by its coordinator's clock. */
   readonly writeTimeMs: number | undefined;
-  /** When the value expires or has expired; `undefined` if it never does. */
+  /** Expiry time in Unix milliseconds, possibly in the past; `undefined` without a TTL. */
   readonly expireTimeMs: number | undefined;
-  /** Which replicas said what, if that was asked for. */
+  /** How each replica responded. Set if the call had `explain: true`. */
   readonly explanation: Explanation | undefined;
 }
 
-/** The answer to a get, with the value as it was written. */
+/** The result of a get, before a codec decodes the value. */
 export type GetAnswer = KeyEntry<PlainValue>;
 
-/** A put or a delete that is done, and the version it made. */
+/** The version and time of a successful put or delete. */
 export type Written = Omit<KeyEntry<never>, 'value' | 'expireTimeMs'>;
 
 /**
- * What became of a write with a condition: it was applied, or the condition did not hold, and `current`
- * is what is there instead, as a get would have read it.
+ * The result of a conditional write. If the condition failed, `applied` is false and `current` is
+ * the key's state, as `getEntry` would return it.
  */
 export type WriteOutcome<T> =
   | (Written & { readonly applied: true; readonly current?: undefined })
@@ -74,29 +74,30 @@ export function writeAnswer(
   };
 }
 
-/** A number after an addition. */
+/** A counter's value and metadata after an increment. */
 export interface Sum extends Omit<KeyEntry<number>, 'value' | 'writeTimeMs'> {
   readonly value: number;
 }
 
-/** The answer to any request for one key: an entry, or what became of a write. */
+/** The result of any single-key request. */
 export type KeyAnswer = GetAnswer | Written | WriteOutcome<PlainValue>;
 
 /**
- * The answer to a write with a condition.
+ * Converts the response to a conditional write.
  *
- * @throws QuorateError UNIMPLEMENTED if the node did not see the condition.
+ * @throws QuorateError UNIMPLEMENTED if the node predates conditional writes and ignored the
+ * condition.
  */
 export function outcomeAnswer(response: PutResponse): WriteOutcome<PlainValue> {
   const { applied, current } = response;
   if (applied) return { applied, ...writeAnswer(response) };
   if (current !== undefined) return { applied: false, current: getAnswer(current) };
-  const sentence =
-    'the node is too old to know conditions, and has written without looking: update it';
-  throw new QuorateError('UNIMPLEMENTED', { mayHaveApplied: true }, sentence);
+  const message =
+    'the node does not support conditional writes and applied this one unconditionally: upgrade the node';
+  throw new QuorateError('UNIMPLEMENTED', { mayHaveApplied: true }, message);
 }
 
-/** The answer to an increment: the sum as a get would show it. */
+/** Converts the response to an increment into the entry that a get would return. */
 export function sumAnswer({ value = 0n, expireTime, ...rest }: IncrementResponse): GetAnswer {
   return {
     value: { kind: 'text', text: String(value) },
@@ -105,14 +106,14 @@ export function sumAnswer({ value = 0n, expireTime, ...rest }: IncrementResponse
   };
 }
 
-/** Where a key lives. */
+/** A key's placement on the ring. */
 export interface LocateAnswer {
   readonly token: number;
   readonly preferenceList: readonly string[];
   readonly ringEpoch: number;
 }
 
-/** A key of a list or a watch, with its value. */
+/** An entry in a list or watch. */
 export interface ListedAnswer extends Omit<GetAnswer, 'explanation'> {
   readonly key: PlainKey;
 }
@@ -129,7 +130,7 @@ export function listedAnswer(
   };
 }
 
-/** One key as one node holds it; a tombstone has no value. */
+/** A stored record and its key. A tombstone has no value. */
 export interface EntryAnswer extends ListedAnswer {
   readonly token: number;
 }
@@ -138,13 +139,12 @@ export function entryAnswer(entry: Entry): EntryAnswer {
   return { ...listedAnswer(entry), token: entry.token ?? 0 };
 }
 
-/** A record that is brought back: a tombstone if it has no value. */
+/** A record to import. A tombstone has no value. */
 export type ImportedEntry = Pick<
   EntryAnswer,
   'key' | 'value' | 'version' | 'writeTimeMs' | 'expireTimeMs'
 >;
 
-/** The entry that brings a record back. */
 export function importedEntry(entry: ImportedEntry): Entry {
   const { key, value, version, writeTimeMs, expireTimeMs } = entry;
   return {
@@ -163,7 +163,7 @@ function exactValueForm(value: PlainValue): ExactValueForm {
   return isExact ? plainToWire(value) : { $case: 'jsonText', value: value.text };
 }
 
-/** The missed writes that one node keeps for another. */
+/** A summary of the hints that one node stores for another. */
 export interface HintTargetAnswer {
   readonly node: string;
   readonly count: number;
@@ -184,5 +184,5 @@ export function hintTargetAnswer(target: HintTarget): HintTargetAnswer {
   };
 }
 
-/** A plan for the ring, or what has begun. */
+/** A planned or started ring change. */
 export type RingPlanAnswer = ChangeRingResponse;

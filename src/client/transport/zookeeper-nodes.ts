@@ -7,13 +7,14 @@ import { ClusterDirectory, type ClusterListing } from '../../zookeeper/cluster-d
 import type { OpenConnection } from '../../zookeeper/connection.ts';
 import { ZookeeperError } from '../../zookeeper/zookeeper-error.ts';
 
-/** Finds the nodes that are registered in ZooKeeper, or says in one sentence why there are none. */
+/** Dependencies of `ZookeeperNodes`. */
 export interface ZookeeperNodesComponents {
   readonly clock: Clock;
   readonly random: Random;
   readonly connect: OpenConnection;
 }
 
+/** Discovers a cluster's nodes from their ZooKeeper registrations. */
 export class ZookeeperNodes {
   readonly #directory: ClusterDirectory;
   readonly #servers: string;
@@ -26,9 +27,9 @@ export class ZookeeperNodes {
   }
 
   /**
-   * The nodes that may be asked, at least one; some may be dead.
+   * Returns at least one registered node. A registered node may be down.
    *
-   * @throws QuorateError NO_COORDINATOR that says what is missing and what to do.
+   * @throws QuorateError NO_COORDINATOR with the cause and a suggested fix.
    */
   async list(timeoutMs: number): Promise<readonly NodeAddress[]> {
     const listing = await this.#read(timeoutMs);
@@ -42,7 +43,7 @@ export class ZookeeperNodes {
     }
     if (listing.status !== 'READY') {
       const status = listing.status ?? 'without a status';
-      const next = 'wait until its nodes are there or its startup window is over';
+      const next = 'wait until its nodes register or its startup window ends';
       throw missing('status', `${cluster} is not ready, it is ${status}: ${next}`);
     }
     return listing.nodes;
@@ -58,10 +59,13 @@ export class ZookeeperNodes {
       throw missing('zookeeper', `${refusal} (${error.message}): check its access lists`);
     }
     const silence = `no ZooKeeper answers at ${this.#servers}`;
-    throw missing('zookeeper', `${silence}: is it running there? A node can be named instead`);
+    throw missing(
+      'zookeeper',
+      `${silence}: is it running there? Alternatively, connect to a node directly`,
+    );
   }
 }
 
-function missing(what: string, sentence: string): QuorateError {
-  return new QuorateError('NO_COORDINATOR', { mayHaveApplied: false, missing: what }, sentence);
+function missing(what: string, message: string): QuorateError {
+  return new QuorateError('NO_COORDINATOR', { mayHaveApplied: false, missing: what }, message);
 }

@@ -1,10 +1,10 @@
-/** What a program without types may get wrong, and what it is told. */
+/** Error messages for invalid arguments from JavaScript callers. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { QuorateClient } from '../../../src/client/quorate-client.ts';
 import { TestCluster } from '../../../src/testing/index.ts';
 
-/** The client as JavaScript sees it. */
+/** The client without its type checks. */
 type Loose = Record<
   'get' | 'getEntry' | 'put' | 'delete' | 'view' | 'lock' | 'list' | 'watch',
   (...args: unknown[]) => unknown
@@ -15,7 +15,7 @@ const timeout = 'a number of milliseconds, over 0 and up to 30,000';
 const noVersion = 'ifVersion is undefined: it must be a version that was read, or left out';
 const levels = 'one of ONE, TWO, THREE, QUORUM, ALL';
 
-describe('wrong arguments', () => {
+describe('invalid arguments', () => {
   let cluster: TestCluster;
   let client: Loose;
 
@@ -33,7 +33,7 @@ describe('wrong arguments', () => {
     ['put', [['a'], 'x'], key("[ 'a' ]")],
     ['get', [7n], key('7n')],
     ['get', [Symbol('a')], key('Symbol(a)')],
-    ['get', ['a\udc00'], 'key is text with half a surrogate pair: use its bytes'],
+    ['get', ['a\udc00'], 'key is text with an unpaired surrogate: use its bytes'],
     ['get', [''], 'key has 0 bytes, it must have 1 to 1024'],
     ['get', [new Error('x')], key('Error: x')],
     [
@@ -60,7 +60,7 @@ describe('wrong arguments', () => {
     [
       'delete',
       ['a', { signal: 1 }],
-      'signal is 1: it must be an AbortSignal, which an AbortController has as its signal',
+      'signal is 1: it must be an AbortSignal, such as controller.signal',
     ],
     ['put', ['a', 'x', { ifAbsent: false }], 'ifAbsent is false: it must be true, or left out'],
     [
@@ -103,15 +103,17 @@ describe('wrong arguments', () => {
     ],
   ];
   for (const [method, args, message] of cases) {
-    it(`of ${method} are named: ${message}`, async () => {
+    it(`are rejected by ${method}: ${message}`, async () => {
       const call = async () => client[method](...args);
       await assert.rejects(call, { name: 'QuorateError', mayHaveApplied: false, message });
     });
   }
 
-  it('of connect are named', async () => {
+  it('are rejected by connect', async () => {
     const connect = (...args: unknown[]) => QuorateClient.connect(...(args as [string]));
-    await assert.rejects(connect(), { message: /^"undefined" names no cluster: write quorate:/ });
+    await assert.rejects(connect(), {
+      message: /^"undefined" is not a connection string: write quorate:/,
+    });
     await assert.rejects(connect('quorate://a:1', { timeout: 5 }), {
       message: /^there is no option "timeout": use consistency, timeoutMs,/,
     });

@@ -1,4 +1,4 @@
-/** What a value comes back as, and what is refused because it would not. */
+/** Values either survive a round trip or are rejected. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { runInNewContext } from 'node:vm';
@@ -8,7 +8,7 @@ import { encodeRequest, outgoingRequest } from '../../../src/wire/outgoing-reque
 import { decodeRequest } from '../../../src/wire/request-codec.ts';
 import { outgoingValue, plainFromWire, valueToWire } from '../../../src/wire/value-proto.ts';
 
-/** The value as it comes back from a node. */
+/** Simulates a round trip through a node. */
 function throughWire<T>(codec: Codec<T>, value: T): T {
   const outgoing = outgoingValue(codec.encode(value));
   const request = outgoingRequest('put', 'key', outgoing, 'QUORUM', {});
@@ -24,7 +24,7 @@ class User {
 }
 
 describe('a value without a codec', () => {
-  it('comes back as the kind it was', () => {
+  it('keeps its kind in a round trip', () => {
     const values = [
       ...['', 'köln 🌍', Buffer.of(0, 128, 255), 0, 1e300, 2 ** 53, true, false, null],
       ...[[], {}, { a: 1, b: [null, { c: 'x' }] }, '{"a":1}'],
@@ -33,7 +33,7 @@ describe('a value without a codec', () => {
     assert.deepEqual(throughWire(anyKind, Uint8Array.of(1)), Buffer.of(1));
   });
 
-  it('comes back equal, whatever JSON it is', () => {
+  it('survives a round trip for arbitrary JSON', () => {
     fc.assert(
       fc.property(fc.jsonValue({ maxDepth: 4, stringUnit: 'binary' }), (value) => {
         const json = JSON.stringify(value);
@@ -44,7 +44,7 @@ describe('a value without a codec', () => {
     );
   });
 
-  it('leaves out members that are undefined, and takes plain objects of another realm', () => {
+  it('may have undefined members, which are omitted, or come from another realm', () => {
     assert.deepEqual(throughWire(anyKind, { a: 1, b: undefined }), { a: 1 });
     assert.deepEqual(throughWire(anyKind, runInNewContext('({ a: [1] })')), { a: [1] });
     assert.deepEqual(throughWire(anyKind, Object.assign(Object.create(null), { a: 1 })), { a: 1 });
@@ -59,8 +59,8 @@ describe('a value without a codec', () => {
     [10n, 'the value is a bigint: store it as text'],
     [Symbol('a'), 'the value is a symbol: only data can be stored'],
     [() => 1, 'the value is a function: only data can be stored'],
-    ['a\ud800', 'the value is text with half a surrogate pair: store its bytes'],
-    [{ 'a\ud800': 1 }, 'the value is text with half a surrogate pair: store its bytes'],
+    ['a\ud800', 'the value is text with an unpaired surrogate: store its bytes'],
+    [{ 'a\ud800': 1 }, 'the value is text with an unpaired surrogate: store its bytes'],
     [new Date(0), 'the value is an instance of Date: store its toISOString() or getTime()'],
     [Promise.resolve(1), 'the value is an instance of Promise: await it first'],
     [
@@ -77,10 +77,10 @@ describe('a value without a codec', () => {
     ],
     [{ rates: [1, Infinity] }, 'value.rates[1] is Infinity: store it as text'],
     [[undefined], 'value[0] is undefined: store null, or delete the key'],
-    [cyclic, 'the value refers back to itself at self.in[0]: store a tree'],
+    [cyclic, 'the value has a circular reference at self.in[0]: store a tree'],
   ];
   for (const [value, message] of refused) {
-    it(`is refused if it would change: ${message}`, () => {
+    it(`is rejected if a round trip would change it: ${message}`, () => {
       assert.throws(() => throughWire(anyKind, value), {
         name: 'QuorateError',
         code: 'INVALID_VALUE',
@@ -90,7 +90,7 @@ describe('a value without a codec', () => {
     });
   }
 
-  it('is refused if it is nested too deep, however deep', () => {
+  it('is rejected at any depth beyond the nesting limit', () => {
     for (const depth of [31, 100_000]) {
       let value: unknown = 1;
       for (let level = 0; level < depth; level++) value = [value];
@@ -100,7 +100,7 @@ describe('a value without a codec', () => {
 });
 
 describe('a codec', () => {
-  it('takes only what is its own, also from a program without types', () => {
+  it('rejects values of the wrong type at runtime', () => {
     const encode =
       <T>(codec: Codec<T>, value: unknown) =>
       () =>
@@ -112,7 +112,7 @@ describe('a codec', () => {
     assert.throws(encode(bytes, 'a'), { message: 'the value is text, not a Uint8Array' });
   });
 
-  it('of JSON with a parser keeps what the parser brings back', () => {
+  it('for JSON returns the result of its parser', () => {
     const born = json((value) => ({ at: new Date((value as { at: string }).at) }));
     assert.deepEqual(throughWire(born, { at: new Date(7) }), { at: new Date(7) });
     const users = json(() => new User());

@@ -18,7 +18,7 @@ const put = (key: string, value: string, version: string): Told => ({
   expireTimeMs: undefined,
 });
 
-/** A mirror whose watches a test answers. */
+/** A mirror whose watch events the test supplies. */
 function mirrored() {
   const time = new SimulatedTime();
   const watches: FakeAnswers<undefined, Told>[] = [];
@@ -50,7 +50,7 @@ function mirrored() {
 }
 
 describe('a mirror', () => {
-  it('is ready with all that is there, and tells each change from then on', async () => {
+  it('loads existing keys before it is ready, then emits each change', async () => {
     const { mirror, changes, tell } = mirrored();
     let isReady = false;
     mirror.ready.then(() => {
@@ -68,7 +68,7 @@ describe('a mirror', () => {
     ]);
   });
 
-  it('never looks empty while the watch begins anew, and finds out what was missed', async () => {
+  it('keeps its entries during a resync and emits the missed changes', async () => {
     const { mirror, changes, tell } = mirrored();
     await tell(put('a', '1', 'v1'), put('b', '1', 'v1'), put('c', '1', 'v1'), { type: 'current' });
     await tell({ type: 'restart' }, put('a', '1', 'v1'), put('c', '2', 'v2'));
@@ -91,7 +91,7 @@ describe('a mirror', () => {
     assert.equal(mirror.get('a'), 'restored');
   });
 
-  it('keeps what it has while no node answers, and says so', async () => {
+  it('keeps its entries during an outage and reports the problem', async () => {
     const { mirror, time, watches, tell, say } = mirrored();
     await tell(put('a', '1', 'v1'), { type: 'current' });
     say(new QuorateError('NO_COORDINATOR'));
@@ -106,7 +106,7 @@ describe('a mirror', () => {
     assert.deepEqual([watches.length, mirror.size, mirror.problem], [2, 0, undefined]);
   });
 
-  it('goes on if a listener throws, which is not caught, as with any emitter', async () => {
+  it('continues after a listener throws an uncaught exception', async () => {
     const { mirror, changes, watches, tell } = mirrored();
     await tell({ type: 'current' });
     const thrown = new RangeError('no');
@@ -119,7 +119,7 @@ describe('a mirror', () => {
     assert.deepEqual([changes.length, watches.length, mirror.problem], [2, 1, undefined]);
   });
 
-  it('fails at once if it cannot begin, or has too many keys', async () => {
+  it('rejects ready if the watch cannot start or there are too many keys', async () => {
     const { mirror, watches, time } = mirrored();
     watches[0]?.fail(new QuorateError('UNIMPLEMENTED'));
     await assert.rejects(time.settle(mirror.ready), { code: 'UNIMPLEMENTED' });
@@ -127,10 +127,10 @@ describe('a mirror', () => {
     for (let index = 0; index <= 100_000; index++) {
       large.watches[0]?.send(put(`k${index}`, '', 'v'));
     }
-    await assert.rejects(large.time.settle(large.mirror.ready), /100000 keys at most: choose/);
+    await assert.rejects(large.time.settle(large.mirror.ready), /limited to 100000 keys: choose/);
   });
 
-  it('does not read all keys again and again once there are too many', async () => {
+  it('backs off after exceeding the key limit', async () => {
     const { time, watches, tell } = mirrored();
     for (let index = 0; index < 100_000; index++) watches[0]?.send(put(`k${index}`, '', 'v'));
     await tell({ type: 'current' });
@@ -141,7 +141,7 @@ describe('a mirror', () => {
     assert.ok(watches.length < 30, `${watches.length} times in ten minutes`);
   });
 
-  it('ends with its client', async () => {
+  it('closes with its client', async () => {
     const { mirror, watches, tell, time } = mirrored();
     await tell(put('a', '1', 'v1'), { type: 'current' });
     watches[0]?.end();
@@ -149,7 +149,7 @@ describe('a mirror', () => {
     assert.deepEqual([watches.length, mirror.problem?.code], [1, 'CANCELLED']);
   });
 
-  it('ends with its client also if that is closed before it watches again', async () => {
+  it('closes with its client during a backoff', async () => {
     const { mirror, watches, tell, time } = mirrored();
     await tell(put('a', '1', 'v1'), { type: 'current' });
     watches[0]?.fail(new QuorateError('PERMISSION_DENIED'));

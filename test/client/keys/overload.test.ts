@@ -1,11 +1,11 @@
-/** More calls than nodes can do, in virtual time: what is refused, how soon, and what is not. */
+/** Client-side load shedding, in virtual time. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import type { KeyView } from '../../../src/client/keys/key-view.ts';
 import { FakeCluster } from '../../support/fake-cluster.ts';
 
-/** Calls that were made, and what became of them. */
+/** Generates calls and records their outcomes. */
 class Tally {
   readonly #cluster: FakeCluster;
   readonly doneAtMs: number[] = [];
@@ -18,7 +18,7 @@ class Tally {
     this.#cluster = cluster;
   }
 
-  /** Makes a put for every second call. */
+  /** Every second call is a put. */
   make(client: KeyView<string>, timeoutMs: number): Promise<void> {
     const { time } = this.#cluster;
     const madeAtMs = time.nowMs;
@@ -40,7 +40,7 @@ class Tally {
     return ended;
   }
 
-  /** So many calls a second, for a while. */
+  /** Open-loop load at a fixed rate. */
   async load(client: KeyView<string>, perSecond: number, durationMs: number, timeoutMs = 2_000) {
     let made = 0;
     for (let ms = 1; ms <= durationMs; ms++) {
@@ -49,7 +49,7 @@ class Tally {
     }
   }
 
-  /** Always so many calls open, the next as soon as one has ended. */
+  /** Closed-loop load at a fixed concurrency. */
   async callers(client: KeyView<string>, callers: number, durationMs: number): Promise<void> {
     const { time } = this.#cluster;
     const endMs = time.nowMs + durationMs;
@@ -69,7 +69,7 @@ class Tally {
   }
 }
 
-/** One node that does 1,000 calls a second. */
+/** One node with a capacity of 1,000 calls per second. */
 async function oneNode() {
   const cluster = new FakeCluster(['a']);
   cluster.node('a').workMs = 1;
@@ -77,8 +77,8 @@ async function oneNode() {
   return { cluster, client, tally: new Tally(cluster) };
 }
 
-describe('calls at one and a half times what a node can do', () => {
-  it('are done at its full rate, and the rest is refused at once, not late', async () => {
+describe('calls at 150% of node capacity', () => {
+  it('complete at full capacity while the excess is rejected immediately', async () => {
     for (const timeoutMs of [100, 2_000, 4_000]) {
       const { cluster, client, tally } = await oneNode();
       await tally.load(client, 1_500, timeoutMs);
@@ -93,7 +93,7 @@ describe('calls at one and a half times what a node can do', () => {
     }
   });
 
-  it('are done also where a node works on calls that nobody waits for any more', async () => {
+  it('complete even if the node keeps processing abandoned calls', async () => {
     const { cluster, client, tally } = await oneNode();
     cluster.node('a').workMs = 4;
     await tally.load(client, 400, 1_000, 100);
@@ -103,7 +103,7 @@ describe('calls at one and a half times what a node can do', () => {
     assert.ok(done > 0.5 * 500, `${done} of 500 in 2 s`);
   });
 
-  it('are refused only when every replica has too much to do', async () => {
+  it('are rejected only when every replica is overloaded', async () => {
     const cluster = new FakeCluster();
     for (const node of cluster.nodes.values()) node.workMs = 4;
     const client = await cluster.connect({ isHedging: false });
@@ -115,7 +115,7 @@ describe('calls at one and a half times what a node can do', () => {
     assert.ok(done > 0.9 * 1_000, `${done} of 1,000 in 1 s`);
   });
 
-  it('all succeed again as soon as they are fewer', async () => {
+  it('all succeed again once the load drops', async () => {
     const { client, tally } = await oneNode();
     await tally.load(client, 1_500, 4_000);
     const { OVERLOADED: refused = 0 } = tally.errors;
@@ -128,8 +128,8 @@ describe('calls at one and a half times what a node can do', () => {
   });
 });
 
-describe('nothing is refused', () => {
-  it('of a burst that can be done in time', async () => {
+describe('no call is rejected', () => {
+  it('in a burst that can finish before the deadline', async () => {
     for (const [calls, timeoutMs] of [
       [1_900, 2_000],
       [9_500, 10_000],
@@ -143,13 +143,13 @@ describe('nothing is refused', () => {
     }
   });
 
-  it('of callers who wait for each other, for less than half of their time', async () => {
+  it('under closed-loop load that queues for less than half the timeout', async () => {
     const { client, tally } = await oneNode();
     await tally.callers(client, 800, 5_000);
     assert.deepEqual(tally.errors, {});
   });
 
-  it('for one slow node while others have room', async () => {
+  it('because of one slow node while others have capacity', async () => {
     const cluster = new FakeCluster();
     for (const node of cluster.nodes.values()) node.workMs = 0.5;
     cluster.node('a').workMs = 50;
@@ -160,13 +160,13 @@ describe('nothing is refused', () => {
     assert.deepEqual(tally.errors, {});
   });
 
-  it('after a node that did much less has recovered', async () => {
+  it('after a slow node has recovered', async () => {
     const { cluster, client, tally } = await oneNode();
     cluster.node('a').workMs = 20;
     await tally.load(client, 500, 4_000);
     await tally.settle();
     assert.ok((tally.errors['OVERLOADED'] ?? 0) > 0);
-    // It works on what it got, also for those who wait no more.
+    // The node still processes its backlog, including abandoned calls.
     await cluster.time.advance(10_000);
     cluster.node('a').workMs = 1;
     const later = new Tally(cluster);
@@ -176,8 +176,8 @@ describe('nothing is refused', () => {
   });
 });
 
-describe('a burst of more than can be done in time', () => {
-  it('is done as far as it can be, and what would be late is not sent', async () => {
+describe('a burst that cannot finish before the deadline', () => {
+  it('completes in part, without sending calls that would be late', async () => {
     const { cluster, client, tally } = await oneNode();
     cluster.node('a').workMs = 0.25;
     for (let made = 0; made < 12_000; made++) void tally.make(client, 2_000);
@@ -188,8 +188,8 @@ describe('a burst of more than can be done in time', () => {
   });
 });
 
-describe('a refusal', () => {
-  it('comes at once and says why, but not to who tries again without end', async () => {
+describe('an overload rejection', () => {
+  it('states its cause and is immediate, except in a tight retry loop', async () => {
     const { cluster, client, tally } = await oneNode();
     await tally.load(client, 1_500, 4_000);
     for (let made = 0; made < 200; made++) void tally.make(client, 2_000);
@@ -208,7 +208,7 @@ describe('a refusal', () => {
       [error?.code, error?.retryable, error?.mayHaveApplied],
       ['OVERLOADED', true, false],
     );
-    assert.match(error?.message ?? '', /calls of this client wait for a, which needs about \d+ ms/);
+    assert.match(error?.message ?? '', /calls pending on a, which will take about \d+ ms/);
     await tally.settle();
     await cluster.time.until(() => errors.length >= 5_000);
   });

@@ -1,4 +1,4 @@
-/** Lists and watches of the typed client over nodes that do as they are told, in virtual time. */
+/** Lists and watches against scripted nodes, in virtual time. */
 import assert from 'node:assert/strict';
 import { getEventListeners } from 'node:events';
 import { describe, it } from 'node:test';
@@ -41,7 +41,7 @@ const news = (told: Partial<WatchResponse>): WatchResponse => ({
   ...told,
 });
 
-/** What a loop has got, and how it has ended. */
+/** Records an iteration's items and how it ended. */
 function reader<Item>(items: AsyncIterable<Item>) {
   const seen: Item[] = [];
   let ended: 'well' | QuorateError | undefined;
@@ -59,7 +59,7 @@ function reader<Item>(items: AsyncIterable<Item>) {
   return { seen, promise, end: () => ended };
 }
 
-/** The one node at which a list or watch is under way. */
+/** The only node with an open list or watch. */
 function asked(cluster: FakeCluster, kind: 'lists' | 'watches'): FakeNode {
   const nodes = [...cluster.nodes.values()];
   const found = nodes.filter((node) => node[kind].some(({ isCancelled }) => !isCancelled));
@@ -74,7 +74,7 @@ const spelled = (changes: readonly Change<string>[]) =>
   });
 
 describe('a list', () => {
-  it('goes on behind its last key at another node when it loses one', async () => {
+  it('resumes after its last key on another node when its node fails', async () => {
     const cluster = new FakeCluster();
     const client = await cluster.connect();
     const { seen, promise, end } = reader(client.list({ prefix: 'k', limit: 5 }));
@@ -95,7 +95,7 @@ describe('a list', () => {
     assert.deepEqual([seen.map(({ key }) => key), end()], [['k1', 'k2', 'k3', 'k4'], 'well']);
   });
 
-  it('is complete with its last wanted key, also if the node is lost right then', async () => {
+  it('completes if its node fails just after the limit is reached', async () => {
     const cluster = new FakeCluster();
     const client = await cluster.connect();
     const { seen, promise, end } = reader(client.list({ limit: 1 }));
@@ -108,7 +108,7 @@ describe('a list', () => {
     assert.deepEqual([seen.length, end()], [1, 'well']);
   });
 
-  it('fails if no node answers in time, and is never taken for complete', async () => {
+  it('fails instead of ending early if no node responds in time', async () => {
     const cluster = new FakeCluster(['a']);
     const client = await cluster.connect();
     const { promise, end } = reader(client.list({}, { timeoutMs: 500 }));
@@ -130,7 +130,7 @@ describe('a list', () => {
     assert.equal(cancelled.code, 'CANCELLED');
   });
 
-  it('holds the node back while the loop is busy, and lets go of it if that takes long', async () => {
+  it('applies backpressure and cancels the stream if the consumer stalls', async () => {
     const cluster = new FakeCluster(['a']);
     const client = await cluster.connect();
     const [node] = cluster.nodes.values();
@@ -154,7 +154,7 @@ describe('a list', () => {
     assert.equal(node.lists[1]?.isCancelled, true);
   });
 
-  it('names keys as it was asked: as text, or as bytes', async () => {
+  it('returns keys as text or bytes to match its arguments', async () => {
     const cluster = new FakeCluster(['a']);
     const client = await cluster.connect();
     const raw = { entries: [entry(Buffer.of(0xff))] };
@@ -168,7 +168,7 @@ describe('a list', () => {
     await Promise.all([asText.promise, asBytes.promise]);
     const error = asText.end();
     assert.ok(error instanceof QuorateError);
-    assert.match(error.message, /ff \(hexadecimal\) is not text: name the keys in bytes/);
+    assert.match(error.message, /ff \(hexadecimal\) is not text: pass a binary range/);
     assert.deepEqual(
       asBytes.seen.map(({ key }) => key.toString()),
       [Buffer.from('k').toString(), Buffer.of(0xff).toString()],
@@ -177,7 +177,7 @@ describe('a list', () => {
 });
 
 describe('a watch', () => {
-  it('goes on where it was at another node, and tells nothing of it', async () => {
+  it('resumes transparently on another node', async () => {
     const cluster = new FakeCluster();
     const client = await cluster.connect();
     const { seen, end } = reader(client.watch({ prefix: 'k', includeCurrent: true }));
@@ -201,7 +201,7 @@ describe('a watch', () => {
     assert.equal(end(), undefined);
   });
 
-  it('says restart when a node cannot know what was missed', async () => {
+  it('emits restart when the node cannot determine the missed changes', async () => {
     const cluster = new FakeCluster(['a']);
     const client = await cluster.connect();
     const { seen } = reader(client.watch());
@@ -215,7 +215,7 @@ describe('a watch', () => {
     assert.deepEqual(spelled(seen), ['current', 'restart', 'k=1', 'current']);
   });
 
-  it('says restart when it is lost before it is current, since keys may have gone', async () => {
+  it('emits restart if it fails before catching up, since keys may have been deleted', async () => {
     const cluster = new FakeCluster(['a']);
     const client = await cluster.connect();
     const { seen } = reader(client.watch({ includeCurrent: true }));
@@ -232,7 +232,7 @@ describe('a watch', () => {
     assert.deepEqual(spelled(seen), ['k1=1', 'restart', 'current']);
   });
 
-  it('waits for as long as no node answers', async () => {
+  it('retries indefinitely while no node responds', async () => {
     const cluster = new FakeCluster(['a']);
     const client = await cluster.connect();
     const { seen, end } = reader(client.watch());
@@ -251,12 +251,12 @@ describe('a watch', () => {
     assert.deepEqual(spelled(seen), ['current', 'k=2']);
   });
 
-  it('does not begin at a node that is frozen, where it would hear nothing', async () => {
+  it('avoids a frozen node', async () => {
     const cluster = new FakeCluster();
     const client = await cluster.connect();
     const frozen = cluster.node('a');
     frozen.freeze();
-    // It has to be asked for something before anybody can know.
+    // The client detects a frozen node only after sending it a call.
     client.put('7', 'x', { ifAbsent: true }).catch(() => undefined);
     await cluster.time.advance(1_000);
     for (let round = 0; round < 30; round++) void reader(client.watch()).promise;
@@ -264,7 +264,7 @@ describe('a watch', () => {
     assert.equal(frozen.watches.length, 0);
   });
 
-  it('ends at the node when its signal is aborted, its loop is left, or the client closes', async () => {
+  it('cancels its stream on abort, loop exit or client close', async () => {
     const cluster = new FakeCluster(['a']);
     const client = await cluster.connect();
     const { watches } = cluster.node('a');
@@ -288,7 +288,7 @@ describe('a watch', () => {
     assert.deepEqual([closed.end(), watches[2]?.isCancelled], ['well', true]);
   });
 
-  it('keeps no process alive whose client is closed, also if its loop was just forgotten', async () => {
+  it('does not keep the process alive after close, even if its iterator was abandoned', async () => {
     const cluster = new FakeCluster(['a']);
     const client = await cluster.connect();
     const next = client.watch()[Symbol.asyncIterator]().next();
@@ -299,14 +299,14 @@ describe('a watch', () => {
     assert.equal(cluster.time.pending, 0);
   });
 
-  it('keeps its signal for as long as it lasts, and leaves nothing behind in it', async () => {
+  it('retains its signal while running and removes its listeners afterwards', async () => {
     const cluster = new FakeCluster(['a']);
     const client = await cluster.connect();
     const watchFor = (signal: AbortSignal) => {
       const kept = new WeakRef(signal);
       return { kept, reading: reader(client.watch({}, { signal })) };
     };
-    // As with `AbortSignal.timeout()`, nobody else has it.
+    // As with `AbortSignal.timeout()`, nothing else references the signal.
     const { kept, reading } = watchFor(new AbortController().signal);
     for (let round = 0; round < 3; round++) {
       await new Promise((resolve) => setImmediate(resolve));
@@ -319,7 +319,7 @@ describe('a watch', () => {
     assert.deepEqual(getEventListeners(signal, 'abort'), []);
   });
 
-  it('ends with an error that no other node can help', async () => {
+  it('fails on a non-retryable error', async () => {
     const cluster = new FakeCluster(['a']);
     const client = await cluster.connect();
     const { promise, end } = reader(client.watch());

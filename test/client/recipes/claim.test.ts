@@ -1,4 +1,4 @@
-/** Requests that arrive twice. */
+/** Request deduplication by idempotency key. */
 
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
@@ -7,7 +7,7 @@ import { pause } from '../../../src/client/routing/backoff.ts';
 import { MemoryKeys } from '../../support/memory-keys.ts';
 
 describe('claim', () => {
-  it('gives whoever comes later the answer, or says that it is under way', async () => {
+  it('returns the stored result to later callers, or reports work in progress', async () => {
     const keys = new MemoryKeys();
     const process = keys.process('p');
     let orders = 0;
@@ -26,7 +26,7 @@ describe('claim', () => {
     assert.equal(keys.valueOf('claim:a'), undefined);
   });
 
-  it('remembers an answer that is nothing', async () => {
+  it('remembers an undefined result', async () => {
     const keys = new MemoryKeys();
     const work = () => undefined;
     for (const name of ['p', 'q']) {
@@ -35,7 +35,7 @@ describe('claim', () => {
     }
   });
 
-  it('does no work again whose answer cannot be stored', async () => {
+  it('does not repeat work whose result cannot be stored', async () => {
     const keys = new MemoryKeys();
     let payments = 0;
     const pay = () => ({ payment: ++payments, at: new Date() });
@@ -46,7 +46,7 @@ describe('claim', () => {
     assert.equal(payments, 1);
   });
 
-  it('lets the next one try when the work fails, and when its process dies', async () => {
+  it('lets the next caller retry after the work throws or its process crashes', async () => {
     const keys = new MemoryKeys();
     const failing = claim(keys.process('p'), 'a', {}, () => Promise.reject(new RangeError('no')));
     await assert.rejects(keys.time.settle(failing), RangeError);
@@ -60,7 +60,7 @@ describe('claim', () => {
     assert.deepEqual(await next(), { done: true, answer: 1 });
   });
 
-  it('keeps a short claim for as long as the work takes, also if the answer to it was lost', async () => {
+  it('holds a short claim until the work finishes, even after a lost response', async () => {
     for (const fates of [['unheard'], ['lost'], ['unheard', 'lost']] as const) {
       const keys = new MemoryKeys();
       const process = keys.process('p');
@@ -80,7 +80,7 @@ describe('claim', () => {
     }
   });
 
-  it('keeps one answer, whatever is lost', async () => {
+  it('stores exactly one result despite lost messages', async () => {
     const keys = new MemoryKeys(3);
     keys.faults = 0.3;
     for (let request = 0; request < 200; request++) {

@@ -1,4 +1,4 @@
-/** Leaders that die, sleep and resign. */
+/** Leader election with crashes, pauses and resignations. */
 
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
@@ -7,7 +7,7 @@ import { lead } from '../../../src/client/recipes/lead.ts';
 import { pause } from '../../../src/client/routing/backoff.ts';
 import { MemoryKeys } from '../../support/memory-keys.ts';
 
-/** Processes that stand for the same office, and who works at it, in order. */
+/** Candidates in one election, and the sequence of leaders. */
 function candidates(names: readonly string[]) {
   const keys = new MemoryKeys();
   const terms: string[] = [];
@@ -30,7 +30,7 @@ function candidates(names: readonly string[]) {
 }
 
 describe('lead', () => {
-  it('has one process work, and another one when that dies', async () => {
+  it('elects one leader and fails over when it crashes', async () => {
     const { keys, terms, leader } = candidates(['p', 'q', 'r']);
     await keys.time.advance(60_000);
     assert.equal(terms.length, 1);
@@ -39,7 +39,7 @@ describe('lead', () => {
     assert.equal(new Set(terms).size, 2);
   });
 
-  it('passes on at once when the leader resigns, which ends it there', async () => {
+  it('hands over immediately and returns when the leader resigns', async () => {
     const { keys, terms, leader } = candidates(['p', 'q']);
     await keys.time.advance(1_000);
     const first = leader();
@@ -49,7 +49,7 @@ describe('lead', () => {
     assert.equal(terms.length, 2);
   });
 
-  it('tells a leader that slept, which then stands again', async () => {
+  it('aborts a paused leader, which then campaigns again', async () => {
     const { keys, terms, leader } = candidates(['p', 'q']);
     await keys.time.advance(1_000);
     const first = leader();
@@ -63,7 +63,7 @@ describe('lead', () => {
     assert.deepEqual(terms, [first.name, terms[1], first.name]);
   });
 
-  it('stands again also if its work has ended before the alarm of a busy process', async () => {
+  it('campaigns again if the work returns before an overdue expiry timer fires', async () => {
     const keys = new MemoryKeys();
     const process = keys.process('p');
     const { clock } = process;
@@ -79,7 +79,7 @@ describe('lead', () => {
     await keys.time.settle(leading);
   });
 
-  it('ends with what the work throws, and with the end of the work', async () => {
+  it('settles when the work throws or returns', async () => {
     const keys = new MemoryKeys();
     const failing = lead(keys.process('p'), 'a', {}, () => Promise.reject(new RangeError('no')));
     await assert.rejects(keys.time.settle(failing), RangeError);
@@ -87,14 +87,14 @@ describe('lead', () => {
     assert.equal(keys.valueOf('lead:a'), undefined);
   });
 
-  it('ends with its client, also once it has lost the lead by that', async () => {
+  it('stops when its client is closed, even after losing leadership as a result', async () => {
     const keys = new MemoryKeys();
     const process = keys.process('p');
     const closed = new QuorateError('CANCELLED', { mayHaveApplied: false });
     let refusals = -1;
     const put: typeof process.keys.put = (...request) => {
       if (refusals === -1) return process.keys.put(...request);
-      // Whoever asks again at once, for ever, would freeze this test.
+      // An endless retry loop without a delay would hang this test.
       return ++refusals > 100 ? new Promise(() => undefined) : Promise.reject(closed);
     };
     const leading = lead({ ...process, keys: { ...process.keys, put } }, 'a', {}, (signal) =>
@@ -105,7 +105,7 @@ describe('lead', () => {
     await assert.rejects(keys.time.settle(leading), { code: 'CANCELLED' });
   });
 
-  it('ends when its client closes, for whoever leads and for whoever waits', async () => {
+  it('returns for both leader and candidates when their clients close', async () => {
     const { keys, terms, leader, processes } = candidates(['p', 'q']);
     await keys.time.advance(1_000);
     const first = leader();
@@ -118,7 +118,7 @@ describe('lead', () => {
     assert.equal(keys.valueOf('lead:a'), undefined);
   });
 
-  it('waits for a cluster that does not answer, however long', async () => {
+  it('waits indefinitely for an unavailable cluster', async () => {
     const keys = new MemoryKeys();
     keys.faults = 1;
     let hasLed = false;

@@ -1,4 +1,4 @@
-/** Locks in virtual time: processes that sleep and die, answers that are lost, clocks that disagree. */
+/** Locks under process pauses, crashes, lost responses and clock skew, in virtual time. */
 
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
@@ -13,7 +13,7 @@ import type { SimulatedHost } from '../../support/simulated-time.ts';
 const ttlMs = 3_000;
 const codeOf = (thrown: unknown) => QuorateError.from(thrown).code;
 
-/** Holds the lock until it is told to end; `held` is what it got. */
+/** Holds the lock until the test releases it. `held` is the acquired lock. */
 function holding(process: RecipeContext, options = { ttlMs }) {
   const state = { held: undefined as HeldLock | undefined, end: () => {} };
   const locked = lock(process, 'a', options, (held) => {
@@ -30,20 +30,20 @@ function holding(process: RecipeContext, options = { ttlMs }) {
 const tokenOf = ({ held }: ReturnType<typeof holding>) => held?.token ?? '';
 
 describe('lock', () => {
-  it('gives what the work returns, and the lock back', async () => {
+  it('returns the result of the work and releases the lock', async () => {
     const keys = new MemoryKeys();
     assert.equal(await keys.time.settle(lock(keys.process('p'), 'a', {}, () => 7)), 7);
     assert.equal(keys.valueOf('lock:a'), undefined);
   });
 
-  it('gives the lock back when the work throws', async () => {
+  it('is released when the work throws', async () => {
     const keys = new MemoryKeys();
     const failing = lock(keys.process('p'), 'a', {}, () => Promise.reject(new RangeError('no')));
     await assert.rejects(keys.time.settle(failing), RangeError);
     assert.equal(keys.valueOf('lock:a'), undefined);
   });
 
-  it('outlives its ttl while its holder lives, and says which process that is', async () => {
+  it('is renewed beyond its TTL and records the holding process', async () => {
     const keys = new MemoryKeys();
     const holder = holding(keys.process('web-3:4711'));
     await keys.time.advance(100);
@@ -58,7 +58,7 @@ describe('lock', () => {
     assert.ok(tokenOf(other) > tokenOf(holder), 'the token has not grown');
   });
 
-  it('passes to another when its holder dies', async () => {
+  it('passes to a waiter when its holder crashes', async () => {
     const keys = new MemoryKeys();
     const process = keys.process('p');
     holding(process);
@@ -69,7 +69,7 @@ describe('lock', () => {
     assert.ok(other.held !== undefined);
   });
 
-  it('passes on as soon as it is free, without being asked for again and again', async () => {
+  it('passes to a waiter on release without frequent polling', async () => {
     const keys = new MemoryKeys();
     const holder = holding(keys.process('p'));
     await keys.time.advance(100);
@@ -82,7 +82,7 @@ describe('lock', () => {
     assert.ok(other.held !== undefined, 'it has not passed on');
   });
 
-  it('passes on also where nodes have no watches', async () => {
+  it('passes to a waiter even if the nodes do not support watches', async () => {
     const keys = new MemoryKeys();
     keys.watchFails = true;
     const holder = holding(keys.process('p'));
@@ -94,7 +94,7 @@ describe('lock', () => {
     assert.ok(other.held !== undefined, 'it has not passed on');
   });
 
-  it('is lost to a holder that slept, however early the others ask', async () => {
+  it('is lost by a paused holder, however early others request it', async () => {
     const keys = new MemoryKeys();
     const process = keys.process('p');
     const holder = holding(process);
@@ -110,11 +110,11 @@ describe('lock', () => {
     assert.equal(other.held?.signal.aborted, false, 'the sleeper has taken it away from the other');
   });
 
-  it('is not revived by a renewal whose answer comes too late', async () => {
+  it('is not revived by a late renewal response', async () => {
     const keys = new MemoryKeys();
     const process = keys.process('p');
     const { clock } = process;
-    // A process that wakes up sees the answers that have come before it looks at its timers.
+    // A resumed process handles pending responses before its timers.
     const schedule = (ms: number, run: () => void) => clock.schedule(ms + 200, run);
     const monotonicMs = () => clock.monotonicMs();
     const late = { schedule, monotonicMs, realtimeMs: monotonicMs };
@@ -127,7 +127,7 @@ describe('lock', () => {
     assert.equal(holder.held?.signal.aborted, true);
   });
 
-  it('is told to be lost before another can have it when the cluster is out of reach', async () => {
+  it('aborts a disconnected holder before another process can acquire it', async () => {
     const keys = new MemoryKeys();
     const holder = holding(keys.process('p'));
     await keys.time.advance(100);
@@ -136,7 +136,7 @@ describe('lock', () => {
     assert.ok(keys.time.nowMs - 1_000 < ttlMs - 500, 'it took too long');
   });
 
-  it('ends a wait that is given up', async () => {
+  it('stops waiting when aborted', async () => {
     const keys = new MemoryKeys();
     holding(keys.process('p'));
     await keys.time.advance(100);
@@ -148,7 +148,7 @@ describe('lock', () => {
     assert.equal(await keys.time.settle(failed), 'CANCELLED');
   });
 
-  it('ends a wait that is given up at once, also while the cluster does not answer', async () => {
+  it('stops waiting immediately when aborted during an outage', async () => {
     const keys = new MemoryKeys();
     keys.fates.push('unheard');
     const patience = new AbortController();
@@ -159,12 +159,12 @@ describe('lock', () => {
     const abortedAtMs = keys.time.nowMs;
     assert.equal(await keys.time.settle(failed), 'CANCELLED');
     assert.ok(keys.time.nowMs - abortedAtMs < 10, 'it has waited for the answer');
-    // What it may have got by then it gives back.
+    // A lock granted after the abort is released.
     await keys.time.advance(3_000);
     assert.equal(keys.valueOf('lock:a'), undefined);
   });
 
-  it('passes on when the client of its holder closes, once the work has ended', async () => {
+  it('is released after the work finishes when its client closes', async () => {
     const keys = new MemoryKeys();
     const process = keys.process('p');
     const holder = holding(process);
@@ -175,7 +175,7 @@ describe('lock', () => {
     const closed = process.openWork.end(process.clock);
     assert.equal(holder.held?.signal.aborted, true);
     await assert.rejects(keys.time.settle(next.ended), { code: 'CANCELLED' });
-    // Longer than the lock lasts: it is renewed.
+    // Longer than the TTL, so the lock must be renewed.
     await keys.time.advance(4_000);
     assert.ok(other.held === undefined, 'two hold it');
     holder.end();
@@ -186,7 +186,7 @@ describe('lock', () => {
     assert.ok(next.held === undefined);
   });
 
-  it('does not keep a client open for ever', async () => {
+  it('does not block close indefinitely', async () => {
     const keys = new MemoryKeys();
     const process = keys.process('p');
     holding(process);
@@ -196,7 +196,7 @@ describe('lock', () => {
     assert.equal(keys.time.nowMs - closingAtMs, 5_000);
   });
 
-  it('is given back if its client closes just when the wait for it is given up', async () => {
+  it('is released if its client closes just as the wait is aborted', async () => {
     const keys = new MemoryKeys();
     const process = keys.process('p');
     const patience = new AbortController();
@@ -208,7 +208,7 @@ describe('lock', () => {
     assert.deepEqual([keys.sent, keys.valueOf('lock:a')], [2, undefined]);
   });
 
-  it('gives up after 10 s when the cluster does not answer', async () => {
+  it('fails after 10 s if the cluster is unavailable', async () => {
     const keys = new MemoryKeys();
     keys.faults = 1;
     const failed = lock(keys.process('p'), 'a', {}, () => 1).catch(QuorateError.from);
@@ -216,18 +216,18 @@ describe('lock', () => {
     assert.ok(error instanceof QuorateError && error.code === 'WRITE_TIMEOUT');
   });
 
-  it('has one holder at a time, with growing tokens, whatever is lost and whoever sleeps', async () => {
+  it('keeps mutual exclusion and increasing fencing tokens despite losses and pauses', async () => {
     for (let seed = 1; seed <= 40; seed++) await contend(seed);
   });
 });
 
-/** Processes that take the lock again and again while a tenth of the answers are lost. */
+/** Processes that repeatedly acquire the lock while 10% of responses are lost. */
 async function contend(seed: number): Promise<void> {
   const keys = new MemoryKeys(seed);
   keys.faults = 0.1;
   const { time, random } = keys;
   const endMs = time.nowMs + 60_000;
-  /** Those who hold the lock and were not told otherwise. */
+  /** Holders whose signal has not been aborted. */
   const holders = new Map<HeldLock, SimulatedHost>();
   let lastToken = '';
   let turns = 0;

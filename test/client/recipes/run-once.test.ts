@@ -1,4 +1,4 @@
-/** Jobs that several processes begin at the same time, while answers are lost. */
+/** At-most-once jobs with concurrent callers and lost responses. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
@@ -6,7 +6,7 @@ import { runOnce } from '../../../src/client/recipes/run-once.ts';
 import { MemoryKeys } from '../../support/memory-keys.ts';
 
 describe('runOnce', () => {
-  it('runs the job in one of all processes, and gives that one its value', async () => {
+  it('runs the job in exactly one process and returns its result there', async () => {
     const keys = new MemoryKeys();
     const processes = ['p', 'q', 'r'].map((name) => keys.process(name));
     const runs = await keys.time.settle(
@@ -19,7 +19,7 @@ describe('runOnce', () => {
     assert.deepEqual(await keys.time.settle(later), { ran: false });
   });
 
-  it('does not run a job again that failed', async () => {
+  it('does not rerun a failed job', async () => {
     const keys = new MemoryKeys();
     const failing = runOnce(keys.process('p'), 'a', {}, () => Promise.reject(new RangeError('no')));
     await assert.rejects(keys.time.settle(failing), RangeError);
@@ -27,14 +27,14 @@ describe('runOnce', () => {
     assert.deepEqual(await keys.time.settle(again), { ran: false });
   });
 
-  it('runs the job if only the answer was lost', async () => {
+  it('runs the job if only the response was lost', async () => {
     const keys = new MemoryKeys();
     keys.fates.push('unheard');
     const run = runOnce(keys.process('p'), 'a', {}, () => 1);
     assert.deepEqual(await keys.time.settle(run), { ran: true, value: 1 });
   });
 
-  it('runs each job once, or says that it cannot know', async () => {
+  it('runs each job once or reports an unknown outcome', async () => {
     const keys = new MemoryKeys(7);
     keys.faults = 0.5;
     let unknown = 0;

@@ -1,14 +1,14 @@
-/** When a node has too much before it for one more call. */
+/** The backlog estimate that drives client-side load shedding. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { Backlog } from '../../../src/client/routing/backlog.ts';
 
-/** A node that answers 10 calls every 10 ms, each after the same wait, while so many are pending. */
+/** Simulates 10 responses every 10 ms, at a fixed latency and number of pending calls. */
 function answering(backlog: Backlog, waitedMs: number, pending: number, fromMs = 0, forMs = 1_000) {
   for (let ms = fromMs; ms < fromMs + forMs; ms += 10) backlog.answered(10, waitedMs, pending, ms);
 }
 
-/** The same that was quick before. */
+/** The same load on a node that was previously fast. */
 function late(waitedMs = 800, pending = 800): Backlog {
   const backlog = new Backlog(2);
   answering(backlog, waitedMs, pending);
@@ -16,7 +16,7 @@ function late(waitedMs = 800, pending = 800): Backlog {
 }
 
 describe('a backlog', () => {
-  it('is too long for a call when it takes more than half of its time', () => {
+  it('rejects a call that would queue for more than half its timeout', () => {
     const backlog = late();
     assert.equal(Math.round(backlog.waitMs(1_000)), 1_000);
     assert.deepEqual(
@@ -29,11 +29,11 @@ describe('a backlog', () => {
     );
   });
 
-  it('is none while answers come early, however much was just added', () => {
+  it('admits any burst while latency is low', () => {
     assert.equal(late(400).isTooLongFor(2_000, 60_000), false);
   });
 
-  it('is none where only the way is long', () => {
+  it('does not mistake network latency for queueing', () => {
     const backlog = new Backlog(600);
     answering(backlog, 610, 610);
     assert.equal(backlog.isTooLongFor(2_000, 10_000), false);
@@ -41,7 +41,7 @@ describe('a backlog', () => {
     assert.equal(backlog.isTooLongFor(2_000, 10_000), true);
   });
 
-  it('is none of a few calls, and is forgotten when it is done', () => {
+  it('ignores a few pending calls and resets once drained', () => {
     assert.equal(late().isTooLongFor(20, 15), false);
     const done = late();
     done.answered(10, 900, 15, 1_000);
@@ -51,7 +51,7 @@ describe('a backlog', () => {
     assert.deepEqual([idle.isTooLongFor(2_000, 60_000), idle.waitMs(60_000)], [false, 0]);
   });
 
-  it('follows a node that becomes slower or faster within a second', () => {
+  it('tracks a change in node speed within a second', () => {
     for (const perTenMs of [2, 40]) {
       const backlog = late();
       for (let ms = 1_000; ms < 2_000; ms += 10) backlog.answered(perTenMs, 800, 800, ms);
@@ -61,7 +61,7 @@ describe('a backlog', () => {
     }
   });
 
-  it('is known by those that gave up, where all answers come too late', () => {
+  it('is detected from abandoned calls when all responses are late', () => {
     const backlog = new Backlog(2);
     for (let ms = 0; ms < 500; ms += 10) {
       backlog.givenUp(100);
@@ -74,7 +74,7 @@ describe('a backlog', () => {
     assert.equal(backlog.isTooLongFor(1_000, 10_000), false, 'a patient one was not met yet');
   });
 
-  it('is not taken for endless after one silence', () => {
+  it('is not overestimated after a single stall', () => {
     const backlog = late();
     backlog.answered(10, 800, 800, 3_000);
     assert.ok(backlog.waitMs(1_000) < 1_500, `${backlog.waitMs(1_000)} ms`);

@@ -1,4 +1,4 @@
-/** Calls of the typed client over nodes that do as they are told, in virtual time. */
+/** Routing, retries and hedging against scripted nodes, in virtual time. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
@@ -11,14 +11,14 @@ const tooFew = () =>
 const uncertain = () =>
   new QuorateError('WRITE_TIMEOUT', { required: 2, received: 1, mayHaveApplied: true });
 
-/** Keys of the first quarter of the ring: a, b and c hold them. */
+/** Keys in the first quarter of the ring, replicated on a, b and c. */
 const key = 7;
 
-/** The nodes that a key of it was sent to, in order of their names. */
+/** The nodes that received the key, sorted by name. */
 const asked = (cluster: FakeCluster) =>
   [...cluster.nodes.values()].flatMap(({ name, calls }) => calls.map(() => name));
 
-/** What became of a promise, once it has ended. */
+/** Records how a promise settles. */
 const outcome = (promise: Promise<unknown>) =>
   promise.then(
     () => 'done',
@@ -28,7 +28,7 @@ const outcome = (promise: Promise<unknown>) =>
 const until = (cluster: FakeCluster, promise: Promise<unknown>) =>
   cluster.time.settle(outcome(promise));
 
-/** The error that a call ends with. */
+/** The error with which a call rejects. */
 async function errorOf(cluster: FakeCluster, promise: Promise<unknown>): Promise<QuorateError> {
   const ended = await until(cluster, promise);
   assert.ok(ended instanceof QuorateError, 'it ended well');
@@ -36,7 +36,7 @@ async function errorOf(cluster: FakeCluster, promise: Promise<unknown>): Promise
 }
 
 describe('pipelining', () => {
-  it('sends what is called in one turn in one message', async () => {
+  it('batches the calls of one event loop iteration into one message', async () => {
     const cluster = new FakeCluster(['a']);
     const client = await cluster.connect();
     const calls = Array.from({ length: 100 }, (_, index) => client.put(`k${index}`, 'x'));
@@ -48,7 +48,7 @@ describe('pipelining', () => {
     );
   });
 
-  it('splits what is too much for one message', async () => {
+  it('splits a batch that exceeds the message size', async () => {
     const cluster = new FakeCluster(['a']);
     const client = await cluster.connect();
     const large = 'x'.repeat(200 * 1024);
@@ -59,7 +59,7 @@ describe('pipelining', () => {
     );
   });
 
-  it('gives a node no more than it takes, and the rest as it answers', async () => {
+  it('limits calls in flight and sends more as responses arrive', async () => {
     const cluster = new FakeCluster(['a']);
     const client = await cluster.connect();
     cluster.node('a').latencyMs = 10;
@@ -70,7 +70,7 @@ describe('pipelining', () => {
     assert.equal(cluster.node('a').calls.length, 6_000);
   });
 
-  it('sends nothing while the stream takes nothing, and what waited when it does', async () => {
+  it('queues calls under backpressure and sends them on drain', async () => {
     const cluster = new FakeCluster(['a']);
     const client = await cluster.connect();
     cluster.node('a').takesMore = false;
@@ -96,7 +96,7 @@ describe('pipelining', () => {
     assert.equal(await until(cluster, both), 'done');
   });
 
-  it('tells the node how long the caller still waits', async () => {
+  it('forwards the remaining timeout to the node', async () => {
     const cluster = new FakeCluster(['a']);
     const client = await cluster.connect();
     await until(cluster, client.get(1, { timeoutMs: 300 }));
@@ -105,7 +105,7 @@ describe('pipelining', () => {
 });
 
 describe('routing', () => {
-  it('asks the replica that answers soonest', async () => {
+  it('prefers the replica with the lowest latency', async () => {
     const cluster = new FakeCluster();
     cluster.node('a').latencyMs = 20;
     cluster.node('b').latencyMs = 2;
@@ -118,7 +118,7 @@ describe('routing', () => {
     assert.ok(!names.includes('d'), 'it holds no such key');
   });
 
-  it('leaves a node that is silent, before its calls time out', async () => {
+  it('avoids an unresponsive node before its calls time out', async () => {
     const cluster = new FakeCluster();
     const client = await cluster.connect({ isHedging: false });
     for (let round = 0; round < 10; round++) await until(cluster, client.put(key, 'x'));
@@ -134,7 +134,7 @@ describe('routing', () => {
     assert.ok(cluster.node('a').calls.length - before < 15);
   });
 
-  it('leaves a node that sees too few others, but not for a level that needs all of them', async () => {
+  it('avoids a node that reaches too few replicas, unless the level requires all', async () => {
     for (const [consistency, isLeft] of [
       ['QUORUM', true],
       ['ALL', false],
@@ -153,7 +153,7 @@ describe('routing', () => {
     }
   });
 
-  it('uses any node where no replica is up, or the ring is not known', async () => {
+  it('uses any node if no replica is up or the ring is unknown', async () => {
     const cluster = new FakeCluster();
     const client = await cluster.connect();
     for (const name of ['a', 'b', 'c']) cluster.node(name).kill();
@@ -168,7 +168,7 @@ describe('routing', () => {
     assert.equal(await until(newer, (await newer.connect()).put(key, 'x')), 'done');
   });
 
-  it('has one coordinator do everything where one is named', async () => {
+  it('sends all calls to a configured coordinator', async () => {
     const cluster = new FakeCluster();
     const client = await cluster.connect({ coordinator: 'd' });
     for (let byte = 0; byte < 256; byte += 16) await until(cluster, client.put(byte, 'x'));
@@ -178,7 +178,7 @@ describe('routing', () => {
     assert.deepEqual([code, mayHaveApplied], ['NO_COORDINATOR', false]);
   });
 
-  it('stays away from a node of another cluster', async () => {
+  it('rejects a node of another cluster', async () => {
     const cluster = new FakeCluster();
     cluster.node('b').clusterName = 'another';
     const client = await cluster.connect();
@@ -188,7 +188,7 @@ describe('routing', () => {
 });
 
 describe('failover', () => {
-  it('asks another node when the one that has a read dies', async () => {
+  it('retries a read on another node after a crash', async () => {
     const cluster = new FakeCluster();
     const client = await cluster.connect();
     await until(cluster, client.put(key, 'x'));
@@ -201,7 +201,7 @@ describe('failover', () => {
     assert.equal(await cluster.time.settle(read), 'x');
   });
 
-  it('says that a write is uncertain when the node that has it dies, and sends it to nobody else', async () => {
+  it('reports a write as uncertain after a crash and does not resend it', async () => {
     const cluster = new FakeCluster();
     const client = await cluster.connect();
     for (const node of cluster.nodes.values()) node.habit = 'silence';
@@ -216,7 +216,7 @@ describe('failover', () => {
     assert.equal(asked(cluster).length, 1);
   });
 
-  it('has another node do what was not sent yet', async () => {
+  it('reroutes unsent calls', async () => {
     const cluster = new FakeCluster();
     const client = await cluster.connect();
     for (const node of cluster.nodes.values()) node.takesMore = false;
@@ -224,7 +224,7 @@ describe('failover', () => {
     await cluster.time.advance(1);
     const [name = ''] = asked(cluster);
     await cluster.time.settle(first);
-    // Its stream takes nothing, so these wait here.
+    // The stream is blocked, so these calls stay queued in the client.
     for (const node of cluster.nodes.values()) node.latencyMs = node.name === name ? 0 : 50;
     const rest = Array.from({ length: 3 }, () => client.put(key, 'rest'));
     await cluster.time.advance(1);
@@ -234,7 +234,7 @@ describe('failover', () => {
     assert.equal(cluster.writes.filter((write) => write.endsWith('rest')).length, 3);
   });
 
-  it('has another node do what a stopping node never looked at', async () => {
+  it('reroutes calls that a draining node never processed', async () => {
     const cluster = new FakeCluster();
     const client = await cluster.connect();
     for (const node of cluster.nodes.values()) node.plans = ['silence'];
@@ -247,7 +247,7 @@ describe('failover', () => {
     assert.equal(cluster.writes.length, 1);
   });
 
-  it('waits for a node while none is there, and comes back in any order of restarts', async () => {
+  it('waits through a full outage and recovers in any restart order', async () => {
     const cluster = new FakeCluster();
     const client = await cluster.connect();
     for (const order of ['abcd', 'dcba', 'bdac']) {
@@ -269,7 +269,7 @@ describe('failover', () => {
     }
   });
 
-  it('finds nodes that moved, where the seeds say they are', async () => {
+  it('rediscovers moved nodes through the seeds', async () => {
     const cluster = new FakeCluster();
     cluster.describe = (node) => {
       const description = FakeCluster.prototype.describe.call(cluster, node);
@@ -282,7 +282,7 @@ describe('failover', () => {
     assert.equal(await until(cluster, client.put(key, 'x', { timeoutMs: 5_000 })), 'done');
   });
 
-  it('learns of a node that joins, from those that it talks to', async () => {
+  it('discovers a joining node through connected nodes', async () => {
     const cluster = new FakeCluster(['a', 'b']);
     const client = await cluster.connect();
     cluster.nodes.set('e', new FakeNode('e', cluster));
@@ -292,7 +292,7 @@ describe('failover', () => {
     assert.deepEqual(cluster.writes.at(-1)?.split(' ')[0], 'e');
   });
 
-  it('says why when no node can be reached', async () => {
+  it('reports the cause when no node is reachable', async () => {
     const cluster = new FakeCluster();
     cluster.seeds = ['a', 'b'];
     cluster.node('a').kill();
@@ -304,7 +304,7 @@ describe('failover', () => {
 });
 
 describe('retries', () => {
-  it('send what was refused for one node to another, once for each', async () => {
+  it('try each node once after node-specific errors', async () => {
     const cluster = new FakeCluster();
     const client = await cluster.connect();
     for (const name of ['a', 'b']) cluster.node(name).habit = notReady();
@@ -313,7 +313,7 @@ describe('retries', () => {
     assert.deepEqual(asked(cluster), ['a', 'b', 'c']);
   });
 
-  it('wait longer each time when it is the cluster that refuses, and end with its error', async () => {
+  it('back off after cluster-wide errors and finally report the error', async () => {
     const cluster = new FakeCluster();
     const client = await cluster.connect();
     for (const node of cluster.nodes.values()) node.habit = tooFew();
@@ -325,7 +325,7 @@ describe('retries', () => {
     assert.ok(tries >= 4 && tries <= 9, `${tries} tries`);
   });
 
-  it('wait as long as an overloaded node asks for', async () => {
+  it('honour the delay that an overloaded node requests', async () => {
     const cluster = new FakeCluster();
     const client = await cluster.connect();
     for (const node of cluster.nodes.values()) node.plans = [overloaded()];
@@ -337,7 +337,7 @@ describe('retries', () => {
     assert.ok(cluster.time.nowMs - startMs >= 60);
   });
 
-  it('are not made of a write that may have been applied, nor of what is wrong', async () => {
+  it('exclude uncertain writes and invalid requests', async () => {
     const cluster = new FakeCluster();
     const client = await cluster.connect();
     const wrong = new QuorateError('INVALID_KEY', { mayHaveApplied: false });
@@ -350,7 +350,7 @@ describe('retries', () => {
     }
   });
 
-  it('stay within a budget, which answers and time fill again', async () => {
+  it('stay within a budget that refills with successes and time', async () => {
     const cluster = new FakeCluster();
     const client = await cluster.connect();
     for (const node of cluster.nodes.values()) node.habit = tooFew();
@@ -373,14 +373,14 @@ describe('retries', () => {
 });
 
 describe('hedged reads', () => {
-  /** A client that knows how long reads take: 1 ms. */
+  /** A client that has measured a read latency of 1 ms. */
   const warm = async (cluster: FakeCluster) => {
     const client = await cluster.connect();
     for (let round = 0; round < 200; round++) await until(cluster, client.get(key));
     return client;
   };
 
-  it('ask a second node when the first is slower than nearly all are, and no third', async () => {
+  it('go to exactly one more node after the hedging delay', async () => {
     const cluster = new FakeCluster();
     const client = await warm(cluster);
     await until(cluster, client.put(key, 'x'));
@@ -397,7 +397,7 @@ describe('hedged reads', () => {
     assert.ok(cluster.time.nowMs - startMs < 120);
   });
 
-  it('are never writes', async () => {
+  it('do not apply to writes', async () => {
     const cluster = new FakeCluster();
     const client = await warm(cluster);
     const before = asked(cluster).length;
@@ -407,7 +407,7 @@ describe('hedged reads', () => {
     assert.equal(cluster.writes.length, 1);
   });
 
-  it('are not made where they are switched off, or one coordinator is named', async () => {
+  it('are disabled by hedging: false or a fixed coordinator', async () => {
     for (const init of [{ isHedging: false }, { coordinator: 'a' }]) {
       const cluster = new FakeCluster();
       const client = await cluster.connect(init);
@@ -418,7 +418,7 @@ describe('hedged reads', () => {
     }
   });
 
-  it('fail only when both have failed', async () => {
+  it('fail only when both attempts have failed', async () => {
     const cluster = new FakeCluster();
     const client = await warm(cluster);
     await until(cluster, client.put(key, 'x'));
@@ -438,8 +438,8 @@ describe('hedged reads', () => {
   });
 });
 
-describe('the end of a call', () => {
-  it('comes at its deadline, and says whether a write may be applied', async () => {
+describe('call completion', () => {
+  it('times out at the deadline and reports whether a write may have been applied', async () => {
     const cluster = new FakeCluster();
     const client = await cluster.connect();
     for (const node of cluster.nodes.values()) node.habit = 'silence';
@@ -453,7 +453,7 @@ describe('the end of a call', () => {
     assert.ok(cluster.time.nowMs - startMs <= 320);
   });
 
-  it('at its deadline says that a write which was never sent is not applied', async () => {
+  it('reports an unsent write as not applied at its deadline', async () => {
     const cluster = new FakeCluster(['a']);
     const client = await cluster.connect();
     cluster.node('a').takesMore = false;
@@ -465,7 +465,7 @@ describe('the end of a call', () => {
     assert.deepEqual(cluster.writes, [], 'it is not sent afterwards');
   });
 
-  it('may come by one signal for many calls, without a warning of Node.js', async () => {
+  it('lets many calls share a signal without a listener leak warning', async () => {
     const cluster = new FakeCluster();
     const client = await cluster.connect();
     const { signal } = new AbortController();
@@ -480,7 +480,7 @@ describe('the end of a call', () => {
     assert.deepEqual(warnings, []);
   });
 
-  it('comes when its signal is aborted, before or after it is sent', async () => {
+  it('cancels a call on abort, before or after it is sent', async () => {
     const cluster = new FakeCluster(['a']);
     const client = await cluster.connect();
     cluster.node('a').latencyMs = 100;
@@ -502,7 +502,7 @@ describe('the end of a call', () => {
     assert.deepEqual(cluster.writes, ['a 7=x']);
   });
 
-  it('is waited for when the client is closed, and others are refused', async () => {
+  it('waits for pending calls on close and rejects new ones', async () => {
     const cluster = new FakeCluster(['a']);
     const client = await cluster.connect();
     cluster.node('a').latencyMs = 100;
@@ -510,7 +510,7 @@ describe('the end of a call', () => {
     const closed = client.calls.close();
     const late = await errorOf(cluster, client.get(key));
     assert.deepEqual([late.code, late.mayHaveApplied], ['CANCELLED', false]);
-    // Such as that of a signal's handler and that of `await using`.
+    // Concurrent closes, as from a signal handler and `await using`.
     await cluster.time.settle(Promise.all([closed, client.calls.close()]));
     assert.equal(await write, 'done');
     const { connections } = cluster.node('a');
@@ -518,7 +518,7 @@ describe('the end of a call', () => {
     assert.equal(cluster.node('a').connections, connections, 'it does not connect again');
   });
 
-  it('is the end of all connections, also when a node tells of others just then', async () => {
+  it('closes all connections even if a topology response arrives during close', async () => {
     const cluster = new FakeCluster(['a']);
     const client = await cluster.connect();
     const node = cluster.node('a');
@@ -534,7 +534,7 @@ describe('the end of a call', () => {
     assert.equal(cluster.node('b').connections, 0);
   });
 
-  it('comes at once where too many calls are open', async () => {
+  it('rejects immediately when too many calls are in flight', async () => {
     const cluster = new FakeCluster(['a']);
     const client = await cluster.connect();
     cluster.node('a').habit = 'silence';
@@ -547,7 +547,7 @@ describe('the end of a call', () => {
 });
 
 describe('without pipelining', () => {
-  it('a call is retried, and a lost write is uncertain, in the same way', async () => {
+  it('calls are still retried and lost writes are still uncertain', async () => {
     const cluster = new FakeCluster();
     const client = await cluster.connect({ isPipelining: false });
     for (const name of ['a', 'b']) cluster.node(name).habit = notReady();

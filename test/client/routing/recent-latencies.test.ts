@@ -3,8 +3,8 @@ import { describe, it } from 'node:test';
 import { RecentLatencies } from '../../../src/client/routing/recent-latencies.ts';
 import { SeededRandom } from '../../support/simulated-time.ts';
 
-describe('what is slow', () => {
-  it('is not known before a hundred answers', () => {
+describe('the hedging delay', () => {
+  it('is undefined before 100 samples', () => {
     const latencies = new RecentLatencies();
     for (let count = 0; count < 99; count++) latencies.add(1);
     assert.equal(latencies.slowMs, undefined);
@@ -12,7 +12,7 @@ describe('what is slow', () => {
     assert.ok(latencies.slowMs !== undefined);
   });
 
-  it('is what all but a twentieth stay below, to a class of the histogram', () => {
+  it('is the p95 latency, to within one bucket', () => {
     const random = new SeededRandom(1);
     for (const scaleMs of [0.2, 5, 300]) {
       const latencies = new RecentLatencies();
@@ -22,7 +22,7 @@ describe('what is slow', () => {
     }
   });
 
-  it('changes when the times do', () => {
+  it('follows changes in latency', () => {
     const latencies = new RecentLatencies();
     for (let count = 0; count < 100_000; count++) latencies.add(1);
     for (let count = 0; count < 10_000; count++) latencies.add(50);
@@ -31,7 +31,7 @@ describe('what is slow', () => {
     assert.ok((latencies.slowMs ?? 99) < 1.2);
   });
 
-  it('may be immeasurably short or very long', () => {
+  it('handles latencies outside the histogram range', () => {
     const latencies = new RecentLatencies();
     for (let count = 0; count < 100; count++) latencies.add(0);
     assert.ok((latencies.slowMs ?? 1) <= 0.1);

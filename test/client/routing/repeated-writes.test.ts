@@ -1,4 +1,4 @@
-/** Which writes the typed client sends again although they may have been applied, and what it says. */
+/** Routing of conditional writes, and retries of writes whose outcome is unknown. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type PutRequest, PutResponse } from '../../../generated/quorate/v1/key_value.ts';
@@ -16,7 +16,7 @@ import { outgoingRequest } from '../../../src/wire/outgoing-request.ts';
 import { FakeCluster, type FakeNode } from '../../support/fake-cluster.ts';
 import { SeededRandom, SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
-/** A key of the first quarter of the ring: a, b and c hold it. */
+/** A key in the first quarter of the ring, replicated on a, b and c. */
 const key = 7;
 const version = '01a2833283480000-replica0';
 const next = `${version}!11`;
@@ -35,7 +35,7 @@ function putsOf(cluster: FakeCluster): readonly PutRequest[] {
   );
 }
 
-/** Gives the nodes the same plan for their next call. */
+/** Scripts the same behaviour for each node's next call. */
 async function planned(...plans: FakeNode['plans']) {
   const cluster = new FakeCluster(['a']);
   const client = await cluster.connect();
@@ -44,7 +44,7 @@ async function planned(...plans: FakeNode['plans']) {
 }
 
 describe('conditional writes of a key', () => {
-  it('go to its first replica, and to the next while that is away', async () => {
+  it('go to its first replica, or to the next while the first is down', async () => {
     const cluster = new FakeCluster();
     const client = await cluster.connect();
     const counts = () => [...cluster.nodes.values()].map(({ calls }) => calls.length);
@@ -58,7 +58,7 @@ describe('conditional writes of a key', () => {
     assert.deepEqual(counts(), [9, 1, 0, 0]);
   });
 
-  /** Of 20 writes, one every 50 ms, how many get an answer although their first replica gives none. */
+  /** Sends 20 writes, 50 ms apart, and counts the responses while the first replica sends none. */
   async function answeredWhile(
     silence: 'freeze' | 'slowness',
     condition: { ifVersion: string } | { ifAbsent: true },
@@ -80,19 +80,19 @@ describe('conditional writes of a key', () => {
     return answered;
   }
 
-  it('leave a replica that is frozen, with those before them that name a version', async () => {
+  it('fail over from a frozen replica, including pending ifVersion writes', async () => {
     assert.equal(await answeredWhile('freeze', { ifVersion: version }), 20);
     const answered = await answeredWhile('freeze', { ifAbsent: true });
     assert.ok(answered >= 17 && answered < 20, `${answered} of 20`);
   });
 
-  it('stay with a replica that is only slow, or two nodes would outvote each other', async () => {
+  it('stay on a merely slow replica to avoid competing proposers', async () => {
     assert.equal(await answeredWhile('slowness', { ifVersion: version }), 0);
   });
 });
 
 describe('a write that may have been applied', () => {
-  it('is asked for again with what the node said of it', async () => {
+  it('is retried with the attempt from its error', async () => {
     const { cluster, client } = await planned(uncertain, applied);
     const put = client.put(key, 'x', { ifAbsent: true });
     assert.equal((await cluster.time.settle(put)).applied, true);
@@ -105,7 +105,7 @@ describe('a write that may have been applied', () => {
     );
   });
 
-  it('remains uncertain when nobody can tell what became of it', async () => {
+  it('stays uncertain if no node can determine its outcome', async () => {
     const { cluster, client } = await planned(uncertain);
     cluster.node('a').habit = tooFew;
     const failed = client.put(key, 'x', { ifAbsent: true }).catch(QuorateError.from);
@@ -114,7 +114,7 @@ describe('a write that may have been applied', () => {
     assert.equal(error.details['attempt'], 'so far');
   });
 
-  it('stays uncertain when the node is too busy to be asked what became of it', async () => {
+  it('stays uncertain if overload prevents the retry', async () => {
     const time = new SimulatedTime();
     const clock = new SimulatedHost(time);
     const nowMs = clock.monotonicMs();
@@ -157,7 +157,7 @@ describe('a write that may have been applied', () => {
     assert.deepEqual([error.code, error.mayHaveApplied, sent], ['WRITE_TIMEOUT', true, 1]);
   });
 
-  /** A put whose node dies before it answers, and what another node says then. */
+  /** Crashes a put's coordinator before it responds, and scripts the next node's response. */
   async function lost(
     condition: { ifVersion: string } | { ifAbsent: true },
     then: FakeNode['habit'],
@@ -174,7 +174,7 @@ describe('a write that may have been applied', () => {
     return { outcome: await cluster.time.settle(failed), puts: putsOf(cluster) };
   }
 
-  it('is asked for again under its name when the connection broke and it names a version', async () => {
+  it('is retried with its request ID after a connection failure if it has ifVersion', async () => {
     const { outcome, puts } = await lost({ ifVersion: version }, applied);
     assert.ok('applied' in outcome && outcome.applied);
     const [first, second] = puts;
@@ -191,7 +191,7 @@ describe('a write that may have been applied', () => {
     assert.equal(puts.length, 1);
   });
 
-  it('is refused by the client of a node that is too old for conditions', async () => {
+  it('fails if the node predates conditional writes', async () => {
     const old = { $case: 'put' as const, value: PutResponse.fromPartial({ version }) };
     const { cluster, client } = await planned(old);
     const failed = client.put(key, 'x', { ifAbsent: true });

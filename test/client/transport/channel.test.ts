@@ -7,8 +7,8 @@ import { Channel } from '../../../src/client/transport/channel.ts';
 import { TestCluster } from '../../../src/testing/index.ts';
 import { methods } from '../../../src/wire/methods.ts';
 
-describe('a stream that a node refuses because it stops', () => {
-  it('was never looked at: its calls may go to another node', async () => {
+describe('a stream refused by a draining node', () => {
+  it('counts as unprocessed, so its calls can be rerouted', async () => {
     const server = createServer();
     server.on('stream', (stream) => {
       stream.on('error', () => undefined).close(constants.NGHTTP2_REFUSED_STREAM);

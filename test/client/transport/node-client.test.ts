@@ -10,7 +10,7 @@ import {
 } from '../../../generated/quorate/v1/cluster.ts';
 import { NodeClient } from '../../../src/client/transport/node-client.ts';
 
-it('lists what a node holds in several calls, so that none of them runs out of time', async () => {
+it('lists local entries in pages, each with its own deadline', async () => {
   const held = 25_000;
   const asked: (readonly [from: number, limit: number])[] = [];
   const server = new Server();

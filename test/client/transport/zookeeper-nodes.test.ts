@@ -1,4 +1,4 @@
-/** What a client learns from ZooKeeper, on the fake server: the nodes, or one sentence. */
+/** Node discovery and its error messages, against the fake ZooKeeper server. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
@@ -18,7 +18,7 @@ interface Znodes {
   readonly members?: Readonly<Record<string, Uint8Array>>;
 }
 
-/** A fake ZooKeeper that holds what nodes, or others, have written. */
+/** A fake ZooKeeper populated with znodes. */
 async function zookeeperWith({ status, members: written = {} }: Znodes) {
   const fixture = new ZookeeperFixture();
   const { session } = await fixture.open({ root });
@@ -63,8 +63,8 @@ function assertMissing(outcome: Outcome, missing: string, message: RegExp): void
   assert.match(outcome.message, message);
 }
 
-describe('the nodes in ZooKeeper', () => {
-  it('are those registered, by name', async () => {
+describe('ZooKeeper discovery', () => {
+  it('lists the registered nodes by name', async () => {
     const fixture = await zookeeperWith({ status: ready, members });
     assert.deepEqual(await list(fixture), {
       nodes: [
@@ -74,7 +74,7 @@ describe('the nodes in ZooKeeper', () => {
     });
   });
 
-  it('are listed without those whose registration cannot be read', async () => {
+  it('skips malformed registrations', async () => {
     const garbage = {
       a: bytes('\xff\x00{'),
       b: bytes('null'),
@@ -93,7 +93,7 @@ describe('the nodes in ZooKeeper', () => {
     assertMissing(await list(onlyGarbage), 'nodes', /start its nodes$/);
   });
 
-  it('are read in a session that makes no znode and is closed', async () => {
+  it('creates no znode and closes its session', async () => {
     const fixture = await zookeeperWith({ status: ready, members });
     const { requests } = fixture.zookeeper;
     requests.clear();
@@ -109,7 +109,7 @@ describe('the nodes in ZooKeeper', () => {
     assert.equal(fixture.zookeeper.connectionCount, 1);
   });
 
-  it('are not there without the root, which stays missing', async () => {
+  it('fails if the root is missing, without creating it', async () => {
     const fixture = new ZookeeperFixture();
     const sentence = /has no cluster at \/quorate: start its nodes/;
     assertMissing(await list(fixture), 'root', sentence);
@@ -117,7 +117,7 @@ describe('the nodes in ZooKeeper', () => {
     assert.equal(fixture.clock.timerCount, 0);
   });
 
-  it('are not there while no node is registered', async () => {
+  it('fails if no node is registered', async () => {
     assertMissing(
       await list(await zookeeperWith({ status: ready })),
       'nodes',
@@ -126,7 +126,7 @@ describe('the nodes in ZooKeeper', () => {
     assertMissing(await list(await zookeeperWith({})), 'nodes', /no registered node/);
   });
 
-  it('are not there before the cluster is ready', async () => {
+  it('fails before the cluster is ready', async () => {
     const initializing = encodeStatus({ state: 'INITIALIZING', term: 1, leader: 'replica0' });
     const started = await zookeeperWith({ status: initializing, members });
     assertMissing(await list(started), 'status', /it is INITIALIZING: wait/);
@@ -135,7 +135,7 @@ describe('the nodes in ZooKeeper', () => {
     assertMissing(await list(garbage), 'status', /without a status: wait/);
   });
 
-  it('are given up in time when ZooKeeper is down, mute or stopped', async () => {
+  it('times out when ZooKeeper is down, unresponsive or stopped', async () => {
     for (const state of ['down', 'mute', 'paused'] as const) {
       const fixture = await zookeeperWith({ status: ready, members });
       await fixture.settle(Promise.all(fixture.sessions.map((session) => session.stop())));
@@ -147,7 +147,7 @@ describe('the nodes in ZooKeeper', () => {
     }
   });
 
-  it('are given up a second after their time when ZooKeeper falls silent in between', async () => {
+  it('fails a second after its timeout if ZooKeeper stops responding midway', async () => {
     const fixture = await zookeeperWith({ status: ready, members });
     await fixture.settle(Promise.all(fixture.sessions.map((session) => session.stop())));
     const startMs = fixture.clock.monotonicMs();
@@ -161,7 +161,7 @@ describe('the nodes in ZooKeeper', () => {
     assert.equal(fixture.clock.timerCount, 0);
   });
 
-  it('are told by another server when one is mute', async () => {
+  it('fails over from an unresponsive server', async () => {
     for (const ports of [
       [1, 2],
       [2, 1],
@@ -175,13 +175,13 @@ describe('the nodes in ZooKeeper', () => {
     }
   });
 
-  it('are read again after an answer was lost', async () => {
+  it('retries after a lost response', async () => {
     const fixture = await zookeeperWith({ status: ready, members });
     fixture.zookeeper.mutant('children', 'drop');
     assert.ok('nodes' in (await list(fixture)));
   });
 
-  it('are not told to whom an access list keeps out', async () => {
+  it('fails if an ACL denies access', async () => {
     const fixture = await zookeeperWith({ status: ready, members });
     fixture.zookeeper.mutant('get', -102);
     assertMissing(await list(fixture), 'zookeeper', /access list/);
