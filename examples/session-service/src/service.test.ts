@@ -1,4 +1,4 @@
-/** The service over a cluster in this process, with nodes that die. */
+/** Tests the service against an in-process cluster, including node failures. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -25,29 +25,29 @@ describe('the session service', () => {
     assert.equal(service.exitCode, 0);
   });
 
-  const begin = (body: string) => fetch(sessions, { method: 'POST', body });
-  const beginId = async () => {
-    const begun = await begin('{"user": "ada"}');
-    assert.equal(begun.status, 201);
-    const session: unknown = await begun.json();
+  const create = (body: string) => fetch(sessions, { method: 'POST', body });
+  const createId = async () => {
+    const created = await create('{"user": "ada"}');
+    assert.equal(created.status, 201);
+    const session: unknown = await created.json();
     assert.ok(typeof session === 'object' && session !== null && 'id' in session);
     return String(session.id);
   };
 
-  it('begins a session, finds it, and ends it', async () => {
-    const id = await beginId();
+  it('creates, reads and deletes a session', async () => {
+    const id = await createId();
     const found = await fetch(`${sessions}/${id}`);
     assert.deepEqual(await found.json(), { user: 'ada' });
     assert.equal((await fetch(`${sessions}/${id}`, { method: 'DELETE' })).status, 204);
     assert.equal((await fetch(`${sessions}/${id}`)).status, 404);
   });
 
-  it('refuses what is no session', async () => {
-    assert.equal((await begin('{"name": 7}')).status, 400);
+  it('rejects an invalid session', async () => {
+    assert.equal((await create('{"name": 7}')).status, 400);
   });
 
-  it('goes on without one replica, says that it cannot without two, and forgets nothing', async () => {
-    const id = await beginId();
+  it('tolerates one failed replica, returns 503 with two, and loses no session', async () => {
+    const id = await createId();
     const [first = '', second = ''] = cluster.replicasOf(`session:${id}`);
     await cluster.kill(first);
     assert.equal((await fetch(`${sessions}/${id}`)).status, 200);

@@ -1,10 +1,10 @@
 /**
- * Login sessions over HTTP, kept in Quorate: any number of these processes may run beside each
- * other, and a session that was begun at one is known to all.
+ * An HTTP service that stores login sessions in Quorate. Any number of instances can run, and all
+ * of them see the same sessions.
  *
- *   POST /sessions {"user": "ada"}   begins a session     201 {"id": "...", "user": "ada"}
- *   GET /sessions/ID                 whose it is          200 {"user": "ada"} or 404
- *   DELETE /sessions/ID              ends it              204
+ *     POST /sessions {"user": "ada"}   creates a session    201 {"id": "...", "user": "ada"}
+ *     GET /sessions/ID                 returns its user     200 {"user": "ada"} or 404
+ *     DELETE /sessions/ID              deletes it           204
  */
 import { randomUUID } from 'node:crypto';
 import { createServer, type IncomingMessage } from 'node:http';
@@ -15,7 +15,7 @@ interface Session {
   readonly user: string;
 }
 
-interface Answer {
+interface Reply {
   readonly status: number;
   readonly body?: unknown;
 }
@@ -26,7 +26,7 @@ const client = await QuorateClient.connect(QUORATE_URL, { timeoutMs: 1_000 });
 const sessions = client.view(jsonCodec(parseSession), { prefix: 'session:' });
 
 const server = createServer((request, response) => {
-  answer(request).then(
+  handle(request).then(
     ({ status, body }) => {
       response.writeHead(status, { 'content-type': 'application/json' });
       response.end(body === undefined ? undefined : `${JSON.stringify(body)}\n`);
@@ -44,11 +44,11 @@ process.once('SIGTERM', () => {
   server.close(() => void client.close());
 });
 
-async function answer(request: IncomingMessage): Promise<Answer> {
+async function handle(request: IncomingMessage): Promise<Reply> {
   const id = /^\/sessions\/([\w-]+)$/.exec(request.url ?? '')?.[1];
   try {
     if (request.method === 'POST' && request.url === '/sessions') {
-      return { status: 201, body: await begin(parseSession(await json(request))) };
+      return { status: 201, body: await createSession(parseSession(await json(request))) };
     }
     if (request.method === 'GET' && id !== undefined) {
       const session = await sessions.get(id);
@@ -64,14 +64,14 @@ async function answer(request: IncomingMessage): Promise<Answer> {
   }
 }
 
-async function begin(session: Session): Promise<Session & { readonly id: string }> {
+async function createSession(session: Session): Promise<Session & { readonly id: string }> {
   const id = randomUUID();
   await sessions.put(id, session, { ttlMs: 30 * 60_000 });
   return { id, ...session };
 }
 
-/** A session that may or may not have begun is nobody's: its id was never told. */
-function failure(error: unknown): Answer {
+/** A failed put may still have stored a session. That is harmless: no client received its ID. */
+function failure(error: unknown): Reply {
   if (error instanceof QuorateError) {
     const { code, retryable, mayHaveApplied } = error;
     return { status: retryable ? 503 : 500, body: { code, mayHaveApplied } };
@@ -83,5 +83,5 @@ function parseSession(value: unknown): Session {
   if (typeof value === 'object' && value !== null && 'user' in value) {
     if (typeof value.user === 'string') return { user: value.user };
   }
-  throw new Error('a session has a user');
+  throw new Error('"user" must be a string');
 }

@@ -1,4 +1,4 @@
-/** Two processes of the service over a cluster in this process, each of whose nodes dies once. */
+/** Tests two instances of the service against an in-process cluster whose nodes fail in turn. */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -11,7 +11,7 @@ describe('the web service', () => {
   let cluster: TestCluster;
   const processes: ChildProcess[] = [];
   const urls: string[] = [];
-  /** When the reports were due that were made. */
+  /** One output line per report, containing its scheduled time. */
   const reports: string[] = [];
 
   before(async () => {
@@ -35,18 +35,18 @@ describe('the web service', () => {
     await cluster.stop();
   });
 
-  it('keeps its sessions, its limit and its schedule while one node after the other dies', async () => {
-    const begun = await answerOf(`${urls[0]}/login/ada`, { method: 'POST' });
-    const cookie = begun.headers.get('set-cookie')?.split(';')[0] ?? '';
-    let left = Number(begun.headers.get('x-ratelimit-remaining'));
+  it('preserves sessions, the rate limit and the schedule as each node fails in turn', async () => {
+    const login = await fetchWithRetry(`${urls[0]}/login/ada`, { method: 'POST' });
+    const cookie = login.headers.get('set-cookie')?.split(';')[0] ?? '';
+    let left = Number(login.headers.get('x-ratelimit-remaining'));
     for (const node of ['replica0', 'replica1', 'replica2', 'replica3']) {
       await cluster.kill(node);
       for (const url of urls) {
-        const found = await answerOf(`${url}/me`, { headers: { cookie } });
+        const found = await fetchWithRetry(`${url}/me`, { headers: { cookie } });
         assert.equal(await found.json(), 'ada');
-        // A call is let in without being counted if the node dies just then.
+        // The limiter fails open, so a request that coincides with the failure may not be counted.
         const now = found.headers.get('x-ratelimit-remaining');
-        assert.ok(now === null || Number(now) < left, 'the processes count apart');
+        assert.ok(now === null || Number(now) < left, 'the instances do not share a counter');
         left = Number(now ?? left);
       }
       const before = reports.length;
@@ -56,7 +56,7 @@ describe('the web service', () => {
     assert.equal(new Set(reports).size, reports.length);
   });
 
-  it('refuses calls beyond its limit, which can be changed while it runs', async () => {
+  it('enforces a rate limit that is changed at runtime', async () => {
     const client = await cluster.connect();
     await client.put('config:calls-a-minute', 40);
     for (const url of urls) {
@@ -70,10 +70,10 @@ describe('the web service', () => {
   });
 });
 
-/** Asks again while a service cannot reach its data: a call may fail when a node dies. */
-async function answerOf(url: string, options: RequestInit): Promise<Response> {
-  const answer = await fetch(url, options);
-  return answer.status < 500 ? answer : answerOf(url, options);
+/** Retries server errors, which can occur when a node fails. */
+async function fetchWithRetry(url: string, options: RequestInit): Promise<Response> {
+  const response = await fetch(url, options);
+  return response.status < 500 ? response : fetchWithRetry(url, options);
 }
 
 function startService(url: string) {

@@ -1,12 +1,12 @@
 /**
- * A web service of which any number of processes may run. Its sessions, its rate limit, its nightly job
- * and its settings are kept in Quorate: all processes share them, and they survive the death of any one
- * node. Settings change everywhere at once, without a restart:
+ * A web service that can run as any number of instances. They share sessions, a rate limit, a
+ * nightly job and settings through Quorate, and tolerate the failure of any one node. Settings take
+ * effect on all instances without a restart:
  *
- *   quorate put config:calls-a-minute 20 --json
+ *     quorate put config:calls-a-minute 20 --json
  *
- *   POST /login/ADA    begins a session
- *   GET /me            whose it is        200 "ADA" or 401
+ *     POST /login/ADA    creates a session
+ *     GET /me            returns its user   200 "ADA" or 401
  */
 import express from 'express';
 import { rateLimit } from 'express-rate-limit';
@@ -49,7 +49,7 @@ app.use(
     windowMs: 60_000,
     limit: () => settings.get('config:calls-a-minute') ?? 100,
     store: rateLimitStore(client),
-    // Rather too many calls than none while the cluster is out of reach.
+    // Fail open while the cluster is unreachable.
     passOnStoreError: true,
   }),
 );
@@ -65,7 +65,7 @@ app.use(
 app.post('/login/:user', (request, response, next) => {
   const { user } = request.params;
   request.session.user = user;
-  // Otherwise the answer would promise a session, whether it could be saved or not.
+  // Save before responding, so that a failed save is not reported as a successful login.
   request.session.save((error) => (error ? next(error) : response.status(201).json(user)));
 });
 app.get('/me', ({ session: { user } }, response) => {
