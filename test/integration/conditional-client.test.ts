@@ -82,7 +82,7 @@ for (const pipelining of [true, false]) {
         code: 'NOT_A_NUMBER',
         mayHaveApplied: true,
         message:
-          'the sum is stored, but 9007199254740992 is not exact as a number of JavaScript: get it as text',
+          'the sum is stored, but 9007199254740992 is outside the safe integer range: read it as text with get()',
       });
       await assert.rejects(client.increment('large', 0.5), { code: 'INVALID_ARGUMENT' });
     });
