@@ -154,7 +154,7 @@ describe('a stranger with reflection only', () => {
         );
       }
       const [file] = await filesOf(client, version, 'quorate.v1.KeyValueService');
-      assert.ok(file?.includes('Deleting an absent key is OK.'), 'comments travel');
+      assert.ok(file?.includes('Deleting an absent key succeeds.'), 'comments travel');
     }
     client.close();
   });

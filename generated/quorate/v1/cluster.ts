@@ -24,15 +24,15 @@ import { Duration } from "../../google/protobuf/duration.ts";
 import { Value } from "../../google/protobuf/struct.ts";
 import { Timestamp } from "../../google/protobuf/timestamp.ts";
 
-/** What a Quorate cluster says about itself. */
+/** Quorate's administration API. */
 
-/** Asks for the description. */
+/** Takes no parameters. */
 export interface DescribeClusterRequest {
 }
 
 /** The cluster as one node sees it. */
 export interface DescribeClusterResponse {
-  /** The node that answers. */
+  /** Name of this node. */
   node: string;
   /** The cluster's name. */
   clusterName: string;
@@ -41,67 +41,70 @@ export interface DescribeClusterResponse {
    * has joined a cluster, and from nodes of older releases.
    */
   clusterId: string;
-  /** Whether this node serves. */
+  /** Lifecycle state of this node. */
   status: DescribeClusterResponse_Status;
   /** The epoch of the ring. */
   ringEpoch: number;
-  /** How keys become tokens: "hash" or "byte-ordered". The keys "0" to "255" always have their number. */
+  /**
+   * How keys map to tokens: "hash" or "byte-ordered". The keys "0" to "255" always map to the token
+   * with that number.
+   */
   partitioner: string;
-  /** How many replicas a key has; fewer if there are fewer nodes. */
+  /** Number of replicas per key. Keys have fewer replicas if the cluster has fewer nodes. */
   replicationFactor: number;
-  /** What heals this node's peers: READ-REPAIR, HINTED-HANDOFF, BOTH or NONE. */
+  /** Repair mechanisms enabled on this node: READ-REPAIR, HINTED-HANDOFF, BOTH or NONE. */
   mode: string;
-  /** How the nodes know each other: "static" or "zookeeper". */
+  /** How nodes discover each other: "static" or "zookeeper". */
   membership: string;
   /**
-   * The node that does the duties of the cluster; empty where nobody is elected. Requests do not
-   * depend on it.
+   * The node elected to run cluster-wide tasks; empty if there is none. Requests do not depend on
+   * the leader.
    */
   leader: string;
-  /** The node that follows the leader. */
+  /** The node next in line to become leader. */
   standby: string;
   /** Every node of the ring, in the order of the replicas file. */
   nodes: NodeDescription[];
-  /** Where this node keeps its data: "memory". */
+  /** This node's storage engine, such as "memory". */
   storage: string;
-  /** What the other nodes' clocks say about this node's clock. */
+  /** Result of this node's clock skew check. */
   clock: DescribeClusterResponse_ClockVerdict;
   /** How many keys this node holds, tombstones included. */
   entries: bigint;
-  /** What the registrations are worth: "static", "connected", "suspended" or "lost". */
+  /** State of the ZooKeeper session: "connected", "suspended" or "lost"; "static" without ZooKeeper. */
   membershipState: string;
-  /** The place of the node that answers in the replicas file; the first is 1. */
+  /** Position of this node in the replicas file, starting at 1. */
   serverId: number;
   /** How many nodes the ring has. */
   nodeCount: number;
   /**
-   * How far this node has come in rebuilding a lost disk; unset if it holds all that it should.
-   * Until then it takes writes and answers no reads.
+   * Progress of a rebuild after disk loss; unset if none is running. A rebuilding node's replica
+   * accepts writes but serves no reads.
    */
   rebuild:
     | RebuildProgress
     | undefined;
-  /**
-   * How many keys of this node wait to be healed, because what the disk gave is not what was
-   * written.
-   */
+  /** Number of corrupt records on this node that await repair. */
   damagedKeys: bigint;
-  /** When this node last ended a pass that checked all its records; unset before the first. */
+  /** When this node last finished a scrub, which verifies all its records; unset before the first. */
   lastScrubTime:
     | Timestamp
     | undefined;
-  /** Who holds what: all 256 tokens in order, cut where other nodes hold them. */
+  /**
+   * Replica placement of all 256 tokens, in order. Adjacent tokens with the same replicas form one
+   * range.
+   */
   tokenRanges: TokenRange[];
-  /** When this node last compared all that it holds with each other replica; unset before the first time. */
+  /** When this node last finished anti-entropy with all other replicas; unset before the first run. */
   lastComparisonTime:
     | Timestamp
     | undefined;
   /**
-   * What somebody has to see to before it does harm, a sentence each: a certificate that runs out
-   * soon, or a node that is open to everybody.
+   * Problems that need an operator's attention, one message each. Examples are a certificate that
+   * expires soon and a node that is exposed without authentication.
    */
   warnings: string[];
-  /** The change of the ring that is under way; unset if there is none. */
+  /** The ring change in progress; unset if there is none. */
   ringChange:
     | RingChange
     | undefined;
@@ -109,15 +112,15 @@ export interface DescribeClusterResponse {
   toleratesZoneFailure?: boolean | undefined;
 }
 
-/** Whether the cluster serves. */
+/** Lifecycle state of a node. */
 export const DescribeClusterResponse_Status = {
   /** UNSPECIFIED - Never sent. */
   UNSPECIFIED: 0,
-  /** INITIALIZING - This node does not yet know who can be reached. */
+  /** INITIALIZING - The node has not yet determined which peers are reachable. */
   INITIALIZING: 1,
-  /** READY - This node takes requests. */
+  /** READY - The node accepts requests. */
   READY: 2,
-  /** DRAINING - This node is about to stop and takes no new requests. */
+  /** DRAINING - The node is shutting down and rejects new requests. */
   DRAINING: 3,
 } as const;
 
@@ -131,11 +134,11 @@ export namespace DescribeClusterResponse_Status {
   export type DRAINING = typeof DescribeClusterResponse_Status.DRAINING;
 }
 
-/** Whether this node coordinates writes, judged by the clocks of the others. */
+/** Result of the clock skew check, which decides whether a node may coordinate writes. */
 export const DescribeClusterResponse_ClockVerdict = {
   /** UNSPECIFIED - Never sent. */
   UNSPECIFIED: 0,
-  /** AGREES - The clock agrees with the others. */
+  /** AGREES - The clock is within the skew limit. */
   AGREES: 1,
   /**
    * UNCOMPARED - Not yet compared with a majority of the other nodes since the start or the last step of the
@@ -156,80 +159,84 @@ export namespace DescribeClusterResponse_ClockVerdict {
   export type APART = typeof DescribeClusterResponse_ClockVerdict.APART;
 }
 
-/** How far a change of the ring has come. */
+/** Progress of a ring change. */
 export interface RingChange {
   /** The id of its plan. */
   planId: string;
-  /** What was asked for, in the words of the command line. */
+  /** The requested change, in command-line syntax. */
   command: string;
-  /** How many tokens have yet to get their replicas, those below included. */
+  /** Number of tokens that have not finished moving, including `tokens_joint`. */
   tokensLeft: number;
   /** How many tokens are being copied. */
   tokensJoint: number;
-  /** Whether no further tokens begin to move. */
+  /** Whether the change is paused, so that no more tokens start moving. */
   isPaused: boolean;
-  /** Whether all goes back to where it was. */
+  /** Whether the change is being rolled back. */
   isAborted: boolean;
-  /** The nodes that hold it up because they cannot be reached. */
+  /** Unreachable nodes that block the change. */
   waitsFor: string[];
-  /** Those of them that it can do without, should they be gone for good: see RESUME. */
+  /**
+   * The nodes in `waits_for` that the change can proceed without if they are permanently lost. See
+   * ACTION_RESUME.
+   */
   dispensable: string[];
   /**
-   * The node that leaves the ring with it; empty if none does, or if that one is gone for good. When no tokens
-   * are left it still hands over what others may lack, and once the change is over, nobody needs it any more.
+   * The node being decommissioned; empty if there is none or it is permanently lost. After the last
+   * token has moved, it still hands off writes that other nodes may be missing. It can be shut down
+   * once the change completes.
    */
   leaver: string;
-  /** How many tokens get other replicas with it, those included that have them; 0 when it goes back. */
+  /** Number of tokens that the change moves, including those already moved; 0 during a rollback. */
   tokensTotal: number;
 }
 
-/** Names a change of the ring, or says what to do with the one that is under way. */
+/** Describes a new ring change, or controls the one in progress. */
 export interface ChangeRingRequest {
-  /** What to do. */
+  /** The operation to perform. */
   action: ChangeRingRequest_Action;
   /** The node that gets the tokens, or leaves. */
   node: string;
-  /** The first of the tokens, 0 to 255. */
+  /** First token to move, 0 to 255. */
   first: number;
-  /** The last of them. */
+  /** Last token to move, inclusive. */
   last: number;
-  /** The id of the plan that is to be carried out; empty to see the plan. */
+  /** ID of the plan to execute; empty to preview the plan. */
   planId: string;
-  /** With REPLACE the node that leaves; it may be gone for good. */
+  /** With REPLACE, the node that leaves. It may be permanently lost. */
   replaced: string;
   /**
-   * A node that is gone for good: nobody waits for what only that one has. Several have commas between them,
-   * but with RESUME there is one at a time.
+   * Permanently lost nodes, separated by commas. The change does not wait for data that only they
+   * have. RESUME accepts one node at a time.
    */
   without: string;
   /** With ZONE, the labels as "NODE=ZONE,NODE=ZONE". An empty zone removes the label. */
   zones?: string | undefined;
 }
 
-/** What to do. */
+/** Ring operations. */
 export const ChangeRingRequest_Action = {
   /** UNSPECIFIED - Never sent. */
   UNSPECIFIED: 0,
-  /** MOVE - Give a node some tokens. */
+  /** MOVE - Assigns a range of tokens to a node. */
   MOVE: 1,
-  /** PAUSE - Let no further tokens begin to move. */
+  /** PAUSE - Stops more tokens from starting to move. */
   PAUSE: 2,
-  /** RESUME - Go on after a pause, or without a node that is gone for good. */
+  /** RESUME - Continues after a pause, or without a permanently lost node. */
   RESUME: 3,
-  /** ABORT - Bring everything back to where it was. */
+  /** ABORT - Rolls the change back. */
   ABORT: 4,
-  /** LEAVE - Have a node leave the ring: the others get its tokens. */
+  /** LEAVE - Decommissions a node and distributes its tokens among the others. */
   LEAVE: 5,
-  /** JOIN - Give a node that owns nothing as many tokens as the others have. */
+  /** JOIN - Assigns an equal share of tokens to a node that owns none. */
   JOIN: 6,
-  /** REPLACE - Give a node that owns nothing all tokens of another, which leaves the ring. */
+  /** REPLACE - Assigns all tokens of `replaced`, which leaves the ring, to a node that owns none. */
   REPLACE: 7,
   /**
-   * BALANCE - Even out what the nodes that own tokens carry, with few moves; as long as there are few keys and calls, how
-   * many tokens they own.
+   * BALANCE - Balances load among the nodes that own tokens, using few moves. Balances token counts instead
+   * if there are too few keys and requests to measure load.
    */
   BALANCE: 8,
-  /** ZONE - Set or remove zone labels, and move replicas accordingly. */
+  /** ZONE - Sets or removes zone labels, and moves replicas accordingly. */
   ZONE: 9,
 } as const;
 
@@ -248,120 +255,132 @@ export namespace ChangeRingRequest_Action {
   export type ZONE = typeof ChangeRingRequest_Action.ZONE;
 }
 
-/** A plan, or what has begun. */
+/** A planned or started ring change. */
 export interface ChangeRingResponse {
   /** The epoch of the ring. */
   ringEpoch: number;
-  /** The id of the plan: with it the same request is carried out. */
+  /** The plan's ID. Repeat the request with this ID to execute the plan. */
   planId: string;
   /** Whether the change has begun. */
   isBegun: boolean;
-  /** What the plan means for each node. */
+  /** The plan's effect on each node. */
   shares: NodeShare[];
   /** Set if the resulting ring has zones but would not survive the loss of one of them. */
   warning?: string | undefined;
 }
 
-/** What a change of the ring means for a node. */
+/** The effect of a ring change on one node. */
 export interface NodeShare {
-  /** Its name. */
+  /** The node's name. */
   node: string;
-  /** How many tokens it owns. */
+  /** Number of tokens that the node owns now. */
   tokensOwned: number;
-  /** How many it will own. */
+  /** Number of tokens that the node will own after the change. */
   tokensOwnedAfter: number;
-  /** How many tokens it has to copy from others. */
+  /** Number of tokens that the node must copy from other replicas. */
   tokensCopied: number;
-  /** With BALANCE what it carries, if the nodes have enough keys or calls to go by. */
+  /** With BALANCE, the node's current load, if there are enough keys or requests to measure it. */
   load:
     | NodeLoad
     | undefined;
-  /** What it will carry. */
+  /** The node's estimated load after the change. */
   loadAfter: NodeLoad | undefined;
 }
 
-/** What a node carries as a replica, give or take a twentieth. */
+/** A node's load as a replica, accurate to about 5%. */
 export interface NodeLoad {
-  /** How many keys. */
+  /** Number of keys. */
   keys: number;
-  /** How many bytes they take. */
+  /** Size of the data, in bytes. */
   bytes: number;
-  /** How often clients have called for them lately; after ten minutes a call counts half. */
+  /** Number of recent client requests, decayed with a half-life of ten minutes. */
   calls: number;
-  /** Its part of what all nodes carry, from 0 to 1: bytes and calls weigh the same. */
+  /** The node's share of the cluster's load, from 0 to 1. Bytes and requests have equal weight. */
   part: number;
 }
 
-/** Consecutive tokens that the same nodes hold. */
+/** Consecutive tokens with the same replicas. */
 export interface TokenRange {
   /** The first token. */
   first: number;
-  /** The last token. */
+  /** The last token, inclusive. */
   last: number;
-  /** The names of the nodes that hold them: the owner first, then clockwise. */
+  /** Names of the replicas: the owner first, then clockwise. */
   preferenceList: string[];
-  /** The nodes that take their place as soon as they have copied everything; empty if nobody does now. */
+  /**
+   * The preference list that takes effect once the data is copied; empty unless the range is
+   * moving.
+   */
   next: string[];
 }
 
-/** How far the rebuild of a lost disk has come. */
+/** Progress of a rebuild after disk loss. */
 export interface RebuildProgress {
-  /** How many other nodes all is copied from. */
+  /** Number of source nodes from which copying has finished. */
   sourcesDone: number;
-  /** How many there are. */
+  /** Total number of source nodes. */
   sources: number;
   /** How many keys were copied so far. */
   keysCopied: bigint;
 }
 
-/** One node as seen by the node that answers. */
+/** A cluster member, as seen by the reporting node. */
 export interface NodeDescription {
-  /** Its name. */
+  /** The node's name. */
   name: string;
-  /** The host others reach it at. */
+  /** The node's advertised host. */
   host: string;
-  /** The port others reach it at. */
+  /** The node's advertised port. */
   port: number;
-  /** The run of its process, as 16 hexadecimal digits; empty if never met. */
+  /** Identifies one run of the node's process, as 16 hexadecimal digits; empty before first contact. */
   incarnation: string;
-  /** Whether it can be reached now. */
+  /** Whether the node is reachable. */
   liveness: NodeDescription_Liveness;
-  /** How many of the 256 tokens it owns. */
+  /** How many of the 256 tokens the node owns. */
   tokensOwned: number;
-  /** How many missed writes the answering node keeps for it. */
+  /** Number of hints that the reporting node stores for the node. */
   hintsWaiting: bigint;
-  /** How long the last ping to it took, in milliseconds; unset if none counted. */
+  /** Round-trip time of the last ping, in milliseconds; unset without a valid sample. */
   roundTripMilliseconds?:
     | number
     | undefined;
-  /** How far its clock is ahead of the answering node's, in milliseconds; unset if never compared. */
+  /**
+   * How far the node's clock is ahead of the reporting node's, in milliseconds; unset if never
+   * measured.
+   */
   clockAheadMilliseconds?:
     | number
     | undefined;
-  /** Why the link to it is not up; empty when it is. */
+  /** Why the peer connection is down; empty while it is up. */
   problem: string;
-  /** Whether it is registered; unset where nobody registers. */
+  /** Whether the node is registered in ZooKeeper; unset with static membership. */
   registered?:
     | boolean
     | undefined;
-  /** Of how many tokens it may miss a write for which the answering node keeps no hint. */
+  /**
+   * Number of tokens in which the node may have missed writes that the reporting node has no hints
+   * for.
+   */
   dirtyTokens: number;
-  /** Whether it answers reads: not while it cannot be reached or rebuilds a lost disk. */
+  /** Whether the node serves reads. False while it is unreachable or rebuilding. */
   servesReads: boolean;
-  /** Whether it takes writes: not while it cannot be reached or its disk is full. */
+  /** Whether the node accepts writes. False while it is unreachable or its disk is full. */
   takesWrites: boolean;
-  /** How many keys it holds, tombstones included, as it said last; unset if it never did. */
+  /** The node's last reported key count, including tombstones; unset before its first report. */
   entries?:
     | bigint
     | undefined;
   /**
-   * How many missed writes all nodes that can be reached keep for it. A key that several of them keep
-   * counts several times.
+   * Number of hints stored for the node, summed over all reachable nodes. A key counts once for
+   * each node that has a hint for it.
    */
   missedWrites: bigint;
-  /** Of how many keys it may lack the newest value, at most, as far as all nodes know that can be reached. */
+  /**
+   * Upper bound on the number of keys that are stale or missing on the node, according to all
+   * reachable nodes.
+   */
   mayLack: bigint;
-  /** Since when it may lack them; unset if it lacks nothing. */
+  /** Since when the node may have been missing writes; unset if it is up to date. */
   mayLackSince:
     | Timestamp
     | undefined;
@@ -388,11 +407,11 @@ export interface NodeDescription {
 export const NodeDescription_Liveness = {
   /** UNSPECIFIED - Never sent. */
   UNSPECIFIED: 0,
-  /** UP - It answers. */
+  /** UP - The node responds. */
   UP: 1,
-  /** DOWN - It does not answer. */
+  /** DOWN - The node does not respond. */
   DOWN: 2,
-  /** UNKNOWN - It has not been heard of since this node started. */
+  /** UNKNOWN - The reporting node has had no contact with the node since starting. */
   UNKNOWN: 3,
 } as const;
 
@@ -435,53 +454,53 @@ export interface NodeHealth_DiskUse {
   sizeBytes: number;
 }
 
-/** Asks where a key lives. */
+/** Names the key to locate. */
 export interface LocateKeyRequest {
-  /** The key. What is the same text is the same key, however it is given. */
+  /** The key. Forms that encode to the same bytes identify the same key. */
   keyForm:
     | //
-    /** A number, which stands for its decimal text: 7 is the key "7". */
+    /** A number, treated as its decimal text: 7 is the key "7". */
     { $case: "key"; value: number }
     | //
-    /** Text: the key that is its UTF-8 bytes, 1 to 1,024 of them. */
+    /** A text key, 1 to 1,024 bytes in UTF-8. */
     { $case: "textKey"; value: string }
     | //
-    /** The bytes themselves, 1 to 1,024 of them. */
+    /** A binary key, 1 to 1,024 bytes. */
     { $case: "rawKey"; value: Buffer }
     | undefined;
 }
 
-/** Where a key lives. */
+/** A key's placement on the ring. */
 export interface LocateKeyResponse {
-  /** Its position on the ring, 0 to 255. Always set. */
+  /** The key's position on the ring, 0 to 255. Always set. */
   token?:
     | number
     | undefined;
-  /** The names of its replicas: the owner first, then clockwise. */
+  /** Names of the key's replicas: the owner first, then clockwise. */
   preferenceList: string[];
-  /** The epoch of the ring that says so. */
+  /** Ring epoch to which this placement applies. */
   ringEpoch: number;
 }
 
-/** Asks for a part of what the node holds. */
+/** Requests a page of the node's local records. */
 export interface ListEntriesRequest {
-  /** How many entries at most in this call; 0 for all there are. */
+  /** Maximum number of entries; 0 means no limit. */
   limit: number;
-  /** Where to go on: the next_page_token of an earlier answer; empty to begin at the first key. */
+  /** The `next_page_token` of an earlier response; empty to start at the first key. */
   pageToken: Buffer;
   /** Sends the keys "0" to "255" as `key` instead of `text_key`, as the first release did. */
   numberKeys?: boolean | undefined;
 }
 
-/** A slice of what the node holds. */
+/** One batch of the node's local records. */
 export interface ListEntriesResponse {
   /** The entries, in key order. */
   entries: Entry[];
-  /** Where the next slice begins; empty when nothing is left. */
+  /** Token for resuming after this batch; empty after the last entry. */
   nextPageToken: Buffer;
 }
 
-/** One key as one node holds it. */
+/** A stored record and its key. */
 export interface Entry {
   /** The key: text if it is valid UTF-8, else raw bytes. */
   keyForm:
@@ -501,157 +520,160 @@ export interface Entry {
     /** A text value. */
     { $case: "value"; value: string }
     | //
-    /** A value of plain bytes. */
+    /** A binary value. */
     { $case: "rawValue"; value: Buffer }
     | //
     /** A JSON value. */
     { $case: "json"; value: any | undefined }
     | //
-    /** A JSON value as its text, where `json` would change it: long numbers, spaces, the order of members. */
+    /**
+     * A JSON value as text, used where `json` would lose number precision, whitespace or member
+     * order.
+     */
     { $case: "jsonText"; value: string }
     | undefined;
-  /** Whether the key was deleted, or has expired so long ago that its value is gone. */
+  /** Whether the key was deleted, or has expired and its value was discarded. */
   tombstone: boolean;
-  /** Its version. An opaque text: a newer version compares greater. */
+  /** The record's version. Versions are opaque strings, and a newer one compares greater. */
   version: string;
-  /** When the version was made, by the clock of its coordinator. */
+  /** Time of the write, by its coordinator's clock. */
   writeTime:
     | Timestamp
     | undefined;
-  /** Its position on the ring. Always set. */
+  /** The key's position on the ring, 0 to 255. Always set. */
   token?:
     | number
     | undefined;
   /**
-   * From when on it reads as absent, by the clock of its coordinator; unset if it never expires. A
-   * node drops the value some time after that, and the rest of the record later.
+   * Expiry time, by the clock of the write's coordinator; unset if the value has no TTL. Some time
+   * after expiry a node discards the value, and later the rest of the record.
    */
   expireTime: Timestamp | undefined;
 }
 
-/** Asks for the hints. */
+/** Takes no parameters. */
 export interface ListHintsRequest {
 }
 
-/** The missed writes that the node keeps, by target. */
+/** The node's hints, summarized by target. */
 export interface ListHintsResponse {
   /**
-   * One line per other node, and one for the answering node if it has dirty tokens itself, in the
-   * order of the replicas file.
+   * One entry per peer, in the order of the replicas file. Includes this node if it has dirty
+   * tokens itself.
    */
   targets: HintTarget[];
 }
 
-/** What is kept for one node. */
+/** The hints stored for one node. */
 export interface HintTarget {
   /** The node that missed the writes. */
   node: string;
-  /** How many keys are kept for it. */
+  /** Number of keys with a hint. */
   count: bigint;
-  /** How many bytes they take. */
+  /** Total size of the hints, in bytes. */
   bytes: bigint;
-  /** How long the oldest has waited; unset if none waits. */
+  /** Age of the oldest hint; unset if there are none. */
   oldestAge:
     | Duration
     | undefined;
   /**
-   * The tokens of which a write may have been missed with no hint kept for it. A copy from all
-   * other replicas makes these whole; it begins by itself when they can be reached.
+   * Tokens in which the node may have missed writes that have no hint. They are repaired
+   * automatically, by copying from all other replicas once those are reachable.
    */
   dirtyTokens: number[];
-  /** How many hints were dropped over a limit since the node started. */
+  /** Number of hints dropped because of a limit since this node started. */
   dropped: bigint;
 }
 
-/** Names whose hints shall go. */
+/** Selects the hints to discard. */
 export interface DropHintsRequest {
   /** The node that missed the writes. */
   node: string;
 }
 
-/** What was dropped. */
+/** The result of discarding hints. */
 export interface DropHintsResponse {
-  /** How many keys were kept for the node. */
+  /** Number of hints discarded. */
   dropped: bigint;
 }
 
-/** Asks for a snapshot. */
+/** Requests a snapshot. */
 export interface SnapshotRequest {
-  /** Where to, as an absolute path on the machine of the node: a new directory, or an empty one. */
+  /** Absolute path of a new or empty directory on the node's machine. */
   directory: string;
 }
 
-/** How far a snapshot is. */
+/** Progress of a snapshot. */
 export interface SnapshotResponse {
   /** How many bytes have been written. */
   bytes: bigint;
-  /** Whether it is complete and durable; only in the last message. */
+  /** Whether the snapshot is complete and durable. True only in the last message. */
   done: boolean;
 }
 
-/** Asks for what the cluster holds. */
+/** Starts or resumes an export. */
 export interface ExportEntriesRequest {
-  /** The last key that the caller has already; unset to begin with the first. */
+  /** The key to resume after; unset to start at the first key. */
   keyForm:
     | //
-    /** A number, which stands for its decimal text: 7 is the key "7". */
+    /** A number, treated as its decimal text: 7 is the key "7". */
     { $case: "key"; value: number }
     | //
-    /** Text: the key that is its UTF-8 bytes. */
+    /** A text key. */
     { $case: "textKey"; value: string }
     | //
-    /** The bytes themselves. */
+    /** A binary key. */
     { $case: "rawKey"; value: Buffer }
     | undefined;
 }
 
-/** A part of what the cluster holds. */
+/** One batch of an export. */
 export interface ExportEntriesResponse {
   /** The next entries, in key order. */
   entries: Entry[];
 }
 
-/** Brings records back. */
+/** A batch of records to import. */
 export interface ImportEntriesRequest {
   /**
-   * The records, some 4 MiB at most together. Of each the key, the version, the time of expiry, and
-   * the value or that it is a tombstone count; the other fields follow from these.
+   * The records, up to about 4 MiB in total. The import uses each record's key, version, expiry
+   * time, and value or tombstone flag, and derives the other fields.
    */
   entries: Entry[];
   /**
-   * Writes the values under new versions, as Put does: that brings back what was deleted after it was
-   * exported. A key that holds a value keeps it, and a time of expiry stays as it is. After an error
-   * that may have been applied, some of the values may be written.
+   * Writes the values under new versions, as Put does, which restores keys deleted since the
+   * export. Existing values are kept, and expiry times are preserved. After an error with
+   * mayHaveApplied=true, some values may have been written.
    */
   asNew: boolean;
-  /** With as_new: writes a value also where the key holds one. */
+  /** With `as_new`, also replaces existing values. */
   overwrite: boolean;
-  /** With as_new: stores nothing, and says what would become of each record. */
+  /** With `as_new`, reports each record's outcome without storing anything. */
   dryRun: boolean;
 }
 
-/** How it went. */
+/** The result of an import. */
 export interface ImportEntriesResponse {
   /** One for each record, in the order of the request. */
   outcomes: ImportEntriesResponse_Outcome[];
 }
 
-/** What became of a record. */
+/** Outcome of importing one record. */
 export const ImportEntriesResponse_Outcome = {
   /** UNSPECIFIED - Never sent. */
   UNSPECIFIED: 0,
-  /** STORED - A quorum of its replicas holds it. */
+  /** STORED - A quorum of replicas has the record. */
   STORED: 1,
-  /** AHEAD_OF_CLOCK - It was not stored, since its version is more than 500 ms ahead of the clock of the node. */
+  /** AHEAD_OF_CLOCK - Rejected: the record's version is more than 500 ms ahead of the node's clock. */
   AHEAD_OF_CLOCK: 2,
   /**
-   * BELOW_FLOOR - It was not stored, since it is older than the deletes that the cluster has forgotten: it may
-   * be what one of them deleted.
+   * BELOW_FLOOR - Rejected: the record is older than the tombstone GC threshold ("floor"), so storing it could
+   * resurrect a deleted key.
    */
   BELOW_FLOOR: 3,
-  /** KEPT - The key keeps what it holds: something newer, a deletion perhaps; with as_new, a value. */
+  /** KEPT - Skipped: the key has a newer value or tombstone or, with `as_new`, any value. */
   KEPT: 4,
-  /** GONE - With as_new: there is nothing to store, since it is a tombstone or has expired. */
+  /** GONE - Skipped with `as_new`: the record is a tombstone or has expired. */
   GONE: 5,
 } as const;
 
@@ -3851,12 +3873,12 @@ export const ImportEntriesResponse: MessageFns<ImportEntriesResponse> = {
 };
 
 /**
- * Describes the cluster as the node that is asked sees it, and takes care of its data. Only
- * DropHints and ImportEntries change what the nodes hold.
+ * Cluster status, backups and ring changes. Responses reflect the view of the node that handles the
+ * request ("this node"). Only DropHints, ImportEntries and ChangeRing modify the cluster.
  */
 export type ClusterServiceService = typeof ClusterServiceService;
 export const ClusterServiceService = {
-  /** Says who is in the cluster, who is reachable, and how the node is set up. */
+  /** Returns the cluster's members, their reachability, and this node's configuration. */
   describeCluster: {
     path: "/quorate.v1.ClusterService/DescribeCluster" as const,
     requestStream: false as const,
@@ -3868,7 +3890,7 @@ export const ClusterServiceService = {
       Buffer.from(DescribeClusterResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): DescribeClusterResponse => DescribeClusterResponse.decode(value),
   },
-  /** Says where a key lives: its token and its replicas in order. */
+  /** Returns a key's token and preference list. */
   locateKey: {
     path: "/quorate.v1.ClusterService/LocateKey" as const,
     requestStream: false as const,
@@ -3878,7 +3900,7 @@ export const ClusterServiceService = {
     responseSerialize: (value: LocateKeyResponse): Buffer => Buffer.from(LocateKeyResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): LocateKeyResponse => LocateKeyResponse.decode(value),
   },
-  /** Streams what this one node itself holds, in key order, with versions and tombstones. */
+  /** Streams this node's local records in key order, including versions and tombstones. */
   listEntries: {
     path: "/quorate.v1.ClusterService/ListEntries" as const,
     requestStream: false as const,
@@ -3888,7 +3910,7 @@ export const ClusterServiceService = {
     responseSerialize: (value: ListEntriesResponse): Buffer => Buffer.from(ListEntriesResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ListEntriesResponse => ListEntriesResponse.decode(value),
   },
-  /** Says how many missed writes this node keeps for others. */
+  /** Reports the hints (writes that another node missed) stored on this node. */
   listHints: {
     path: "/quorate.v1.ClusterService/ListHints" as const,
     requestStream: false as const,
@@ -3899,8 +3921,8 @@ export const ClusterServiceService = {
     responseDeserialize: (value: Buffer): ListHintsResponse => ListHintsResponse.decode(value),
   },
   /**
-   * Drops the missed writes that this node keeps for another, and marks their tokens dirty: a copy
-   * from the other replicas brings what was in them. Answers when that is kept for good.
+   * Discards this node's hints for another node and marks their tokens dirty, so that repair copies
+   * the missed writes from the other replicas. Responds once the change is durable.
    */
   dropHints: {
     path: "/quorate.v1.ClusterService/DropHints" as const,
@@ -3912,9 +3934,9 @@ export const ClusterServiceService = {
     responseDeserialize: (value: Buffer): DropHintsResponse => DropHintsResponse.decode(value),
   },
   /**
-   * Writes a consistent copy of what this one node keeps on its disk into a directory of its own
-   * machine, while it serves. Tells how far it is about twice a second, and ends when the copy is
-   * durable; it is completed also when the caller goes away.
+   * Writes a consistent online snapshot of this node's data to a directory on the node's machine.
+   * Reports progress about twice a second and ends when the snapshot is durable. The snapshot
+   * completes even if the caller disconnects.
    */
   snapshot: {
     path: "/quorate.v1.ClusterService/Snapshot" as const,
@@ -3926,10 +3948,10 @@ export const ClusterServiceService = {
     responseDeserialize: (value: Buffer): SnapshotResponse => SnapshotResponse.decode(value),
   },
   /**
-   * Streams the newest record of every key of the whole cluster in key order, tombstones included.
-   * Every write that a quorum had acknowledged before the call is in it, or a newer one; a key is
-   * as it was when the walk came by. Fails with NOT_ENOUGH_REPLICAS where fewer than a quorum of
-   * the replicas of some keys can be asked.
+   * Streams the newest record of every key in the cluster, in key order, including tombstones. The
+   * export contains every write acknowledged by a quorum before the call, or a newer write of the
+   * same key. It is not a point-in-time snapshot: each key is read when the scan reaches it. Fails
+   * with NOT_ENOUGH_REPLICAS if a quorum is unavailable for some keys.
    */
   exportEntries: {
     path: "/quorate.v1.ClusterService/ExportEntries" as const,
@@ -3942,8 +3964,8 @@ export const ClusterServiceService = {
     responseDeserialize: (value: Buffer): ExportEntriesResponse => ExportEntriesResponse.decode(value),
   },
   /**
-   * Stores records under the versions that they have, so that newer ones stay and a second time
-   * changes nothing. Answers when a quorum of the replicas of each holds it or a newer one.
+   * Stores records under their original versions, so the import is idempotent and never overwrites
+   * newer data. Responds once a quorum of replicas has each record or a newer one.
    */
   importEntries: {
     path: "/quorate.v1.ClusterService/ImportEntries" as const,
@@ -3956,8 +3978,9 @@ export const ClusterServiceService = {
     responseDeserialize: (value: Buffer): ImportEntriesResponse => ImportEntriesResponse.decode(value),
   },
   /**
-   * Plans a change of who owns which tokens, begins it, or steers the one that is under way. Without the
-   * id of a plan nothing is changed. The nodes carry a change out by themselves, while they serve.
+   * Plans, starts, pauses, resumes or aborts a change of token ownership. A change starts only if
+   * the request includes its plan ID. The nodes then carry it out in the background while they
+   * serve requests.
    */
   changeRing: {
     path: "/quorate.v1.ClusterService/ChangeRing" as const,
@@ -3971,46 +3994,47 @@ export const ClusterServiceService = {
 } as const;
 
 export interface ClusterServiceServer extends UntypedServiceImplementation {
-  /** Says who is in the cluster, who is reachable, and how the node is set up. */
+  /** Returns the cluster's members, their reachability, and this node's configuration. */
   describeCluster: handleUnaryCall<DescribeClusterRequest, DescribeClusterResponse>;
-  /** Says where a key lives: its token and its replicas in order. */
+  /** Returns a key's token and preference list. */
   locateKey: handleUnaryCall<LocateKeyRequest, LocateKeyResponse>;
-  /** Streams what this one node itself holds, in key order, with versions and tombstones. */
+  /** Streams this node's local records in key order, including versions and tombstones. */
   listEntries: handleServerStreamingCall<ListEntriesRequest, ListEntriesResponse>;
-  /** Says how many missed writes this node keeps for others. */
+  /** Reports the hints (writes that another node missed) stored on this node. */
   listHints: handleUnaryCall<ListHintsRequest, ListHintsResponse>;
   /**
-   * Drops the missed writes that this node keeps for another, and marks their tokens dirty: a copy
-   * from the other replicas brings what was in them. Answers when that is kept for good.
+   * Discards this node's hints for another node and marks their tokens dirty, so that repair copies
+   * the missed writes from the other replicas. Responds once the change is durable.
    */
   dropHints: handleUnaryCall<DropHintsRequest, DropHintsResponse>;
   /**
-   * Writes a consistent copy of what this one node keeps on its disk into a directory of its own
-   * machine, while it serves. Tells how far it is about twice a second, and ends when the copy is
-   * durable; it is completed also when the caller goes away.
+   * Writes a consistent online snapshot of this node's data to a directory on the node's machine.
+   * Reports progress about twice a second and ends when the snapshot is durable. The snapshot
+   * completes even if the caller disconnects.
    */
   snapshot: handleServerStreamingCall<SnapshotRequest, SnapshotResponse>;
   /**
-   * Streams the newest record of every key of the whole cluster in key order, tombstones included.
-   * Every write that a quorum had acknowledged before the call is in it, or a newer one; a key is
-   * as it was when the walk came by. Fails with NOT_ENOUGH_REPLICAS where fewer than a quorum of
-   * the replicas of some keys can be asked.
+   * Streams the newest record of every key in the cluster, in key order, including tombstones. The
+   * export contains every write acknowledged by a quorum before the call, or a newer write of the
+   * same key. It is not a point-in-time snapshot: each key is read when the scan reaches it. Fails
+   * with NOT_ENOUGH_REPLICAS if a quorum is unavailable for some keys.
    */
   exportEntries: handleServerStreamingCall<ExportEntriesRequest, ExportEntriesResponse>;
   /**
-   * Stores records under the versions that they have, so that newer ones stay and a second time
-   * changes nothing. Answers when a quorum of the replicas of each holds it or a newer one.
+   * Stores records under their original versions, so the import is idempotent and never overwrites
+   * newer data. Responds once a quorum of replicas has each record or a newer one.
    */
   importEntries: handleUnaryCall<ImportEntriesRequest, ImportEntriesResponse>;
   /**
-   * Plans a change of who owns which tokens, begins it, or steers the one that is under way. Without the
-   * id of a plan nothing is changed. The nodes carry a change out by themselves, while they serve.
+   * Plans, starts, pauses, resumes or aborts a change of token ownership. A change starts only if
+   * the request includes its plan ID. The nodes then carry it out in the background while they
+   * serve requests.
    */
   changeRing: handleUnaryCall<ChangeRingRequest, ChangeRingResponse>;
 }
 
 export interface ClusterServiceClient extends Client {
-  /** Says who is in the cluster, who is reachable, and how the node is set up. */
+  /** Returns the cluster's members, their reachability, and this node's configuration. */
   describeCluster(
     request: DescribeClusterRequest,
     callback: (error: ServiceError | null, response: DescribeClusterResponse) => void,
@@ -4026,7 +4050,7 @@ export interface ClusterServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: DescribeClusterResponse) => void,
   ): ClientUnaryCall;
-  /** Says where a key lives: its token and its replicas in order. */
+  /** Returns a key's token and preference list. */
   locateKey(
     request: LocateKeyRequest,
     callback: (error: ServiceError | null, response: LocateKeyResponse) => void,
@@ -4042,14 +4066,14 @@ export interface ClusterServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: LocateKeyResponse) => void,
   ): ClientUnaryCall;
-  /** Streams what this one node itself holds, in key order, with versions and tombstones. */
+  /** Streams this node's local records in key order, including versions and tombstones. */
   listEntries(request: ListEntriesRequest, options?: Partial<CallOptions>): ClientReadableStream<ListEntriesResponse>;
   listEntries(
     request: ListEntriesRequest,
     metadata?: Metadata,
     options?: Partial<CallOptions>,
   ): ClientReadableStream<ListEntriesResponse>;
-  /** Says how many missed writes this node keeps for others. */
+  /** Reports the hints (writes that another node missed) stored on this node. */
   listHints(
     request: ListHintsRequest,
     callback: (error: ServiceError | null, response: ListHintsResponse) => void,
@@ -4066,8 +4090,8 @@ export interface ClusterServiceClient extends Client {
     callback: (error: ServiceError | null, response: ListHintsResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Drops the missed writes that this node keeps for another, and marks their tokens dirty: a copy
-   * from the other replicas brings what was in them. Answers when that is kept for good.
+   * Discards this node's hints for another node and marks their tokens dirty, so that repair copies
+   * the missed writes from the other replicas. Responds once the change is durable.
    */
   dropHints(
     request: DropHintsRequest,
@@ -4085,9 +4109,9 @@ export interface ClusterServiceClient extends Client {
     callback: (error: ServiceError | null, response: DropHintsResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Writes a consistent copy of what this one node keeps on its disk into a directory of its own
-   * machine, while it serves. Tells how far it is about twice a second, and ends when the copy is
-   * durable; it is completed also when the caller goes away.
+   * Writes a consistent online snapshot of this node's data to a directory on the node's machine.
+   * Reports progress about twice a second and ends when the snapshot is durable. The snapshot
+   * completes even if the caller disconnects.
    */
   snapshot(request: SnapshotRequest, options?: Partial<CallOptions>): ClientReadableStream<SnapshotResponse>;
   snapshot(
@@ -4096,10 +4120,10 @@ export interface ClusterServiceClient extends Client {
     options?: Partial<CallOptions>,
   ): ClientReadableStream<SnapshotResponse>;
   /**
-   * Streams the newest record of every key of the whole cluster in key order, tombstones included.
-   * Every write that a quorum had acknowledged before the call is in it, or a newer one; a key is
-   * as it was when the walk came by. Fails with NOT_ENOUGH_REPLICAS where fewer than a quorum of
-   * the replicas of some keys can be asked.
+   * Streams the newest record of every key in the cluster, in key order, including tombstones. The
+   * export contains every write acknowledged by a quorum before the call, or a newer write of the
+   * same key. It is not a point-in-time snapshot: each key is read when the scan reaches it. Fails
+   * with NOT_ENOUGH_REPLICAS if a quorum is unavailable for some keys.
    */
   exportEntries(
     request: ExportEntriesRequest,
@@ -4111,8 +4135,8 @@ export interface ClusterServiceClient extends Client {
     options?: Partial<CallOptions>,
   ): ClientReadableStream<ExportEntriesResponse>;
   /**
-   * Stores records under the versions that they have, so that newer ones stay and a second time
-   * changes nothing. Answers when a quorum of the replicas of each holds it or a newer one.
+   * Stores records under their original versions, so the import is idempotent and never overwrites
+   * newer data. Responds once a quorum of replicas has each record or a newer one.
    */
   importEntries(
     request: ImportEntriesRequest,
@@ -4130,8 +4154,9 @@ export interface ClusterServiceClient extends Client {
     callback: (error: ServiceError | null, response: ImportEntriesResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Plans a change of who owns which tokens, begins it, or steers the one that is under way. Without the
-   * id of a plan nothing is changed. The nodes carry a change out by themselves, while they serve.
+   * Plans, starts, pauses, resumes or aborts a change of token ownership. A change starts only if
+   * the request includes its plan ID. The nodes then carry it out in the background while they
+   * serve requests.
    */
   changeRing(
     request: ChangeRingRequest,

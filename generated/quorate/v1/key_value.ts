@@ -27,13 +27,13 @@ import { Value } from "../../google/protobuf/struct.ts";
 import { Timestamp } from "../../google/protobuf/timestamp.ts";
 import { Status } from "../../google/rpc/status.ts";
 
-/** The key-value API of Quorate: what clients say to any node. */
+/** Quorate's key-value API. Every node serves it. */
 
-/** How many of a key's replicas must answer. */
+/** How many of a key's replicas must respond. */
 export interface Consistency {
 }
 
-/** The levels, with the numbers that Cassandra gives them. JSON spells them by name: "QUORUM". */
+/** Consistency levels, numbered as in Cassandra. JSON uses the names, such as "QUORUM". */
 export const Consistency_Level = {
   /** UNSPECIFIED - The server's default, QUORUM. */
   UNSPECIFIED: 0,
@@ -62,25 +62,25 @@ export namespace Consistency_Level {
 
 /** Reads one key. */
 export interface GetRequest {
-  /** The key. What is the same text is the same key, however it is given. */
+  /** The key. Forms that encode to the same bytes identify the same key. */
   keyForm:
     | //
-    /** A number, which stands for its decimal text: 7 is the key "7". */
+    /** A number, treated as its decimal text: 7 is the key "7". */
     { $case: "key"; value: number }
     | //
-    /** Text: the key that is its UTF-8 bytes, 1 to 1,024 of them. */
+    /** A text key, 1 to 1,024 bytes in UTF-8. */
     { $case: "textKey"; value: string }
     | //
-    /** The bytes themselves, 1 to 1,024 of them. */
+    /** A binary key, 1 to 1,024 bytes. */
     { $case: "rawKey"; value: Buffer }
     | undefined;
-  /** How many replicas must answer; QUORUM when left out. */
+  /** How many replicas must respond. Defaults to QUORUM. */
   consistency: Consistency_Level;
-  /** Ask for an explanation of which replicas said what. */
+  /** Requests a report of how each replica responded. */
   explain: boolean;
 }
 
-/** The newest value seen, or its absence. */
+/** The newest value that the read found, if any. */
 export interface GetResponse {
   /** Whether the key has a value. Always set, so that JSON shows "found": false. */
   found?:
@@ -92,7 +92,7 @@ export interface GetResponse {
     /** A text value. */
     { $case: "value"; value: string }
     | //
-    /** A value of plain bytes. */
+    /** A binary value. */
     { $case: "rawValue"; value: Buffer }
     | //
     /**
@@ -102,22 +102,22 @@ export interface GetResponse {
     { $case: "json"; value: any | undefined }
     | undefined;
   /**
-   * The version of what was read, or of the deletion; empty if the key was never written. An opaque
-   * text: a newer version compares greater.
+   * Version of the value or tombstone; empty if the key was never written. Versions are opaque
+   * strings, and a newer one compares greater.
    */
   version: string;
-  /** When the version was made, by the clock of its coordinator. */
+  /** Time of the write, by its coordinator's clock. */
   writeTime:
     | Timestamp
     | undefined;
   /**
-   * From when on the value reads as absent, by the clock of its coordinator; unset if it never
-   * expires. Set with found: false, it tells that the value has expired.
+   * Expiry time, by the clock of the write's coordinator; unset if the value has no TTL. If it is
+   * set and `found` is false, the value has expired.
    */
   expireTime:
     | Timestamp
     | undefined;
-  /** Which replicas said what; set when asked for. */
+  /** How each replica responded. Set if the request had `explain`. */
   explanation:
     | Explanation
     | undefined;
@@ -130,25 +130,25 @@ export interface GetResponse {
 
 /** Stores one value. */
 export interface PutRequest {
-  /** The key. What is the same text is the same key, however it is given. */
+  /** The key. Forms that encode to the same bytes identify the same key. */
   keyForm:
     | //
-    /** A number, which stands for its decimal text: 7 is the key "7". */
+    /** A number, treated as its decimal text: 7 is the key "7". */
     { $case: "key"; value: number }
     | //
-    /** Text: the key that is its UTF-8 bytes, 1 to 1,024 of them. */
+    /** A text key, 1 to 1,024 bytes in UTF-8. */
     { $case: "textKey"; value: string }
     | //
-    /** The bytes themselves, 1 to 1,024 of them. */
+    /** A binary key, 1 to 1,024 bytes. */
     { $case: "rawKey"; value: Buffer }
     | undefined;
-  /** The value, at most 1 MiB. An empty value is a value. */
+  /** The value, at most 1 MiB. It may be empty. */
   valueForm:
     | //
     /** A text value. */
     { $case: "value"; value: string }
     | //
-    /** A value of plain bytes. */
+    /** A binary value. */
     { $case: "rawValue"; value: Buffer }
     | //
     /**
@@ -157,58 +157,62 @@ export interface PutRequest {
      */
     { $case: "json"; value: any | undefined }
     | undefined;
-  /** How many replicas must have stored the value; QUORUM when left out. */
+  /** How many replicas must acknowledge the write. Defaults to QUORUM. */
   consistency: Consistency_Level;
   /**
-   * For how long the value is there: over 0, at most 3,650 days, what is finer than a millisecond
-   * rounded up. After that the key reads as absent at every level; reads within 500 ms of that
-   * moment may disagree. Without it the value never expires, whatever it replaces.
+   * Time to live: positive, at most 3,650 days, rounded up to whole milliseconds. An expired key
+   * reads as absent at every level; reads within 500 ms of the expiry time may disagree. If unset,
+   * the value never expires, even if it replaces a value with a TTL.
    */
   ttl:
     | Duration
     | undefined;
   /**
-   * Names a request with a condition, so that it can be repeated: 1 to 64 printable ASCII characters,
-   * never used for another request. The node chooses one when left out.
+   * Identifies a conditional write across retries: 1 to 64 printable ASCII characters, unique to
+   * this request. If it is empty, the node generates one.
    */
   requestId: string;
-  /** Ask for an explanation of which replicas said what. */
+  /** Requests a report of how each replica responded. */
   explain: boolean;
   /**
-   * Stores the value only if this holds, and in the same step: no other write can come between. At
-   * QUORUM and ALL only. If it does not hold, nothing is stored and the answer says `applied: false`.
+   * Makes the write conditional. The check and the write are atomic. Requires QUORUM or ALL. If the
+   * condition fails, nothing changes and the response has `applied: false`.
    */
   condition:
     | //
-    /** The key is absent: never written, deleted or expired. Only `true` means anything. */
+    /**
+     * Requires that the key is absent: never written, deleted or expired. Only `true` is
+     * meaningful.
+     */
     { $case: "ifAbsent"; value: boolean }
     | //
     /**
-     * The key still has this version, as the answer to a get or a write gave it. A value that has
-     * expired keeps its version. That of an absent key may change without a write: use if_absent.
+     * Requires that the key still has this version, as returned by a read or write. An expired
+     * value keeps its version. The version of an absent key can change without a write, so use
+     * `if_absent` for absent keys.
      */
     { $case: "ifVersion"; value: string }
     | undefined;
   /**
-   * Repeats a request with a condition whose outcome was uncertain: the `attempt` in the metadata of
-   * its error, with everything else as it was, request_id included. The answer tells what became of
-   * it, and it never takes effect twice.
+   * Retries a conditional write whose outcome is unknown. Pass the `attempt` from the error's
+   * metadata and leave all other fields unchanged, including `request_id`. The response reports the
+   * outcome, and the write takes effect at most once.
    */
   attempt: string;
 }
 
-/** The put is done: as many replicas as the level asks for hold it. Or its condition did not hold. */
+/** Reports that the required replicas stored the value, or that the condition failed. */
 export interface PutResponse {
   /**
-   * The version that this put was given. An opaque text: a newer version compares greater. Empty if
-   * the put was not applied.
+   * Version assigned to the write; empty if it was not applied. Versions are opaque strings, and a
+   * newer one compares greater.
    */
   version: string;
-  /** When the version was made, by the clock of its coordinator. */
+  /** Time of the write, by its coordinator's clock. */
   writeTime:
     | Timestamp
     | undefined;
-  /** Which replicas said what; set when asked for. */
+  /** How each replica responded. Set if the request had `explain`. */
   explanation:
     | Explanation
     | undefined;
@@ -216,68 +220,65 @@ export interface PutResponse {
   applied?:
     | boolean
     | undefined;
-  /** What is there instead, as a get at the same level would have read it. Set if not applied. */
+  /** The key's current state, as a Get at the same level would return it. Set if `applied` is false. */
   current: GetResponse | undefined;
 }
 
 /** Deletes one key. */
 export interface DeleteRequest {
-  /** The key. What is the same text is the same key, however it is given. */
+  /** The key. Forms that encode to the same bytes identify the same key. */
   keyForm:
     | //
-    /** A number, which stands for its decimal text: 7 is the key "7". */
+    /** A number, treated as its decimal text: 7 is the key "7". */
     { $case: "key"; value: number }
     | //
-    /** Text: the key that is its UTF-8 bytes, 1 to 1,024 of them. */
+    /** A text key, 1 to 1,024 bytes in UTF-8. */
     { $case: "textKey"; value: string }
     | //
-    /** The bytes themselves, 1 to 1,024 of them. */
+    /** A binary key, 1 to 1,024 bytes. */
     { $case: "rawKey"; value: Buffer }
     | undefined;
-  /** How many replicas must have stored the deletion; QUORUM when left out. */
+  /** How many replicas must acknowledge the write. Defaults to QUORUM. */
   consistency: Consistency_Level;
   /**
-   * Names a request with a condition, so that it can be repeated: 1 to 64 printable ASCII characters,
-   * never used for another request. The node chooses one when left out.
+   * Identifies a conditional write across retries: 1 to 64 printable ASCII characters, unique to
+   * this request. If it is empty, the node generates one.
    */
   requestId: string;
-  /** Ask for an explanation of which replicas said what. */
+  /** Requests a report of how each replica responded. */
   explain: boolean;
   /**
-   * Deletes only if this holds, and in the same step: no other write can come between. At QUORUM and
-   * ALL only. If it does not hold, nothing is deleted and the answer says `applied: false`.
+   * Makes the write conditional. The check and the write are atomic. Requires QUORUM or ALL. If the
+   * condition fails, nothing changes and the response has `applied: false`.
    */
   condition:
     | //
-    /** The key has a value. Only `true` means anything. */
+    /** Requires that the key has a value. Only `true` is meaningful. */
     { $case: "ifPresent"; value: boolean }
     | //
-    /** The key still has this version, as the answer to a get or a write gave it. */
+    /** Requires that the key still has this version, as returned by a read or write. */
     { $case: "ifVersion"; value: string }
     | undefined;
   /**
-   * Repeats a request with a condition whose outcome was uncertain: the `attempt` in the metadata of
-   * its error, with everything else as it was, request_id included. The answer tells what became of
-   * it, and it never takes effect twice.
+   * Retries a conditional write whose outcome is unknown. Pass the `attempt` from the error's
+   * metadata and leave all other fields unchanged, including `request_id`. The response reports the
+   * outcome, and the write takes effect at most once.
    */
   attempt: string;
 }
 
-/**
- * The delete is done: as many replicas as the level asks for hold the tombstone. Or its condition did
- * not hold.
- */
+/** Reports that the required replicas stored the tombstone, or that the condition failed. */
 export interface DeleteResponse {
   /**
-   * The version of the tombstone. An opaque text: a newer version compares greater. Empty if the
-   * delete was not applied.
+   * Version of the tombstone; empty if the delete was not applied. Versions are opaque strings, and
+   * a newer one compares greater.
    */
   version: string;
-  /** When the version was made, by the clock of its coordinator. */
+  /** Time of the write, by its coordinator's clock. */
   writeTime:
     | Timestamp
     | undefined;
-  /** Which replicas said what; set when asked for. */
+  /** How each replica responded. Set if the request had `explain`. */
   explanation:
     | Explanation
     | undefined;
@@ -285,70 +286,75 @@ export interface DeleteResponse {
   applied?:
     | boolean
     | undefined;
-  /** What is there instead, as a get at the same level would have read it. Set if not applied. */
+  /** The key's current state, as a Get at the same level would return it. Set if `applied` is false. */
   current: GetResponse | undefined;
 }
 
-/** Adds to a number. */
+/** Adds to a counter. */
 export interface IncrementRequest {
-  /** The key. What is the same text is the same key, however it is given. */
+  /** The key. Forms that encode to the same bytes identify the same key. */
   keyForm:
     | //
-    /** A number, which stands for its decimal text: 7 is the key "7". */
+    /** A number, treated as its decimal text: 7 is the key "7". */
     { $case: "key"; value: number }
     | //
-    /** Text: the key that is its UTF-8 bytes, 1 to 1,024 of them. */
+    /** A text key, 1 to 1,024 bytes in UTF-8. */
     { $case: "textKey"; value: string }
     | //
-    /** The bytes themselves, 1 to 1,024 of them. */
+    /** A binary key, 1 to 1,024 bytes. */
     { $case: "rawKey"; value: Buffer }
     | undefined;
-  /** What to add; below 0 it is taken away. 1 when left out. */
+  /** Amount to add, which may be negative. Defaults to 1. */
   by?:
     | bigint
     | undefined;
-  /** How many replicas must have stored the sum: QUORUM, also when left out, or ALL. */
+  /** How many replicas must acknowledge the write: QUORUM (the default) or ALL. */
   consistency: Consistency_Level;
   /**
-   * For how long the number is there, from the moment at which this call creates it: over 0, at most
-   * 3,650 days. A number that exists keeps the time it has, so a limit for each minute needs no more.
+   * Time to live if this call creates the counter: positive, at most 3,650 days. An existing
+   * counter keeps its expiry time, which suits fixed-window rate limits.
    */
   ttl:
     | Duration
     | undefined;
   /**
-   * Names the request, so that it can be repeated: 1 to 64 printable ASCII characters, never used for
-   * another request. The node chooses one when left out. A retry with only this id is recognized until
-   * the key is written again; after that it adds a second time, unless it also carries the `attempt`.
+   * Identifies the request across retries: 1 to 64 printable ASCII characters, unique to this
+   * request. If it is empty, the node generates one. A retry with only this ID is deduplicated
+   * until the key is written again; after that it adds a second time, unless it also carries
+   * `attempt`.
    */
   requestId: string;
   /**
-   * Repeats a request whose outcome was uncertain: the `attempt` in the metadata of its error, with
-   * everything else as it was, request_id included. It is never added twice. Use an attempt only once:
-   * continue with the one from the latest error, and stop if a retry gets no response.
+   * Retries an increment whose outcome is unknown, without adding twice. Pass the `attempt` from
+   * the error's metadata and leave all other fields unchanged, including `request_id`. Use each
+   * attempt only once: continue with the one from the latest error, and stop if a retry gets no
+   * response.
    */
   attempt: string;
-  /** Ask for an explanation of which replicas said what. */
+  /** Requests a report of how each replica responded. */
   explain: boolean;
 }
 
-/** The sum is stored. */
+/** The counter after the increment. */
 export interface IncrementResponse {
-  /** The sum. It is stored as text, so a get shows it; a number that was put as JSON remains JSON. */
+  /**
+   * The new value. It is stored as decimal text, unless the counter was written as a JSON number,
+   * which stays JSON.
+   */
   value?:
     | bigint
     | undefined;
-  /** The version of the sum. An opaque text: a newer version compares greater. */
+  /** Version of the new value. Versions are opaque strings, and a newer one compares greater. */
   version: string;
-  /** From when on the number reads as absent; unset if it never expires. */
+  /** Expiry time; unset if the counter has no TTL. */
   expireTime:
     | Timestamp
     | undefined;
-  /** Which replicas said what; set when asked for. */
+  /** How each replica responded. Set if the request had `explain`. */
   explanation: Explanation | undefined;
 }
 
-/** A key with what a get would have read of it. */
+/** An entry in a list or watch. */
 export interface KeyValue {
   /** The key: text if it is valid UTF-8, otherwise raw bytes. */
   keyForm:
@@ -360,31 +366,34 @@ export interface KeyValue {
     { $case: "rawKey"; value: Buffer }
     | undefined;
   /**
-   * Whether the key has a value. Always set. In a list it always has; in a watch `false` says that it
-   * was deleted or has expired.
+   * Whether the key has a value. Always set, and always true in a list. In a watch, false means
+   * that the key was deleted or has expired.
    */
   found?:
     | boolean
     | undefined;
-  /** The value as it was written; unset when not found, and in a list of keys only. */
+  /** The value as it was written; unset if not found or if the request had `keys_only`. */
   valueForm:
     | //
     /** A text value. */
     { $case: "value"; value: string }
     | //
-    /** A value of plain bytes. */
+    /** A binary value. */
     { $case: "rawValue"; value: Buffer }
     | //
     /** A JSON value. */
     { $case: "json"; value: any | undefined }
     | undefined;
-  /** The version of the value or of the deletion. An opaque text: a newer version compares greater. */
+  /**
+   * Version of the value or tombstone. Versions are opaque strings, and a newer one compares
+   * greater.
+   */
   version: string;
-  /** When the version was made, by the clock of its coordinator. */
+  /** Time of the write, by its coordinator's clock. */
   writeTime:
     | Timestamp
     | undefined;
-  /** From when on the value reads as absent; unset if it never expires. */
+  /** Expiry time; unset if the value has no TTL. */
   expireTime:
     | Timestamp
     | undefined;
@@ -395,62 +404,62 @@ export interface KeyValue {
   valueIsJson?: boolean | undefined;
 }
 
-/** Keys from one up to another, in the order of their bytes. */
+/** A half-open range of keys in byte order. */
 export interface KeyRange {
-  /** The first key, itself included; the very first when left out. */
+  /** Inclusive lower bound; unbounded if unset. */
   startForm:
     | //
-    /** As text. */
+    /** Inclusive lower bound, as text. */
     { $case: "start"; value: string }
     | //
-    /** As bytes. */
+    /** Inclusive lower bound, as bytes. */
     { $case: "rawStart"; value: Buffer }
     | undefined;
-  /** Where it ends, itself excluded; after the last key when left out. */
+  /** Exclusive upper bound; unbounded if unset. */
   endForm:
     | //
-    /** As text. */
+    /** Exclusive upper bound, as text. */
     { $case: "end"; value: string }
     | //
-    /** As bytes. */
+    /** Exclusive upper bound, as bytes. */
     { $case: "rawEnd"; value: Buffer }
     | undefined;
 }
 
 /** Lists keys. */
 export interface ListRequest {
-  /** Which keys: all when left out. */
+  /** The keys to list. Defaults to all keys. */
   keys:
     | //
-    /** Those that begin with this text. */
+    /** Lists keys that start with this text. */
     { $case: "prefix"; value: string }
     | //
-    /** Those that begin with these bytes. */
+    /** Lists keys that start with these bytes. */
     { $case: "rawPrefix"; value: Buffer }
     | //
-    /** Those of a range. */
+    /** Lists keys in this range. */
     { $case: "range"; value: KeyRange }
     | undefined;
-  /** How many keys at most; 0 for all there are. */
+  /** Maximum number of keys; 0 means no limit. */
   limit: number;
-  /** Leaves out the values. */
+  /** Omits the values. */
   keysOnly: boolean;
-  /** From the last key to the first. */
+  /** Lists in descending key order. */
   reverse: boolean;
-  /** Goes on behind this key, the last one that the caller has. In a reverse list that is before it. */
+  /** Resumes a list after the last key received. A reverse list continues with smaller keys. */
   startAfterForm:
     | //
-    /** As text. */
+    /** The key to resume after, as text. */
     { $case: "startAfter"; value: string }
     | //
-    /** As bytes. */
+    /** The key to resume after, as bytes. */
     { $case: "rawStartAfter"; value: Buffer }
     | undefined;
-  /** How many replicas must answer for each key; QUORUM when left out. */
+  /** How many replicas must respond for each key. Defaults to QUORUM. */
   consistency: Consistency_Level;
 }
 
-/** A part of a list. */
+/** One batch of a list. */
 export interface ListResponse {
   /** The next keys, in order. */
   entries: KeyValue[];
@@ -458,7 +467,7 @@ export interface ListResponse {
 
 /** Watches a key or a prefix. */
 export interface WatchRequest {
-  /** What to watch: all keys when left out. */
+  /** The keys to watch. Defaults to all keys. */
   keys:
     | //
     /** One key, as text. */
@@ -473,50 +482,48 @@ export interface WatchRequest {
     /** All keys that begin with these bytes. */
     { $case: "rawPrefix"; value: Buffer }
     | undefined;
-  /** Sends all that is there first, in any order, until an answer says `is_current`. */
+  /** Sends all existing entries first, in any order, until a response has `is_current`. */
   includeCurrent: boolean;
   /**
-   * Goes on where an earlier watch of the same keys ended: the position in its last answer. What changed
-   * since then comes first.
+   * Resumes an earlier watch of the same keys. Pass the `position` of its last response. Changes
+   * since that position are sent first.
    */
   position: Buffer;
 }
 
-/** News of a watch. */
+/** One batch of watch events. */
 export interface WatchResponse {
-  /** What has changed. */
+  /** The new state of each changed key. */
   changes: KeyValue[];
-  /**
-   * Where this watch is after these changes. An opaque text for `position` in the next request; empty
-   * while it has none yet.
-   */
+  /** Opaque token for resuming the watch after these changes; empty until the watch has a position. */
   position: Buffer;
   /**
-   * Everything that was acknowledged before the watch began has been sent, if it was asked for; and from
-   * now on every change is.
+   * The watch has caught up. If the request asked for them, all writes acknowledged before the
+   * watch began have been sent. Later changes follow as they happen.
    */
   isCurrent: boolean;
   /**
-   * The node cannot tell what was missed since the position: all that is there follows, until
-   * `is_current`. Whatever is not among it by then is gone.
+   * The node cannot determine which changes were missed since the position, so it resends all
+   * existing entries until `is_current`. Treat keys that are not resent as deleted.
    */
   restart: boolean;
 }
 
-/** Calls that leave together. They have nothing to do with each other. */
+/** A batch of independent calls. */
 export interface PipelineRequest {
-  /** The calls, in any order; there is no limit but that of a message, 4,128,768 bytes. */
+  /** The calls, in any order. Only the message size is limited, to 4,128,768 bytes. */
   calls: PipelineCall[];
 }
 
 /** One call of a pipeline. */
 export interface PipelineCall {
   /**
-   * Names the answer. No other call of this stream without an answer may have it: a repeated one is
-   * refused with INVALID_ARGUMENT, whose BadRequest names the field `id`, and the first goes on.
+   * Correlates the call with its response. Must be unique among the stream's pending calls. A
+   * duplicate fails with INVALID_ARGUMENT, with a BadRequest for the field `id`, and does not
+   * affect the first call.
    */
   id: number;
-  /** What is asked for. */
+  /** The operation. */
   request:
     | //
     /** Reads a key. */
@@ -528,106 +535,106 @@ export interface PipelineCall {
     /** Deletes a key. */
     { $case: "delete"; value: DeleteRequest }
     | //
-    /** Adds to a number. */
+    /** Adds to a counter. */
     { $case: "increment"; value: IncrementRequest }
     | undefined;
   /**
-   * How long the caller waits, in milliseconds from the arrival of the call; 2,000 when left out,
-   * 30,000 at most. It stands in for the deadline of a unary call.
+   * Timeout in milliseconds from the call's arrival, in place of a gRPC deadline. The default is
+   * 2,000, the maximum 30,000.
    */
   timeoutMs: number;
 }
 
-/** Answers that were ready together. */
+/** A batch of responses. */
 export interface PipelineResponse {
-  /** The answers, in any order. */
+  /** The responses, in any order. */
   answers: PipelineAnswer[];
 }
 
-/** The answer to one call of a pipeline. */
+/** The response to one pipelined call. */
 export interface PipelineAnswer {
   /** The id of the call. */
   id: number;
-  /** What came of it. */
+  /** The result or error. */
   answer:
     | //
-    /** Of a get. */
+    /** Result of a get. */
     { $case: "get"; value: GetResponse }
     | //
-    /** Of a put that is done. */
+    /** Result of a put. */
     { $case: "put"; value: PutResponse }
     | //
-    /** Of a delete that is done. */
+    /** Result of a delete. */
     { $case: "delete"; value: DeleteResponse }
     | //
-    /** The call failed: what a unary call has as its status, with the same details. */
+    /** The error, with the same status and details as the equivalent unary RPC. */
     { $case: "error"; value: Status }
     | //
-    /** Of an increment that is done. */
+    /** Result of an increment. */
     { $case: "increment"; value: IncrementResponse }
     | undefined;
 }
 
-/** How one request was answered, as its coordinator saw it at the moment of the answer. */
+/** How a request was executed, as seen by its coordinator when it responded. */
 export interface Explanation {
-  /** The node that coordinated. */
+  /** Name of the coordinator. */
   coordinator: string;
-  /** The epoch of the ring it used. */
+  /** Ring epoch that the coordinator used. */
   ringEpoch: number;
   /** The key's position on the ring, 0 to 255. */
   token?:
     | number
     | undefined;
-  /** The level that was used. */
+  /** The effective consistency level. */
   consistency: Consistency_Level;
-  /** How many answers the level needed. */
+  /** Number of replica responses that the level requires. */
   required: number;
-  /** How many had come when the request was answered. */
+  /** Number of replica responses received before the coordinator responded. */
   received: number;
   /** The key's replicas in the order of its preference list. */
   replicas: ReplicaReport[];
-  /** How many replicas a QUORUM or ALL read wrote the newest version to before it answered. */
+  /** Number of replicas to which a QUORUM or ALL read wrote the newest version before responding. */
   writeBacks: number;
-  /** How many stale replicas were being healed behind the answer of this read. */
+  /** Number of stale replicas for which this read started a background repair. */
   repairsStarted: number;
-  /** How many replicas that missed this write had it kept as a hint. */
+  /** Number of replicas that missed this write and for which a hint is stored. */
   hintsStarted: number;
   /**
-   * Whether every replica that answered this write already held something newer, so that the
-   * written value was never visible.
+   * Whether every responding replica already had a newer version, so that the written value was
+   * never visible.
    */
   superseded: boolean;
 }
 
-/** What one replica had said at the moment of the answer. */
+/** The state of one replica when the coordinator responded. */
 export interface ReplicaReport {
   /** The replica's node. */
   node: string;
-  /** What became of asking it. */
+  /** Outcome of the request to the replica. */
   state: ReplicaReport_State;
-  /** Whether the write is kept as a hint for it. */
+  /** Whether the coordinator stores the write as a hint for the replica. */
   hinted: boolean;
-  /** The newest version it was known to hold; empty if none. */
+  /** Newest version that the replica was known to have; empty if none. */
   version: string;
-  /** How long its last answer took, in milliseconds. */
+  /** Latency of the replica's last response, in milliseconds. */
   milliseconds: number;
 }
 
-/** What became of asking a replica. */
+/** Outcome of the request to a replica. */
 export const ReplicaReport_State = {
   /** UNSPECIFIED - Never sent. */
   UNSPECIFIED: 0,
-  /** ANSWERED - It answered. */
+  /** ANSWERED - The replica responded. */
   ANSWERED: 1,
-  /** PENDING - It was asked and had not answered yet; the request did not need it any more. */
+  /** PENDING - The replica had not responded yet, and its response was no longer needed. */
   PENDING: 2,
-  /** TIMED_OUT - It had not answered when the time was over. */
+  /** TIMED_OUT - The replica did not respond before the deadline. */
   TIMED_OUT: 3,
-  /** DOWN - It was not reachable when the request was planned, so it was not asked. */
+  /** DOWN - The replica was unreachable when the request was planned, so it was not contacted. */
   DOWN: 4,
-  /** FAILED - It refused, or the connection to it broke. */
+  /** FAILED - The replica rejected the request, or the connection failed. */
   FAILED: 5,
-  /** NOT_ASKED - It was reachable, and the request did not need to ask it. */
+  /** NOT_ASKED - The replica was reachable but not needed. */
   NOT_ASKED: 6,
 } as const;
 
@@ -3413,17 +3420,18 @@ export const ReplicaReport: MessageFns<ReplicaReport> = {
 };
 
 /**
- * Reads and writes single keys. Any node takes any call: it coordinates, asks the key's replicas in
- * parallel and answers as soon as the chosen consistency level is met.
+ * Reads, writes, lists and watches keys. Any node can coordinate any request: it contacts the key's
+ * replicas in parallel and responds as soon as the consistency level is met.
  *
- * Deadlines: the caller's gRPC deadline is forwarded; without one it is 2 s; the longest is 30 s.
- * Errors carry google.rpc.ErrorInfo with domain "quorate.v1"; branch on its reason, not on the text.
+ * The caller's gRPC deadline is forwarded to the replicas. The default is 2 s, the maximum 30 s.
+ * Errors carry google.rpc.ErrorInfo with domain "quorate.v1"; branch on its reason, not on the
+ * message.
  */
 export type KeyValueServiceService = typeof KeyValueServiceService;
 export const KeyValueServiceService = {
   /**
-   * Reads the newest value of a key that the consistency level can see. An absent key is not an
-   * error: the answer says `found: false`.
+   * Returns the newest value of a key that is visible at the consistency level. An absent key is
+   * not an error: the response has `found: false`.
    */
   get: {
     path: "/quorate.v1.KeyValueService/Get" as const,
@@ -3435,8 +3443,8 @@ export const KeyValueServiceService = {
     responseDeserialize: (value: Buffer): GetResponse => GetResponse.decode(value),
   },
   /**
-   * Stores a value under a key. An error whose metadata says mayHaveApplied=true is an uncertain
-   * outcome: the value may appear now, later or never, but not twice.
+   * Stores a value under a key. If an error's metadata has mayHaveApplied=true, the outcome is
+   * unknown: the write may take effect now, later or never, but at most once.
    */
   put: {
     path: "/quorate.v1.KeyValueService/Put" as const,
@@ -3447,7 +3455,7 @@ export const KeyValueServiceService = {
     responseSerialize: (value: PutResponse): Buffer => Buffer.from(PutResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): PutResponse => PutResponse.decode(value),
   },
-  /** Deletes a key by storing a tombstone. Deleting an absent key is OK. */
+  /** Deletes a key by storing a tombstone. Deleting an absent key succeeds. */
   delete: {
     path: "/quorate.v1.KeyValueService/Delete" as const,
     requestStream: false as const,
@@ -3458,8 +3466,8 @@ export const KeyValueServiceService = {
     responseDeserialize: (value: Buffer): DeleteResponse => DeleteResponse.decode(value),
   },
   /**
-   * Adds to a whole number and returns the sum. A key that is absent counts as 0. No addition is
-   * lost, however many clients add at once. A value that is no whole number fails with NOT_A_NUMBER.
+   * Atomically adds to an integer and returns the new value. An absent key counts as 0. Fails with
+   * NOT_A_NUMBER if the stored value is not an integer.
    */
   increment: {
     path: "/quorate.v1.KeyValueService/Increment" as const,
@@ -3471,12 +3479,12 @@ export const KeyValueServiceService = {
     responseDeserialize: (value: Buffer): IncrementResponse => IncrementResponse.decode(value),
   },
   /**
-   * Streams the keys under a prefix or in a range, in the order of their bytes, with their values. Each
-   * key is as a get at the same level would have read it at some moment during the call; the list as a
-   * whole is not a snapshot of one moment. A key that was there all the time is in it exactly once.
+   * Streams the entries under a prefix or in a range, in byte order of their keys. The list is not
+   * a point-in-time snapshot: each entry is what a Get at the same level would have returned at
+   * some time during the call. A key that exists throughout the call appears exactly once.
    *
-   * The stream has no deadline of its own and is read as fast as the client takes it. One that broke
-   * off goes on with start_after.
+   * The stream has no default deadline and advances as fast as the client reads. Resume an
+   * interrupted list with `start_after`.
    */
   list: {
     path: "/quorate.v1.KeyValueService/List" as const,
@@ -3488,12 +3496,11 @@ export const KeyValueServiceService = {
     responseDeserialize: (value: Buffer): ListResponse => ListResponse.decode(value),
   },
   /**
-   * Streams the changes of a key, or of all keys under a prefix, until the client ends the call. Every
-   * write that was acknowledged at QUORUM arrives, or a newer one of the same key; so do deletions and
-   * expiries. The changes of a key come in the order of its versions, never backwards; of several in
-   * quick succession only the last may come.
+   * Streams changes to a key or prefix until the client cancels. Every write acknowledged at QUORUM
+   * is delivered, unless a newer write of the same key is delivered instead. This includes deletes
+   * and expiries. Changes to one key arrive in version order; rapid changes may be coalesced.
    *
-   * A node that stops ends the stream: go on at another one, from the last position.
+   * A node that shuts down ends the stream. Resume on another node from the last `position`.
    */
   watch: {
     path: "/quorate.v1.KeyValueService/Watch" as const,
@@ -3505,16 +3512,15 @@ export const KeyValueServiceService = {
     responseDeserialize: (value: Buffer): WatchResponse => WatchResponse.decode(value),
   },
   /**
-   * Many calls on one stream: the fastest way in. The client sends calls, as many in a message as
-   * it likes, each with an id of its choice; answers come back under those ids as they are ready,
-   * in any order, many in a message. Every call has an answer of its own: one that fails, fails
-   * alone, with the status that its unary sibling would have ended with.
+   * Multiplexes calls over one stream, for the highest throughput. The client batches calls into
+   * messages and gives each call an ID. Responses carry these IDs and arrive batched, in any order.
+   * Each call succeeds or fails independently, with the same status as the equivalent unary RPC.
    *
-   * The node reads no further while too much of the stream is unanswered or unread, so a client
-   * that writes also has to read. When the client half-closes, the node answers what it has taken
-   * and ends the stream. A node that stops does the same by itself. So on a stream that ended with
-   * OK, calls without an answer were never looked at and may be sent again; on one that ended
-   * otherwise, writes without an answer are uncertain.
+   * The node stops reading while too many calls are pending or too many responses are unread, so
+   * the client must read while it writes. When the client half-closes or the node shuts down, the
+   * node responds to the calls it has accepted and ends the stream. If the stream ends with OK,
+   * calls without a response were never executed and are safe to resend. After any other status,
+   * the outcome of writes without a response is unknown.
    */
   pipeline: {
     path: "/quorate.v1.KeyValueService/Pipeline" as const,
@@ -3529,59 +3535,57 @@ export const KeyValueServiceService = {
 
 export interface KeyValueServiceServer extends UntypedServiceImplementation {
   /**
-   * Reads the newest value of a key that the consistency level can see. An absent key is not an
-   * error: the answer says `found: false`.
+   * Returns the newest value of a key that is visible at the consistency level. An absent key is
+   * not an error: the response has `found: false`.
    */
   get: handleUnaryCall<GetRequest, GetResponse>;
   /**
-   * Stores a value under a key. An error whose metadata says mayHaveApplied=true is an uncertain
-   * outcome: the value may appear now, later or never, but not twice.
+   * Stores a value under a key. If an error's metadata has mayHaveApplied=true, the outcome is
+   * unknown: the write may take effect now, later or never, but at most once.
    */
   put: handleUnaryCall<PutRequest, PutResponse>;
-  /** Deletes a key by storing a tombstone. Deleting an absent key is OK. */
+  /** Deletes a key by storing a tombstone. Deleting an absent key succeeds. */
   delete: handleUnaryCall<DeleteRequest, DeleteResponse>;
   /**
-   * Adds to a whole number and returns the sum. A key that is absent counts as 0. No addition is
-   * lost, however many clients add at once. A value that is no whole number fails with NOT_A_NUMBER.
+   * Atomically adds to an integer and returns the new value. An absent key counts as 0. Fails with
+   * NOT_A_NUMBER if the stored value is not an integer.
    */
   increment: handleUnaryCall<IncrementRequest, IncrementResponse>;
   /**
-   * Streams the keys under a prefix or in a range, in the order of their bytes, with their values. Each
-   * key is as a get at the same level would have read it at some moment during the call; the list as a
-   * whole is not a snapshot of one moment. A key that was there all the time is in it exactly once.
+   * Streams the entries under a prefix or in a range, in byte order of their keys. The list is not
+   * a point-in-time snapshot: each entry is what a Get at the same level would have returned at
+   * some time during the call. A key that exists throughout the call appears exactly once.
    *
-   * The stream has no deadline of its own and is read as fast as the client takes it. One that broke
-   * off goes on with start_after.
+   * The stream has no default deadline and advances as fast as the client reads. Resume an
+   * interrupted list with `start_after`.
    */
   list: handleServerStreamingCall<ListRequest, ListResponse>;
   /**
-   * Streams the changes of a key, or of all keys under a prefix, until the client ends the call. Every
-   * write that was acknowledged at QUORUM arrives, or a newer one of the same key; so do deletions and
-   * expiries. The changes of a key come in the order of its versions, never backwards; of several in
-   * quick succession only the last may come.
+   * Streams changes to a key or prefix until the client cancels. Every write acknowledged at QUORUM
+   * is delivered, unless a newer write of the same key is delivered instead. This includes deletes
+   * and expiries. Changes to one key arrive in version order; rapid changes may be coalesced.
    *
-   * A node that stops ends the stream: go on at another one, from the last position.
+   * A node that shuts down ends the stream. Resume on another node from the last `position`.
    */
   watch: handleServerStreamingCall<WatchRequest, WatchResponse>;
   /**
-   * Many calls on one stream: the fastest way in. The client sends calls, as many in a message as
-   * it likes, each with an id of its choice; answers come back under those ids as they are ready,
-   * in any order, many in a message. Every call has an answer of its own: one that fails, fails
-   * alone, with the status that its unary sibling would have ended with.
+   * Multiplexes calls over one stream, for the highest throughput. The client batches calls into
+   * messages and gives each call an ID. Responses carry these IDs and arrive batched, in any order.
+   * Each call succeeds or fails independently, with the same status as the equivalent unary RPC.
    *
-   * The node reads no further while too much of the stream is unanswered or unread, so a client
-   * that writes also has to read. When the client half-closes, the node answers what it has taken
-   * and ends the stream. A node that stops does the same by itself. So on a stream that ended with
-   * OK, calls without an answer were never looked at and may be sent again; on one that ended
-   * otherwise, writes without an answer are uncertain.
+   * The node stops reading while too many calls are pending or too many responses are unread, so
+   * the client must read while it writes. When the client half-closes or the node shuts down, the
+   * node responds to the calls it has accepted and ends the stream. If the stream ends with OK,
+   * calls without a response were never executed and are safe to resend. After any other status,
+   * the outcome of writes without a response is unknown.
    */
   pipeline: handleBidiStreamingCall<PipelineRequest, PipelineResponse>;
 }
 
 export interface KeyValueServiceClient extends Client {
   /**
-   * Reads the newest value of a key that the consistency level can see. An absent key is not an
-   * error: the answer says `found: false`.
+   * Returns the newest value of a key that is visible at the consistency level. An absent key is
+   * not an error: the response has `found: false`.
    */
   get(request: GetRequest, callback: (error: ServiceError | null, response: GetResponse) => void): ClientUnaryCall;
   get(
@@ -3596,8 +3600,8 @@ export interface KeyValueServiceClient extends Client {
     callback: (error: ServiceError | null, response: GetResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Stores a value under a key. An error whose metadata says mayHaveApplied=true is an uncertain
-   * outcome: the value may appear now, later or never, but not twice.
+   * Stores a value under a key. If an error's metadata has mayHaveApplied=true, the outcome is
+   * unknown: the write may take effect now, later or never, but at most once.
    */
   put(request: PutRequest, callback: (error: ServiceError | null, response: PutResponse) => void): ClientUnaryCall;
   put(
@@ -3611,7 +3615,7 @@ export interface KeyValueServiceClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: PutResponse) => void,
   ): ClientUnaryCall;
-  /** Deletes a key by storing a tombstone. Deleting an absent key is OK. */
+  /** Deletes a key by storing a tombstone. Deleting an absent key succeeds. */
   delete(
     request: DeleteRequest,
     callback: (error: ServiceError | null, response: DeleteResponse) => void,
@@ -3628,8 +3632,8 @@ export interface KeyValueServiceClient extends Client {
     callback: (error: ServiceError | null, response: DeleteResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Adds to a whole number and returns the sum. A key that is absent counts as 0. No addition is
-   * lost, however many clients add at once. A value that is no whole number fails with NOT_A_NUMBER.
+   * Atomically adds to an integer and returns the new value. An absent key counts as 0. Fails with
+   * NOT_A_NUMBER if the stored value is not an integer.
    */
   increment(
     request: IncrementRequest,
@@ -3647,22 +3651,21 @@ export interface KeyValueServiceClient extends Client {
     callback: (error: ServiceError | null, response: IncrementResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Streams the keys under a prefix or in a range, in the order of their bytes, with their values. Each
-   * key is as a get at the same level would have read it at some moment during the call; the list as a
-   * whole is not a snapshot of one moment. A key that was there all the time is in it exactly once.
+   * Streams the entries under a prefix or in a range, in byte order of their keys. The list is not
+   * a point-in-time snapshot: each entry is what a Get at the same level would have returned at
+   * some time during the call. A key that exists throughout the call appears exactly once.
    *
-   * The stream has no deadline of its own and is read as fast as the client takes it. One that broke
-   * off goes on with start_after.
+   * The stream has no default deadline and advances as fast as the client reads. Resume an
+   * interrupted list with `start_after`.
    */
   list(request: ListRequest, options?: Partial<CallOptions>): ClientReadableStream<ListResponse>;
   list(request: ListRequest, metadata?: Metadata, options?: Partial<CallOptions>): ClientReadableStream<ListResponse>;
   /**
-   * Streams the changes of a key, or of all keys under a prefix, until the client ends the call. Every
-   * write that was acknowledged at QUORUM arrives, or a newer one of the same key; so do deletions and
-   * expiries. The changes of a key come in the order of its versions, never backwards; of several in
-   * quick succession only the last may come.
+   * Streams changes to a key or prefix until the client cancels. Every write acknowledged at QUORUM
+   * is delivered, unless a newer write of the same key is delivered instead. This includes deletes
+   * and expiries. Changes to one key arrive in version order; rapid changes may be coalesced.
    *
-   * A node that stops ends the stream: go on at another one, from the last position.
+   * A node that shuts down ends the stream. Resume on another node from the last `position`.
    */
   watch(request: WatchRequest, options?: Partial<CallOptions>): ClientReadableStream<WatchResponse>;
   watch(
@@ -3671,16 +3674,15 @@ export interface KeyValueServiceClient extends Client {
     options?: Partial<CallOptions>,
   ): ClientReadableStream<WatchResponse>;
   /**
-   * Many calls on one stream: the fastest way in. The client sends calls, as many in a message as
-   * it likes, each with an id of its choice; answers come back under those ids as they are ready,
-   * in any order, many in a message. Every call has an answer of its own: one that fails, fails
-   * alone, with the status that its unary sibling would have ended with.
+   * Multiplexes calls over one stream, for the highest throughput. The client batches calls into
+   * messages and gives each call an ID. Responses carry these IDs and arrive batched, in any order.
+   * Each call succeeds or fails independently, with the same status as the equivalent unary RPC.
    *
-   * The node reads no further while too much of the stream is unanswered or unread, so a client
-   * that writes also has to read. When the client half-closes, the node answers what it has taken
-   * and ends the stream. A node that stops does the same by itself. So on a stream that ended with
-   * OK, calls without an answer were never looked at and may be sent again; on one that ended
-   * otherwise, writes without an answer are uncertain.
+   * The node stops reading while too many calls are pending or too many responses are unread, so
+   * the client must read while it writes. When the client half-closes or the node shuts down, the
+   * node responds to the calls it has accepted and ends the stream. If the stream ends with OK,
+   * calls without a response were never executed and are safe to resend. After any other status,
+   * the outcome of writes without a response is unknown.
    */
   pipeline(): ClientDuplexStream<PipelineRequest, PipelineResponse>;
   pipeline(options: Partial<CallOptions>): ClientDuplexStream<PipelineRequest, PipelineResponse>;

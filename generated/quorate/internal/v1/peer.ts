@@ -23,27 +23,39 @@ import {
 import { NodeHealth } from "../../v1/cluster.ts";
 
 /**
- * What Quorate nodes say to each other. Not an API: it changes without notice, and the handshake
- * refuses a node that speaks another version of it.
+ * The internal protocol between Quorate nodes. It is not a public API and may change without
+ * notice. The handshake rejects a node that uses a different protocol version.
+ *
+ * Terms used in names and comments:
+ * - reclaim: tombstone garbage collection (GC), which runs in rounds.
+ * - floor: a token's GC threshold. Tombstones below it may have been removed.
+ * - seal: a token's closed timestamp, below which the replica accepts no new records.
+ * - vote: one Paxos attempt. "Outvoted" means preempted by a higher ballot.
+ * - turn: an advisory per-key lease that reduces contention between Paxos proposers.
+ * - damaged: corrupt on disk.
+ * - HLC: hybrid logical clock.
  */
 
-/** A node that wants to join, before it runs. */
+/** Sent by a joining node before it starts serving. */
 export interface JoinRequest {
   /** The version of this protocol. */
   protocolVersion: number;
-  /** The name of the cluster that it means. */
+  /** Name of the cluster to join. */
   clusterName: string;
-  /** The id of the cluster that its data belongs to; empty if it has none. */
+  /** ID of the cluster to which the node's data belongs; empty if none. */
   clusterId: string;
-  /** Its name. */
+  /** The node's name. */
   node: string;
-  /** Where the others reach it. */
+  /** The node's advertised host. */
   host: string;
-  /** Its port for clients. */
+  /** The node's client port. */
   port: number;
-  /** What it answers now at its port for peers: 128 random bits in hexadecimal digits. */
+  /**
+   * A nonce that the node currently serves on its peer port to prove its address: 128 random bits
+   * in hexadecimal.
+   */
   sign: string;
-  /** Whether it comes to replace its lost disk. */
+  /** Whether the node is rejoining to rebuild a lost disk. */
   isRebuilding: boolean;
   /** Its availability zone; ignored if it is already a member. */
   zone?:
@@ -53,17 +65,17 @@ export interface JoinRequest {
   capabilities: string[];
 }
 
-/** What a node needs to know of its cluster. */
+/** The cluster state that a joining node needs. */
 export interface JoinResponse {
-  /** Why it may not join, for people; empty if it has. */
+  /** Human-readable reason for a rejection; empty on success. */
   refusal: string;
-  /** The ring, of which it is a node now. */
+  /** The serialized ring, which now includes the node. */
   ring: string;
   /** The id of the cluster. */
   clusterId: string;
 }
 
-/** What the asking node sends. */
+/** A frame from the caller. */
 export interface ConnectRequest {
   /** One frame. */
   frame:
@@ -74,43 +86,46 @@ export interface ConnectRequest {
     /** Asks for a Pong. */
     { $case: "ping"; value: Ping }
     | //
-    /** Everything that was queued in one turn of the event loop. */
+    /** All requests queued during one event loop iteration. */
     { $case: "requests"; value: RequestBatch }
     | //
-    /** Asks whether the answering node has opened a stream to the asking one. */
+    /** Asks whether the callee opened a given stream to the caller. */
     { $case: "confirm"; value: Confirm }
     | //
-    /** A newer ring than the answering node had shown. What comes after it may be planned with it. */
+    /** A ring newer than the callee's last known one. Later requests may be planned with it. */
     { $case: "ring"; value: Ring }
     | undefined;
 }
 
-/** What the answering node sends. */
+/** A frame from the callee. */
 export interface ConnectResponse {
   /** One frame. */
   frame:
     | //
-    /** Accepts a Hello; sent again when the answering node has joined a cluster. */
+    /** Accepts a Hello. Sent again once the callee has joined a cluster. */
     { $case: "welcome"; value: Hello }
     | //
     /** Refuses a Hello; the stream ends. */
     { $case: "refusal"; value: Refusal }
     | //
-    /** Answers a Ping. */
+    /** Response to a Ping. */
     { $case: "pong"; value: Pong }
     | //
-    /** Answers to requests, in any order. */
+    /** Responses to requests, in any order. */
     { $case: "replies"; value: ReplyBatch }
     | //
-    /** Answers a Confirm. */
+    /** Response to a Confirm. */
     { $case: "confirmed"; value: Confirmed }
     | //
-    /** A newer ring than the asking node had shown. What comes after it may be refused because of it. */
+    /**
+     * A ring newer than the caller's last known one. Later replies may reject requests because of
+     * it.
+     */
     { $case: "ring"; value: Ring }
     | undefined;
 }
 
-/** Who a node is and what it believes about the cluster. */
+/** A node's identity and its view of the cluster. */
 export interface Hello {
   /** The version of this protocol. */
   protocolVersion: number;
@@ -118,29 +133,32 @@ export interface Hello {
   clusterName: string;
   /** The node's name. */
   node: string;
-  /** The run of its process: random 64 bits. */
+  /** Random ID of this run of the node's process. */
   incarnation: bigint;
   /** The first ring of the cluster: epoch, owners, partitioner and replication factor as text. */
   ringDigest: string;
-  /** The id of its data: random; empty if it keeps all in memory. */
+  /** Random ID of the node's data directory; empty for an in-memory node. */
   dataId: string;
-  /** Its clock, in milliseconds since 1970. */
+  /** The node's wall clock, in Unix milliseconds. */
   clockMs: bigint;
-  /** What its replica does for others now. */
+  /** Current status of the node's replica. */
   standing:
     | ReplicaStanding
     | undefined;
   /** The random identity of the cluster; empty while the node has none. */
   clusterId: string;
-  /** The ids of the data whose place its data has taken. */
+  /** Earlier data IDs that `data_id` replaces. */
   replacedDataIds: string[];
-  /** The last marks that its data was given: a number in 24 bits, then 40 random ones. */
+  /**
+   * The latest markers written to the node's data, which reveal an outdated copy of it. Each is a
+   * 24-bit sequence number followed by 40 random bits.
+   */
   marks: bigint[];
-  /** Of who opens a stream: its random id, for Confirm. */
+  /** Set by the caller: a random stream ID, for Confirm. */
   stream: bigint;
-  /** Its data is being copied from the other nodes, in place of data that was lost. */
+  /** Whether the node is rebuilding lost data from other replicas. */
   isRebuilding: boolean;
-  /** In a welcome: the ids by which it knew the data of the caller before. */
+  /** Set in a welcome: the data IDs that the callee previously knew for the caller. */
   formerDataIds: string[];
   /** The epoch of its ring. */
   epoch: number;
@@ -156,34 +174,34 @@ export interface Release {
   capabilities: string[];
 }
 
-/** Who holds what, and what is being changed of that. */
+/** Token placement, including any change in progress. */
 export interface Ring {
-  /** As nodes keep it on their disks. */
+  /** The ring in its on-disk text format. */
   text: string;
 }
 
 /**
- * Asks whether the answering node has opened a stream to the asking one: nobody else can speak in
- * its name.
+ * Asks whether the callee opened a given stream to the caller. This prevents another process from
+ * impersonating the callee.
  */
 export interface Confirm {
   /** The id in the Hello of that stream. */
   stream: bigint;
 }
 
-/** The answer to a Confirm. */
+/** Response to a Confirm. */
 export interface Confirmed {
-  /** The id that was asked for. */
+  /** The stream ID from the Confirm. */
   stream: bigint;
-  /** Whether the answering node has opened it. */
+  /** Whether the callee opened that stream. */
   isOwn: boolean;
 }
 
-/** What a replica does for others. */
+/** Replica status: which requests a replica currently serves. */
 export interface ReplicaStanding {
-  /** It says what it holds: not while it rebuilds a lost disk. */
+  /** False while the replica rebuilds a lost disk. */
   servesReads: boolean;
-  /** It takes stores: not while its disk is full. */
+  /** False while the replica's disk is full. */
   takesWrites: boolean;
   /** The disk is full, but the replica still stores tombstones in its reserve. */
   takesOnlyDeletes?: boolean | undefined;
@@ -193,7 +211,7 @@ export interface ReplicaStanding {
 export interface Refusal {
   /** The reason. */
   reason: Refusal_Reason;
-  /** A sentence for people that names both sides of the difference. */
+  /** Human-readable description that includes both mismatched values. */
   message: string;
 }
 
@@ -201,23 +219,23 @@ export interface Refusal {
 export const Refusal_Reason = {
   /** UNSPECIFIED - Never sent. */
   UNSPECIFIED: 0,
-  /** PROTOCOL_VERSION - Another version of this protocol. */
+  /** PROTOCOL_VERSION - The protocol versions differ. */
   PROTOCOL_VERSION: 1,
-  /** CLUSTER_NAME - A node of another cluster. */
+  /** CLUSTER_NAME - The cluster names differ. */
   CLUSTER_NAME: 2,
-  /** UNKNOWN_NODE - A node that the ring does not know. */
+  /** UNKNOWN_NODE - The caller is not a member of the ring. */
   UNKNOWN_NODE: 3,
-  /** RING - Another ring: other owners, order, partitioner or replication factor. */
+  /** RING - The rings differ in owners, order, partitioner or replication factor. */
   RING: 4,
-  /** DUPLICATE_NODE - A second live run of the same name. */
+  /** DUPLICATE_NODE - Another live process has the same node name. */
   DUPLICATE_NODE: 5,
   /** PROTOCOL - The first frame was not a Hello, or a later one was not understood. */
   PROTOCOL: 6,
-  /** DATA_ID - Other data than the node of that name had, or an old copy of it. */
+  /** DATA_ID - The caller's data is not the data known for that node, or is an outdated copy of it. */
   DATA_ID: 7,
-  /** CLUSTER_ID - Another cluster of the same name. */
+  /** CLUSTER_ID - The cluster names match, but the cluster IDs differ. */
   CLUSTER_ID: 8,
-  /** UNCONFIRMED - The caller cannot be reached at the address of its name. */
+  /** UNCONFIRMED - The caller is not reachable at the address configured for its name. */
   UNCONFIRMED: 9,
 } as const;
 
@@ -236,39 +254,39 @@ export namespace Refusal_Reason {
   export type UNCONFIRMED = typeof Refusal_Reason.UNCONFIRMED;
 }
 
-/** Asks whether the other is there and what its clock says. */
+/** A heartbeat, which also measures clock skew. */
 export interface Ping {
-  /** Comes back in the Pong. */
+  /** Echoed in the Pong. */
   id: number;
 }
 
-/** The answer to a Ping. */
+/** Response to a Ping. */
 export interface Pong {
   /** The id of the Ping. */
   id: number;
-  /** The answering node's clock, in milliseconds since 1970. */
+  /** The responder's wall clock, in Unix milliseconds. */
   clockMs: bigint;
-  /** What its replica does for others now. */
+  /** Current status of the node's replica. */
   standing:
     | ReplicaStanding
     | undefined;
-  /** The latest mark of its data; 0 if it has none. */
+  /** The latest data marker (see Hello.marks); 0 if there is none. */
   mark: bigint;
-  /** What people may want to see of it. */
+  /** Heartbeat statistics. */
   news: NodeNews | undefined;
 }
 
 /** Heartbeat statistics. Only version_time_ms_min affects requests. */
 export interface NodeNews {
-  /** How many keys it holds, tombstones included. */
+  /** Number of keys on the node, including tombstones. */
   entries: bigint;
-  /** What others may lack, as far as it knows: one for each node that may lack something. */
+  /** The node's repair backlog: one entry per node that may be missing writes. */
   hints: KeptHints[];
-  /** What clients asked of it in each of the last seconds, apart from those without a call. */
+  /** Client activity for each recent second, omitting idle seconds. */
   activity: Activity[];
   /**
-   * For each token three bytes: how many keys it has, how many bytes they and their records take, and how often it
-   * was called lately through this node. Each stands for 2^(n/6) - 1.
+   * Three bytes per token: key count, size of keys and records, and recent requests coordinated by
+   * this node. A byte n encodes 2^(n/6) - 1.
    */
   loads: Buffer;
   /**
@@ -282,27 +300,27 @@ export interface NodeNews {
   health: NodeHealth | undefined;
 }
 
-/** What clients asked of a node in one second. */
+/** The client requests that a node handled in one second. */
 export interface Activity {
-  /** Which second, since 1970 and by the clock of the node. */
+  /** Unix time in seconds, by the node's clock. */
   second: number;
-  /** How many calls failed through no fault of their callers. */
+  /** Number of failed requests, excluding client errors. */
   failed: number;
-  /** How long reads took: the number of a bucket, how many fell into it, the next bucket, and so on. */
+  /** Sparse histogram of read latencies, as alternating bucket indexes and counts. */
   reads: number[];
-  /** The same for writes. */
+  /** Write latencies, in the same format. */
   writes: number[];
 }
 
-/** What one node may lack. */
+/** The repair backlog for one node. */
 export interface KeptHints {
-  /** The node. */
+  /** The node that may be missing writes. */
   node: string;
-  /** How many writes it missed that are kept for it. */
+  /** Number of hints stored for the node. */
   count: bigint;
-  /** Of how many tokens it may lack any write. */
+  /** Number of tokens in which the node may be missing writes that have no hint. */
   dirtyTokens: number;
-  /** Since when, in milliseconds since 1970. */
+  /** When the backlog began, in Unix milliseconds. */
   sinceMs: bigint;
 }
 
@@ -314,35 +332,35 @@ export interface RequestBatch {
 
 /** One request to one replica. */
 export interface PeerRequest {
-  /** Comes back in the reply; never used twice on one stream. */
+  /** Echoed in the reply. Unique within a stream. */
   id: number;
-  /** What is asked. */
+  /** The operation to perform. */
   operation: PeerRequest_Operation;
-  /** How long the answer is of use, in milliseconds from its arrival. */
+  /** Timeout in milliseconds from the request's arrival. */
   timeoutMs: number;
-  /** The key; where a list begins, or the last one ended. */
+  /** The key, or the position at which a listing starts or resumes. */
   key: Buffer;
-  /** What to store or to accept. */
+  /** The record to store or accept. */
   record:
     | Record
     | undefined;
-  /** The tokens of a list or a copy: 256 bits, token 0 the lowest of the first byte. */
+  /** A set of tokens as a 256-bit bitmap. Token 0 is the lowest bit of the first byte. */
   tokens: Buffer;
-  /** Tells one wish for a copy, or one round of reclaim, from the next. */
+  /** Identifies a copy request or a GC round. */
   round: bigint;
-  /** The floor that a round is about: a hybrid logical clock. */
+  /** The GC round's new threshold as an HLC timestamp, or a ballot for the round's outcome. */
   clock: bigint;
-  /** The floors that are to be taken, as in a reply. */
+  /** GC thresholds to adopt, encoded as in PeerReply.floors. */
   floors: Buffer;
-  /** The keys to compare, with the versions that reads have answered: no node if they found nothing. */
+  /** Keys to compare, with the versions that reads returned. An empty node means not found. */
   compared: KeyedVersion[];
-  /** The vote that it belongs to. */
+  /** The Paxos attempt to which the request belongs. */
   vote:
     | Vote
     | undefined;
-  /** The epoch of the ring that it was planned with, if somebody counts the answer. */
+  /** Ring epoch with which the request was planned. Set if the reply counts towards a quorum. */
   epoch: number;
-  /** What is watched, from the key on. */
+  /** Parameters of a watch whose range starts at `key`. */
   watched:
     | Watched
     | undefined;
@@ -350,20 +368,20 @@ export interface PeerRequest {
   slice:
     | SliceRequest
     | undefined;
-  /** A vote about the next ring. */
+  /** A Paxos message about the next ring. */
   ringVote:
     | RingVote
     | undefined;
   /**
-   * A majority of the old replicas of a joint token holds the record: who enters the token may take it
-   * however old it is.
+   * A majority of a joint token's old replicas has the record, so an incoming replica may store it
+   * regardless of its age.
    */
   isHeld: boolean;
-  /** Where a list or the digests end, this key excluded; after the last key when empty. */
+  /** Exclusive upper bound of a listing or of digests; unbounded if empty. */
   endKey: Buffer;
-  /** How many keys a digest stands for. */
+  /** Number of keys per digest. */
   partKeys: number;
-  /** A digest that others have asked for is new enough if it has this number or a greater one. */
+  /** A digest computed for another requester may be reused if its number is at least this. */
   firstNumber?:
     | number
     | undefined;
@@ -371,74 +389,83 @@ export interface PeerRequest {
   coversValues?: boolean | undefined;
 }
 
-/** What is asked. */
+/** Replica operations. */
 export const PeerRequest_Operation = {
   /** UNSPECIFIED - Never sent. */
   UNSPECIFIED: 0,
-  /** READ_VALUE - The value and version it holds durably. */
+  /** READ_VALUE - Read the durable value and version of a key. */
   READ_VALUE: 1,
-  /** READ_VERSION - The version it holds durably. */
+  /** READ_VERSION - Read the durable version of a key. */
   READ_VERSION: 2,
-  /** QUERY_VERSION - The newest version it has seen, durable or on its way; for the next write. */
+  /** QUERY_VERSION - Read a key's newest version, including writes not yet durable, to order the next write. */
   QUERY_VERSION: 3,
   /** STORE - Store a new write. */
   STORE: 4,
-  /** SPREAD - Store a version that exists already elsewhere: write-back, read repair, hints. */
+  /**
+   * SPREAD - Store a version that already exists on another node: write-back, read repair or hint
+   * delivery.
+   */
   SPREAD: 5,
-  /** LIST - The keys of some tokens with their versions, from a key on. */
+  /** LIST - List the keys and versions in `tokens`, starting at `key`. */
   LIST: 6,
-  /** COPY - Copy what is missed of some tokens from all their other replicas. */
+  /** COPY - Stream missing records of `tokens` from all their other replicas. */
   COPY: 7,
-  /** READ_FLOORS - The floor of every token. */
+  /** READ_FLOORS - Read the GC threshold of every token. */
   READ_FLOORS: 8,
-  /** JOIN_RECLAIM - Take part in a round that raises the floor of some tokens; answered with the floors. */
+  /** JOIN_RECLAIM - Join a GC round for `tokens`. The reply has the replica's GC thresholds. */
   JOIN_RECLAIM: 9,
-  /** OPEN_RECLAIM - Take the floors that any replica had before, and note what is stored below the new one. */
+  /** OPEN_RECLAIM - Adopt the replicas' existing GC thresholds, and start tracking writes below the new one. */
   OPEN_RECLAIM: 10,
-  /** SEAL_RECLAIM - Refuse everything below the new floor that is not held. */
+  /** SEAL_RECLAIM - Reject records below the new GC threshold, unless the replica already has them. */
   SEAL_RECLAIM: 11,
-  /** RAISE_RECLAIM - Answer absent keys with the new floor. */
+  /** RAISE_RECLAIM - Raise the GC threshold, which reads of absent keys then report. */
   RAISE_RECLAIM: 12,
-  /** COMPARE - Say where other versions are held than those that a read has answered. */
+  /** COMPARE - Report the keys in `compared` for which the replica has a different version. */
   COMPARE: 13,
-  /** QUERY_CLOCK - A clock that nothing it has seen of any key is newer than; for the next write. */
+  /** QUERY_CLOCK - Read an upper bound on the HLC timestamps of all keys, to order the next write. */
   QUERY_CLOCK: 14,
   /**
-   * PREPARE - Promise the ballot of a vote, and say what is held and was accepted of the key. If what the
-   * write requires does not hold here, only say what is held.
+   * PREPARE - Paxos prepare: promise the ballot, and return the key's record and accepted proposal. If the
+   * write's condition fails on this replica, only return the record.
    */
   PREPARE: 15,
-  /** ACCEPT - Accept a record as what the next version of the key is to be. No read sees it yet. */
+  /** ACCEPT - Paxos accept: accept a record as the key's next version. It is not yet visible to reads. */
   ACCEPT: 16,
-  /** LIST_PROPOSALS - The proposals that were accepted of the keys of some tokens, from a key on. */
+  /** LIST_PROPOSALS - List the accepted proposals in `tokens`, starting at `key`. */
   LIST_PROPOSALS: 17,
-  /** LIST_RECLAIM - The keys that were stored below the new floor since a round was opened, with their versions. */
+  /** LIST_RECLAIM - List the keys and versions stored below the new GC threshold since the round opened. */
   LIST_RECLAIM: 18,
-  /** SETTLE_RECLAIM - Copy what the other replicas have listed of a round. */
+  /** SETTLE_RECLAIM - Copy the records that the other replicas list for the GC round. */
   SETTLE_RECLAIM: 19,
-  /** END_RECLAIM - A round is over, and nobody was told to raise a floor in it. */
+  /** END_RECLAIM - End a GC round in which no replica was told to raise its threshold. */
   END_RECLAIM: 20,
-  /** LEAVE_RECLAIM - Take no further step of a round; answered with the floors. */
+  /** LEAVE_RECLAIM - Take no further step in a GC round. The reply has the replica's GC thresholds. */
   LEAVE_RECLAIM: 21,
-  /** WATCH - What has been stored in a range of keys since a moment, now or as soon as there is something. */
+  /** WATCH - Return the changes to a key range since a position, optionally as a long poll. */
   WATCH: 22,
   /** READ_SLICE - Read a slice of the records of some tokens. */
   READ_SLICE: 23,
-  /** PROMISE_RING - Promise a ballot for the ring after the present one. */
+  /** PROMISE_RING - Paxos prepare for the next ring. */
   PROMISE_RING: 24,
-  /** ACCEPT_RING - Accept a ring as the next one. */
+  /** ACCEPT_RING - Paxos accept for the next ring. */
   ACCEPT_RING: 25,
-  /** READ_SEALS - The seals of all tokens: clocks below which the replica takes nothing new. */
+  /** READ_SEALS - Read the closed timestamp of every token. */
   READ_SEALS: 26,
-  /** READ_ARRIVALS - The tokens of which the replica holds everything. */
+  /** READ_ARRIVALS - Read the set of tokens that the replica has finished bootstrapping. */
   READ_ARRIVALS: 27,
-  /** TAKE_TURN - Answer when it is the sender's turn to write the key under a condition. */
+  /**
+   * TAKE_TURN - Acquire the key's advisory lease for a conditional write. The reply is sent when it is
+   * granted.
+   */
   TAKE_TURN: 28,
-  /** END_TURN - That turn is over, or not wanted any more. */
+  /** END_TURN - Release the advisory lease, or stop waiting for it. */
   END_TURN: 29,
-  /** DIGEST - Digests of the keys of some tokens, from a key on: whoever compares reads only what differs. */
+  /**
+   * DIGEST - Compute range digests of `tokens`, starting at `key`, so that anti-entropy reads only the
+   * ranges that differ.
+   */
   DIGEST: 30,
-  /** HAND_OVER - Say whether others have all that a node had which leaves the ring. */
+  /** HAND_OVER - Report whether a decommissioning node has handed off all its data. */
   HAND_OVER: 31,
   /**
    * PREPARE_RECLAIM - Like OPERATION_SEAL_RECLAIM, in a GC round whose outcome the replicas decide by Paxos.
@@ -494,119 +521,119 @@ export namespace PeerRequest_Operation {
   export type ABORT_RECLAIM = typeof PeerRequest_Operation.ABORT_RECLAIM;
 }
 
-/** A vote about the next ring, or what was accepted in an earlier one. */
+/** A Paxos prepare or accept for the next ring, or a previously accepted proposal. */
 export interface RingVote {
-  /** The greatest ballot wins. */
+  /** The Paxos ballot. */
   ballot:
     | Version
     | undefined;
-  /** The ring, as nodes keep it on their disks; empty while promises are asked for. */
+  /** The ring in its on-disk text format; empty in a prepare. */
   ring: string;
 }
 
-/** What a node wants to hear of. */
+/** Parameters of a watch poll. */
 export interface Watched {
-  /** The key after the last one; empty if there is none. */
+  /** Exclusive upper bound of the key range; unbounded if empty. */
   end: Buffer;
-  /** Since when; left out by whoever only wants to know where the replica is. */
+  /** The position to resume from; unset to request only the current position. */
   since:
     | ChangePosition
     | undefined;
-  /** The answer may wait until there are changes. */
+  /** Long poll: the replica may delay its reply until there are changes. */
   isPatient: boolean;
 }
 
-/** A place in what a replica remembers of its changes. */
+/** A position in a replica's in-memory change log. */
 export interface ChangePosition {
-  /** Tells one memory from the next: random. */
+  /** Random ID of the change log instance. */
   memory: bigint;
-  /** How many changes there were before. */
+  /** Number of changes before this position. */
   number: bigint;
 }
 
-/** How complete a list of changes is. */
+/** Metadata of a batch of changes. */
 export interface Changes {
-  /** Where the replica is after them. */
+  /** The position after the batch. */
   position:
     | ChangePosition
     | undefined;
-  /** The replica has forgotten some that came before them. */
+  /** The replica has discarded some changes that preceded the batch. */
   isIncomplete: boolean;
-  /** There are more already. */
+  /** More changes are available immediately. */
   hasMore: boolean;
 }
 
-/** Which records to read: the next ones of some tokens in a range. */
+/** Requests a slice: the next page of records in a key range, restricted to some tokens. */
 export interface SliceRequest {
-  /** The first key of the range; the very first when empty. */
+  /** Inclusive lower bound; unbounded if empty. */
   start: Buffer;
-  /** Where the range ends, itself excluded; after the last key when empty. */
+  /** Exclusive upper bound; unbounded if empty. */
   end: Buffer;
-  /** From the end of the range to its start. */
+  /** Read in descending key order. */
   isReverse: boolean;
-  /** How many keys at most. */
+  /** Maximum number of keys. */
   limit: number;
-  /** How large their records may be together, but for the last one. */
+  /** Maximum total size of the records, not counting the last one. */
   bytesMax: number;
-  /** The tokens whose records are sent: 256 bits. */
+  /** The tokens whose records are returned, as a 256-bit bitmap. */
   sent: Buffer;
-  /** Leave out the values. */
+  /** Omit the values. */
   isOutline: boolean;
   /** Sets of tokens, each of which gets a digest. */
   groups: Buffer[];
 }
 
-/** A version, or a ballot, which has no number. */
+/** A record version or a Paxos ballot. Ballots do not use `number`. */
 export interface Version {
-  /** A hybrid logical clock. */
+  /** HLC timestamp. */
   clock: bigint;
-  /** The node that made it. */
+  /** The node that issued the version. */
   node: string;
-  /** How many conditional writes it is after the write with this clock and node. */
+  /** Number of conditional writes since the write identified by `clock` and `node`. */
   number: bigint;
 }
 
-/** One try to have a conditional write chosen. */
+/** One Paxos attempt of a conditional write. */
 export interface Vote {
-  /** The greatest ballot wins. */
+  /** The Paxos ballot. */
   ballot:
     | Version
     | undefined;
-  /** What the write requires. */
+  /** The write's condition. */
   requires: Vote_Requires;
-  /** The version that is required. */
+  /** The expected version, for REQUIRES_VERSION. */
   version:
     | Version
     | undefined;
-  /** The time that decides what has expired, in milliseconds since 1970; 0 if the caller cannot tell. */
+  /** Time at which to evaluate expiry, in Unix milliseconds; 0 if the proposer cannot determine it. */
   judgedAtMs: bigint;
-  /** Whether the answer is to have the value however long it is. */
+  /** Whether the reply must include the value regardless of its size. */
   wantsValue: boolean;
-  /** The version that an earlier try of the same request was to get. */
+  /** The version that an earlier attempt of the same request proposed. */
   attempted:
     | Version
     | undefined;
-  /** Names the request of that try. */
+  /** Request ID of that earlier attempt. */
   requestId: string;
-  /** When its record was made: a hybrid logical clock. */
+  /** HLC timestamp at which that attempt's record was created. */
   attemptedAt: bigint;
-  /** The clock before which the record has to be made. */
+  /** The HLC bound for REQUIRES_OLDER. */
   olderThan: bigint;
-  /** Whether a majority has accepted the record once this replica has. Then it stores it at once. */
+  /** Whether this replica's acceptance completes a majority. If so, it commits the record at once. */
   isDecisive: boolean;
 }
 
-/** What a write requires. */
+/** Write conditions. */
 export const Vote_Requires = {
-  /** UNSPECIFIED - Nothing, or nothing that a replica should judge. */
+  /** UNSPECIFIED - No condition for the replica to evaluate. */
   UNSPECIFIED: 0,
   /** ABSENT - The key is absent. */
   ABSENT: 1,
   /** PRESENT - The key has a value. */
   PRESENT: 2,
-  /** VERSION - The key has the version below. */
+  /** VERSION - The key has `version`. */
   VERSION: 3,
-  /** OLDER - What is there was made before the clock below, or nothing is. */
+  /** OLDER - The key has no record, or one created before `older_than`. */
   OLDER: 4,
 } as const;
 
@@ -622,27 +649,27 @@ export namespace Vote_Requires {
 
 /** A value or a tombstone with its version. */
 export interface Record {
-  /** The hybrid logical clock of its version. */
+  /** HLC timestamp of the version. */
   clock: bigint;
-  /** The node that made the version. */
+  /** The node that issued the version. */
   node: string;
-  /** What it holds. */
+  /** The record's type. */
   kind: Record_Kind;
   /** The value's bytes; empty for a tombstone. */
   value: Buffer;
-  /** From when on the value reads as absent, in milliseconds since 1970; 0 if it never expires. */
+  /** Expiry time in Unix milliseconds; 0 without a TTL. */
   expireTimeMs: bigint;
-  /** The number of its version. */
+  /** See Version.number. */
   number: bigint;
-  /** Only of a conditional write, as are those below: when it was made, a hybrid logical clock. */
+  /** HLC timestamp of the record's creation. Only conditional writes set this and the next fields. */
   madeAt: bigint;
-  /** Names the request that made it. */
+  /** ID of the request that created the record. */
   requestId: string;
-  /** Since when the key had been absent, if the write relied on that: a hybrid logical clock. */
+  /** If the write relied on the key's absence, the HLC timestamp since which it had been absent. */
   restsOn?: bigint | undefined;
 }
 
-/** What the record holds. */
+/** Record types. */
 export const Record_Kind = {
   /** UNSPECIFIED - Never sent. */
   UNSPECIFIED: 0,
@@ -650,11 +677,11 @@ export const Record_Kind = {
   TOMBSTONE: 1,
   /** TEXT - A text value, as UTF-8. */
   TEXT: 2,
-  /** BYTES - A value of plain bytes. */
+  /** BYTES - A binary value. */
   BYTES: 3,
   /** JSON - A JSON value, as JSON text in UTF-8. */
   JSON: 4,
-  /** DROPPED - A value that has expired, and whose bytes are gone. */
+  /** DROPPED - An expired value whose bytes have been discarded. */
   DROPPED: 5,
 } as const;
 
@@ -669,50 +696,50 @@ export namespace Record_Kind {
   export type DROPPED = typeof Record_Kind.DROPPED;
 }
 
-/** Answers of one replica. */
+/** Replies from one replica. */
 export interface ReplyBatch {
-  /** The answering node's clock when the batch left, in milliseconds since 1970. */
+  /** The sender's wall clock when it sent the batch, in Unix milliseconds. */
   clockMs: bigint;
-  /** The answers. */
+  /** The replies. */
   replies: PeerReply[];
 }
 
-/** One answer of one replica. */
+/** A replica's reply to one request. */
 export interface PeerReply {
   /** The request's id. */
   id: number;
-  /** How it went. */
+  /** The reply's type, which determines the fields that are set. */
   outcome: PeerReply_Outcome;
   /**
-   * The clock of the version it holds; 0 with an empty node if it holds nothing. With proposals, a
-   * clock that no ballot it has promised is newer than.
+   * HLC timestamp of the replica's version; 0, with an empty node, if it has no record. With
+   * OUTCOME_PROPOSALS, an upper bound on the ballots that it has promised.
    */
   versionClock: bigint;
-  /** The node of the version it holds. */
+  /** The node that issued the replica's version. */
   versionNode: string;
-  /** The record, when a value was asked for and one is held. */
+  /** The record, if the value was requested and the replica has one. */
   record:
     | Record
     | undefined;
-  /** A slice of keys. */
+  /** One page of keys. */
   keys: KeyedVersion[];
-  /** Where the next slice begins; empty after the last. */
+  /** Where the next page starts; empty after the last page. */
   nextKey: Buffer;
-  /** The floor of each token: 256 hybrid logical clocks of 8 bytes, the highest byte first. */
+  /** The GC threshold of each token: 256 HLC timestamps of 8 bytes each, big-endian. */
   floors: Buffer;
-  /** Keys of the slice that are damaged here: what is held of them nobody can tell. */
+  /** Keys in this page whose records are corrupt, so that their versions are unknown. */
   damagedKeys: Buffer[];
-  /** Where the replica holds another version than the one it was told. */
+  /** Compared keys for which the replica has a different version. */
   differences: VersionDifference[];
-  /** The number of the version it holds. */
+  /** Version.number of the replica's version. */
   versionNumber: bigint;
-  /** What was promised. */
+  /** Result of a Paxos prepare. */
   promise:
     | Promise
     | undefined;
-  /** A slice of proposals. */
+  /** One page of accepted proposals. */
   proposals: KeyedProposal[];
-  /** How complete the changes are. */
+  /** Metadata of the changes in `keys`. */
   changes:
     | Changes
     | undefined;
@@ -720,69 +747,69 @@ export interface PeerReply {
   slice:
     | Slice
     | undefined;
-  /** The ring that was accepted, and under which ballot. */
+  /** The accepted ring proposal and its ballot. */
   ringVote:
     | RingVote
     | undefined;
-  /** Tokens: 256 bits, token 0 the lowest of the first byte. */
+  /** A set of tokens as a 256-bit bitmap. Token 0 is the lowest bit of the first byte. */
   tokens: Buffer;
-  /** Digests of key ranges, each of which begins where the one before it ends. */
+  /** Digests of contiguous key ranges, in order. */
   digests: RangeDigest[];
 }
 
-/** How it went. */
+/** Reply types. */
 export const PeerReply_Outcome = {
   /** UNSPECIFIED - Never sent. */
   UNSPECIFIED: 0,
-  /** OK - Done: the version below is what the replica holds now. */
+  /** OK - Success. The version fields describe the replica's current record. */
   OK: 1,
-  /** CLOCK_AHEAD - Refused, certainly nothing stored: the version is too far ahead of the replica's clock. */
+  /** CLOCK_AHEAD - Rejected, nothing stored: the version is too far ahead of the replica's clock. */
   CLOCK_AHEAD: 2,
-  /** NOT_A_REPLICA - Refused, certainly nothing stored: the replica does not hold this token. */
+  /** NOT_A_REPLICA - Rejected, nothing stored: the node is not a replica of this token. */
   NOT_A_REPLICA: 3,
-  /** FAILED - The replica could not say, and a store may have happened. */
+  /** FAILED - The request failed. A write may still have been stored. */
   FAILED: 4,
-  /** REBUILDING - Refused, certainly nothing stored: the replica is rebuilding a lost disk. */
+  /** REBUILDING - Rejected, nothing stored: the replica is rebuilding a lost disk. */
   REBUILDING: 5,
-  /** READ_ONLY - Refused, certainly nothing stored: the replica's disk is full. */
+  /** READ_ONLY - Rejected, nothing stored: the replica's disk is full. */
   READ_ONLY: 6,
-  /** DAMAGED - Refused: the replica's record of the key is damaged. */
+  /** DAMAGED - Rejected: the replica's record of the key is corrupt. */
   DAMAGED: 7,
-  /** LISTED - The keys below are a slice of what the replica holds. */
+  /** LISTED - `keys` has one page of the listing. */
   LISTED: 8,
   /** COPYING - The copy is not done yet. */
   COPYING: 9,
   /** COPIED - The copy is done. */
   COPIED: 10,
-  /** FLOORS - Done: the floors below are those of the replica. */
+  /** FLOORS - `floors` has the requested timestamp for each token. */
   FLOORS: 11,
-  /** BELOW_FLOOR - Refused, certainly nothing stored: the version is below the floor of the token. */
+  /** BELOW_FLOOR - Rejected, nothing stored: the version is below the token's GC threshold. */
   BELOW_FLOOR: 12,
-  /** NOT_NOW - Refused: something is in the way now, or there is no newest clock that could be named. */
+  /** NOT_NOW - Rejected: the operation is temporarily blocked, or no clock upper bound is available. */
   NOT_NOW: 13,
-  /** COMPARED - Done: the differences below are all that was found. */
+  /** COMPARED - `differences` has all mismatches. */
   COMPARED: 14,
-  /** PREPARED - The ballot is promised, or what the write requires does not hold; the record held is below. */
+  /** PREPARED - The ballot is promised, or the write's condition failed. `record` has the current record. */
   PREPARED: 15,
-  /** OUTVOTED - Refused: a greater ballot is promised, the one below. */
+  /** OUTVOTED - Preempted: the replica has promised a higher ballot, which the reply includes. */
   OUTVOTED: 16,
-  /** SUPERSEDED - Refused: the replica holds the version that was to be accepted, or a newer one. */
+  /** SUPERSEDED - Rejected: the replica already has the proposed version or a newer one. */
   SUPERSEDED: 17,
-  /** PROPOSALS - The proposals below are a slice of what the replica has accepted. */
+  /** PROPOSALS - `proposals` has one page of accepted proposals. */
   PROPOSALS: 18,
-  /** STALE_RING - Refused, certainly nothing stored: the token has changed its replicas since this was planned. */
+  /** STALE_RING - Rejected, nothing stored: the token's replicas have changed since the request was planned. */
   STALE_RING: 19,
-  /** CHANGES - The keys below have changed. */
+  /** CHANGES - `keys` has the changed keys. */
   CHANGES: 20,
-  /** SLICE - The slice below was read. */
+  /** SLICE - `slice` has the result. */
   SLICE: 21,
-  /** RING_PROMISED - The ballot for the next ring is promised; what was accepted before is below. */
+  /** RING_PROMISED - The ballot for the next ring is promised. `ring_vote` has any previously accepted proposal. */
   RING_PROMISED: 22,
-  /** ARRIVED - The replica holds everything of the tokens below. */
+  /** ARRIVED - The replica has finished bootstrapping `tokens`. */
   ARRIVED: 23,
-  /** DIGESTED - The digests below were made. */
+  /** DIGESTED - `digests` has the result. */
   DIGESTED: 24,
-  /** UNREADABLE - Refused, certainly nothing stored: the request makes no sense to the replica. */
+  /** UNREADABLE - Rejected, nothing stored: the request is malformed or unsupported. */
   UNREADABLE: 25,
   /** GC_COMMIT - The replica last accepted that the GC round commits, under the ballot in `version_clock`. */
   GC_COMMIT: 26,
@@ -823,58 +850,58 @@ export namespace PeerReply_Outcome {
   export type GC_ABORT = typeof PeerReply_Outcome.GC_ABORT;
 }
 
-/** Stands for the keys of a range and their versions. */
+/** A digest of the keys and versions in a range. */
 export interface RangeDigest {
-  /** The key behind the range; empty if no key is left. */
+  /** Exclusive upper bound of the range; empty for the last range. */
   endKey: Buffer;
   /** A sum of hashes. */
   sum: bigint;
-  /** There is no sum, since something of the range is damaged or still on its way to its table. */
+  /** There is no sum, because a record in the range is corrupt or committed but not yet applied. */
   isUnsettled: boolean;
-  /** Which digest of this process it is; 0 if nobody else is given it. */
+  /** Sequence number of the digest within this process; 0 if it is not shared with other requesters. */
   number: number;
 }
 
 /** A slice of records. */
 export interface Slice {
   /**
-   * The records, in the order that was asked for: for each the lengths of key and record in 2 and 4 bytes,
-   * big-endian, then the key, then the record as nodes store it.
+   * The records in the requested order. Each consists of the key length (2 bytes, big-endian), the
+   * record length (4 bytes, big-endian), the key, and the record in its storage format.
    */
   records: Buffer;
-  /** For each group what stands for its keys and their versions. */
+  /** One digest of keys and versions for each requested group. */
   digests: Buffer[];
-  /** Keys of the slice that are damaged here. */
+  /** Keys in this page whose records are corrupt, so that their versions are unknown. */
   damagedKeys: Buffer[];
-  /** The key with which the slice ended before the range did; empty if nothing is left. */
+  /** The last key covered if the slice was truncated; empty if it reaches the end of the range. */
   lastKey: Buffer;
 }
 
-/** The answer to a vote. */
+/** An acceptor's response to a Paxos prepare. */
 export interface Promise {
-  /** The greatest ballot that is promised, if that is another one. */
+  /** The highest promised ballot, if it differs from the requested one. */
   ballot:
     | Version
     | undefined;
-  /** What was accepted and may be chosen. */
+  /** The accepted proposal, which may have been chosen. */
   proposal:
     | Record
     | undefined;
-  /** The ballot under which it was accepted. */
+  /** The ballot under which the proposal was accepted. */
   proposalBallot:
     | Version
     | undefined;
-  /** What is known of the earlier try. */
+  /** Status of the earlier attempt. */
   known: Promise_Known;
-  /** Whether the value of the record held is left out, since it is long. */
+  /** Whether the current record's value is omitted because of its size. */
   isPartial: boolean;
   /** Whether the ballot is promised. */
   isPromised: boolean;
 }
 
-/** What a replica knows of an earlier try. */
+/** What the acceptor knows about an earlier attempt of the request. */
 export const Promise_Known = {
-  /** UNSPECIFIED - It was not asked. */
+  /** UNSPECIFIED - The request named no earlier attempt. */
   UNSPECIFIED: 0,
   /** CHOSEN - The request was chosen for its version. */
   CHOSEN: 1,
@@ -884,9 +911,9 @@ export const Promise_Known = {
   ACCEPTED: 3,
   /** NEVER - The request was never accepted here. */
   NEVER: 4,
-  /** FORGOTTEN - It is too long ago to tell. */
+  /** FORGOTTEN - The attempt is too old for the acceptor to know. */
   FORGOTTEN: 5,
-  /** ACCEPTED_FROM_ASKER - The request was accepted here, but only under ballots of the node that asks. */
+  /** ACCEPTED_FROM_ASKER - The request was accepted here, but only under ballots of the requesting node. */
   ACCEPTED_FROM_ASKER: 6,
 } as const;
 
@@ -902,39 +929,39 @@ export namespace Promise_Known {
   export type ACCEPTED_FROM_ASKER = typeof Promise_Known.ACCEPTED_FROM_ASKER;
 }
 
-/** What was accepted of a key. */
+/** A key's accepted proposal. */
 export interface KeyedProposal {
   /** The key. */
   key: Buffer;
-  /** The ballot under which it was accepted. */
+  /** The ballot under which the proposal was accepted. */
   ballot:
     | Version
     | undefined;
-  /** What was accepted. */
+  /** The proposed record. */
   record: Record | undefined;
 }
 
-/** One of the compared keys, and the version that the replica holds of it. */
+/** The replica's version of a compared key that did not match. */
 export interface VersionDifference {
-  /** Which of the compared keys, from 0. */
+  /** Zero-based index into PeerRequest.compared. */
   index: number;
-  /** The hybrid logical clock of the version. */
+  /** HLC timestamp of the version. */
   clock: bigint;
-  /** The node that made the version; empty if the replica holds nothing. */
+  /** The node that issued the version; empty if the replica has no record. */
   node: string;
-  /** The number of the version. */
+  /** See Version.number. */
   number: bigint;
 }
 
-/** A key with the version that it holds. */
+/** A key and its version. */
 export interface KeyedVersion {
   /** The key. */
   key: Buffer;
-  /** The hybrid logical clock of the version. */
+  /** HLC timestamp of the version. */
   clock: bigint;
-  /** The node that made the version. */
+  /** The node that issued the version. */
   node: string;
-  /** The number of the version. */
+  /** See Version.number. */
   number: bigint;
 }
 
@@ -4903,12 +4930,12 @@ export const KeyedVersion: MessageFns<KeyedVersion> = {
   },
 };
 
-/** The peer side of a node. */
+/** The service that nodes expose to each other. */
 export type PeerServiceService = typeof PeerServiceService;
 export const PeerServiceService = {
   /**
-   * One long-lived stream for each ordered pair of nodes: the caller asks, the other answers. The
-   * first message is Hello, the first answer Welcome or Refusal.
+   * One long-lived stream per ordered pair of nodes. The caller sends requests and the callee
+   * responds. The stream starts with a Hello, to which the callee sends a welcome or a Refusal.
    */
   connect: {
     path: "/quorate.internal.v1.PeerService/Connect" as const,
@@ -4919,7 +4946,10 @@ export const PeerServiceService = {
     responseSerialize: (value: ConnectResponse): Buffer => Buffer.from(ConnectResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ConnectResponse => ConnectResponse.decode(value),
   },
-  /** Lets a node into the ring that no replicas file names. It owns nothing yet, and may open its streams. */
+  /**
+   * Adds a node that is not in the replicas file to the ring. The node owns no tokens yet, but may
+   * then open Connect streams.
+   */
   join: {
     path: "/quorate.internal.v1.PeerService/Join" as const,
     requestStream: false as const,
@@ -4933,23 +4963,29 @@ export const PeerServiceService = {
 
 export interface PeerServiceServer extends UntypedServiceImplementation {
   /**
-   * One long-lived stream for each ordered pair of nodes: the caller asks, the other answers. The
-   * first message is Hello, the first answer Welcome or Refusal.
+   * One long-lived stream per ordered pair of nodes. The caller sends requests and the callee
+   * responds. The stream starts with a Hello, to which the callee sends a welcome or a Refusal.
    */
   connect: handleBidiStreamingCall<ConnectRequest, ConnectResponse>;
-  /** Lets a node into the ring that no replicas file names. It owns nothing yet, and may open its streams. */
+  /**
+   * Adds a node that is not in the replicas file to the ring. The node owns no tokens yet, but may
+   * then open Connect streams.
+   */
   join: handleUnaryCall<JoinRequest, JoinResponse>;
 }
 
 export interface PeerServiceClient extends Client {
   /**
-   * One long-lived stream for each ordered pair of nodes: the caller asks, the other answers. The
-   * first message is Hello, the first answer Welcome or Refusal.
+   * One long-lived stream per ordered pair of nodes. The caller sends requests and the callee
+   * responds. The stream starts with a Hello, to which the callee sends a welcome or a Refusal.
    */
   connect(): ClientDuplexStream<ConnectRequest, ConnectResponse>;
   connect(options: Partial<CallOptions>): ClientDuplexStream<ConnectRequest, ConnectResponse>;
   connect(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<ConnectRequest, ConnectResponse>;
-  /** Lets a node into the ring that no replicas file names. It owns nothing yet, and may open its streams. */
+  /**
+   * Adds a node that is not in the replicas file to the ring. The node owns no tokens yet, but may
+   * then open Connect streams.
+   */
   join(request: JoinRequest, callback: (error: ServiceError | null, response: JoinResponse) => void): ClientUnaryCall;
   join(
     request: JoinRequest,

@@ -35,10 +35,10 @@ it('takes descriptions from .proto comments', async () => {
   assert.equal(put?.['summary'], 'Stores a value under a key.');
   const schemas = components?.['schemas'];
   const consistency = schemas?.['GetRequest']?.['properties']?.['consistency'];
-  assert.match(String(consistency?.['description']), /QUORUM when left out/);
+  assert.match(String(consistency?.['description']), /Defaults to QUORUM/);
   // Nested enums and messages have different SourceCodeInfo paths.
   const state = schemas?.['ReplicaReport.State'];
-  assert.match(String(state?.['description']), /`STATE_DOWN`: It was not reachable/);
+  assert.match(String(state?.['description']), /`STATE_DOWN`: The replica was unreachable/);
   const undescribed = Object.entries(schemas ?? {})
     .filter(([name]) => name !== 'Error')
     .filter(([, schema]) => String(schema['description'] ?? '').trim() === '');
