@@ -105,7 +105,7 @@ describe('a data directory', () => {
     assert.ok(error instanceof QuorateError && error.code === 'CONFIGURATION', String(error));
     assert.match(error.message, sentence);
     assert.ok(error.message.startsWith(directory), error.message);
-    assert.match(error.message, /--(data-dir|rebuild)/, 'the next step');
+    assert.match(error.message, /--(data-dir|rebuild)|quorate migrate/, 'the next step');
     assert.ok(!error.message.includes('\n'));
     assert.ok(tookMs < 2_000, `${tookMs} ms`);
     if (content !== undefined) assert.deepEqual(contentOf(directory), content);

@@ -257,7 +257,7 @@ export class GcParticipant {
     // Writes in the same batch as this request are submitted only after the batch is processed, so
     // yield first. The empty write then acts as a durability barrier.
     await Promise.resolve();
-    await floors.seal([], () => 0n);
+    await floors.flushBarrier();
     const keys: KeyedVersion[] = [];
     const damaged: Uint8Array[] = [];
     for (; cursor < end && keys.length < notedAtOnce; cursor++) {

@@ -242,6 +242,9 @@ export class TombstoneGc {
     const [first] = tokens.tokens();
     assert(first !== undefined, 'a GC round covers at least one token');
     const replicas = ring.preferenceList(first);
+    // The ring may have changed during an earlier round, after the tokens were grouped.
+    const [group = noTokens] = this.#ledGroups(tokens);
+    if (!tokens.without(group).isEmpty) return 'blocked';
     const join = { operation: 'join-reclaim', round, tokens: tokens.toBytes(), clock } as const;
     const joined = await this.#broadcast(ring.nodes, join);
     if (joined === undefined) return 'blocked';

@@ -7,6 +7,7 @@ import type { ReplicaDirectory } from '../protocol/ports.ts';
 import { HintDispatcher } from './hint-dispatcher.ts';
 import type { RepairBacklog } from './repair-backlog.ts';
 
+/** The backlog to drain and the replicas that receive it. */
 export interface RepairSchedulerContext extends NodeContext {
   readonly ledger: RepairBacklog;
   readonly replicas: ReplicaDirectory;

@@ -162,7 +162,10 @@ async function openFiles(
     DiskStateFile.create(ringFormat, ringPath, dataId, noStoredRing);
   }
   const stateFile = await openFile(nodeStateFormat, path, stateFileName, dataId);
-  const ringFile = await openFile(ringFormat, path, ringFileName, dataId);
+  const ringFile = await openFile(ringFormat, path, ringFileName, dataId).catch(async (error: unknown) => {
+await stateFile.close();
+throw error;
+});
   try {
     const database = new LmdbTables({ clock }, join(path, dataFileName));
     const current = { ...identity, format: dataFormat };
