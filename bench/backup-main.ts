@@ -9,7 +9,7 @@ import { pipeline } from 'node:stream/promises';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { type Column, layOut } from '../src/cli/bench/columns.ts';
-import { readWhole } from '../src/cli/framework/readers.ts';
+import { readWholeNumber } from '../src/cli/framework/readers.ts';
 import { formatTable } from '../src/cli/framework/table.ts';
 import { say } from '../src/cli/framework/terminal.ts';
 import { SystemClock } from '../src/runtime/system-clock.ts';
@@ -64,7 +64,9 @@ const clock = new SystemClock();
 const cli = fileURLToPath(new URL('../../bin/quorate.js', import.meta.url));
 
 await runMain(values.help ? help : undefined, async (signal) => {
-  const sizes = values.keys.split(',').map((size) => readWhole(size, '--keys', 1, 100_000_000));
+  const sizes = values.keys
+    .split(',')
+    .map((size) => readWholeNumber(size, '--keys', 1, 100_000_000));
   const results: Result[] = [];
   for (const keys of sizes) {
     const folder = mkdtempSync(join(tmpdir(), 'quorate-bench-'));

@@ -3,7 +3,7 @@ import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import { type Column, layOut } from '../src/cli/bench/columns.ts';
 import { formatCount } from '../src/cli/framework/progress-line.ts';
-import { readNumber, readWhole } from '../src/cli/framework/readers.ts';
+import { readNumber, readWholeNumber } from '../src/cli/framework/readers.ts';
 import { formatTable } from '../src/cli/framework/table.ts';
 import { say } from '../src/cli/framework/terminal.ts';
 import { SystemClock } from '../src/runtime/system-clock.ts';
@@ -77,14 +77,14 @@ and in transactions of etcd through grpc-js.
 Everything runs on this machine, so the load takes its share of the processors.`;
 
 await runMain(values.help ? help : undefined, async (signal) => {
-  const rounds = readWhole(values.rounds, '--rounds', 1, 20);
+  const rounds = readWholeNumber(values.rounds, '--rounds', 1, 20);
   const seconds = readNumber(values.seconds, '--seconds', 0.1, 60);
   const { etcdVersion, rows: measured } = await compare(new SystemClock(), {
     ...{ rounds, seconds, signal, say },
     inFlights: readNumbers(values['in-flight'], '--in-flight', 256),
     tools: readChoices(values.tools, tools, '--tools'),
-    nodes: readWhole(values.nodes, '--nodes', 3, 16),
-    doors: readWhole(values.doors, '--doors', 0, 16),
+    nodes: readWholeNumber(values.nodes, '--nodes', 3, 16),
+    doors: readWholeNumber(values.doors, '--doors', 0, 16),
   });
   const rows = measured.map((row) => ({ ...row.phase, ...summarize(row) }));
   const ratios = ratiosOf(measured);

@@ -1,6 +1,6 @@
 import { type ParseArgsConfig, parseArgs } from 'node:util';
 import { QuorateError } from '../src/base/quorate-error.ts';
-import { readWhole } from '../src/cli/framework/readers.ts';
+import { readWholeNumber } from '../src/cli/framework/readers.ts';
 import { parseChoice } from '../src/model/choices.ts';
 import { unaryInFlightMax } from './load-clients.ts';
 import type { Intensity, OpenIntensity } from './own-plan.ts';
@@ -44,15 +44,18 @@ export function readChoice<Word extends string>(
 
 /** Reads comma-separated whole numbers. */
 export function readNumbers(given: string, flag: string, max: number): readonly number[] {
-  return partsOf(given, flag).map((part) => readWhole(part, flag, 1, max));
+  return partsOf(given, flag).map((part) => readWholeNumber(part, flag, 1, max));
 }
 
 /** Reads calls per second, or percentages of what was possible. */
 export function readRates(given: string): readonly OpenIntensity[] {
   return partsOf(given, '--rate').map((part) =>
     part.endsWith('%')
-      ? { kind: 'share', ofClosed: readWhole(part.slice(0, -1), '--rate', 1, percentMax) / 100 }
-      : { kind: 'open', perSecond: readWhole(part, '--rate', 1, rateMax) },
+      ? {
+          kind: 'share',
+          ofClosed: readWholeNumber(part.slice(0, -1), '--rate', 1, percentMax) / 100,
+        }
+      : { kind: 'open', perSecond: readWholeNumber(part, '--rate', 1, rateMax) },
   );
 }
 

@@ -1,7 +1,7 @@
 /** The command line of `npm run bench:growth`; see {@link help}. */
 import { parseArgs } from 'node:util';
 import { QuorateError } from '../src/base/quorate-error.ts';
-import { readNumber, readWhole } from '../src/cli/framework/readers.ts';
+import { readNumber, readWholeNumber } from '../src/cli/framework/readers.ts';
 import { say } from '../src/cli/framework/terminal.ts';
 import { NodeClient } from '../src/client/transport/node-client.ts';
 import { type Clock, sleep } from '../src/runtime/clock.ts';
@@ -54,7 +54,7 @@ await runMain(values.help ? help : undefined, async (signal) => {
     readNumbers(values['value-bytes'], '--value-bytes', 1024 * 1024),
   );
   const seconds = readNumber(values.seconds, '--seconds', 0.1, 60);
-  const rounds = readWhole(values.rounds, '--rounds', 1, 20);
+  const rounds = readWholeNumber(values.rounds, '--rounds', 1, 20);
   const rows: GrowthRow[] = [];
   for (const size of sizes) {
     if (signal.aborted) break;

@@ -1,6 +1,6 @@
 /** The command line of `npm run bench:hot-key`; see {@link help}. */
 import type { Column } from '../src/cli/bench/columns.ts';
-import { readNumber, readWhole } from '../src/cli/framework/readers.ts';
+import { readNumber, readWholeNumber } from '../src/cli/framework/readers.ts';
 import { say } from '../src/cli/framework/terminal.ts';
 import { type BuildCluster, startBuild, thisBuild } from './build-cluster.ts';
 import { parseFlags, readNumbers } from './flags.ts';
@@ -141,7 +141,7 @@ await runMain(process.argv.includes('--help') ? help : undefined, async (signal)
     ],
     callers: readNumbers(values.callers, '--callers', 4_096),
     seconds: readNumber(values.seconds, '--seconds', 0.1, 30),
-    rounds: readWhole(values.rounds, '--rounds', 1, 20),
+    rounds: readWholeNumber(values.rounds, '--rounds', 1, 20),
   };
   const rows = await withRunScope(signal, (scope) => run(scope, settings));
   const results = rows.map((row) => resultOf(row, rows));

@@ -3,7 +3,7 @@ import type { RecordableHistogram } from 'node:perf_hooks';
 import { parseArgs } from 'node:util';
 import { type Column, layOut } from '../src/cli/bench/columns.ts';
 import { LatencyHistogram } from '../src/cli/bench/latency-histogram.ts';
-import { readWhole } from '../src/cli/framework/readers.ts';
+import { readWholeNumber } from '../src/cli/framework/readers.ts';
 import { formatTable } from '../src/cli/framework/table.ts';
 import { say } from '../src/cli/framework/terminal.ts';
 import { SystemClock } from '../src/runtime/system-clock.ts';
@@ -58,9 +58,9 @@ const columns: readonly Column<Phase>[] = [
 ];
 
 await runMain(values.help ? help : undefined, async (signal) => {
-  const keys = readWhole(values.keys, '--keys', 1, 10_000_000);
-  const perSecond = readWhole(values.rate, '--rate', 1, 100_000);
-  const seconds = readWhole(values.seconds, '--seconds', 1, 600);
+  const keys = readWholeNumber(values.keys, '--keys', 1, 10_000_000);
+  const perSecond = readWholeNumber(values.rate, '--rate', 1, 100_000);
+  const seconds = readWholeNumber(values.seconds, '--seconds', 1, 600);
   const clock = new SystemClock();
   const servers = { places: ['disk'], mode: 'BOTH', nodes: 4, echo: false } as const;
   const options = { ...servers, valueBytes, isKilling: true, say, signal };

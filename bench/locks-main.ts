@@ -1,6 +1,6 @@
 /** The command line of `npm run bench:locks`; see {@link help}. */
 import { parseArgs } from 'node:util';
-import { readWhole } from '../src/cli/framework/readers.ts';
+import { readWholeNumber } from '../src/cli/framework/readers.ts';
 import { say } from '../src/cli/framework/terminal.ts';
 import { QuorateClient } from '../src/client/index.ts';
 import { SystemClock } from '../src/runtime/system-clock.ts';
@@ -30,10 +30,10 @@ const { values } = parseArgs({
 });
 
 await runMain(values.help ? help : undefined, async (interrupt) => {
-  const workers = readWhole(values.workers, '--workers', 1, 10_000);
-  const locks = readWhole(values.locks, '--locks', 1, workers);
-  const length = readWhole(values.clients, '--clients', 1, 100);
-  const seconds = readWhole(values.seconds, '--seconds', 1, 3_600);
+  const workers = readWholeNumber(values.workers, '--workers', 1, 10_000);
+  const locks = readWholeNumber(values.locks, '--locks', 1, workers);
+  const length = readWholeNumber(values.clients, '--clients', 1, 100);
+  const seconds = readWholeNumber(values.seconds, '--seconds', 1, 3_600);
   const clock = new SystemClock();
   const servers = {
     places: ['disk'],

@@ -1,4 +1,4 @@
-import { figuresOf } from '../src/cli/bench/cluster-bench.ts';
+import { loadStatsOf } from '../src/cli/bench/cluster-bench.ts';
 import { LatencyHistogram } from '../src/cli/bench/latency-histogram.ts';
 import { formatCount } from '../src/cli/framework/progress-line.ts';
 import { type KillFigures, medianKill } from './kill-figures.ts';
@@ -104,7 +104,7 @@ export interface Row<Phase> {
 /** What the load threads did, in figures. */
 export function figuresOfThreads(outcome: ThreadOutcome): Figures {
   return {
-    ...figuresOf(outcome),
+    ...loadStatsOf(outcome),
     unsent: outcome.unsent,
     refusalP99Ms: LatencyHistogram.sum([outcome.refusals]).percentileMs(0.99),
   };

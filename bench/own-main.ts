@@ -3,7 +3,7 @@ import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import { type Column, formatErrors, layOut } from '../src/cli/bench/columns.ts';
 import { usageError } from '../src/cli/framework/exit-code.ts';
-import { readNumber, readWhole } from '../src/cli/framework/readers.ts';
+import { readNumber, readWholeNumber } from '../src/cli/framework/readers.ts';
 import { formatTable } from '../src/cli/framework/table.ts';
 import { readZookeeperTarget } from '../src/cli/framework/target.ts';
 import { say } from '../src/cli/framework/terminal.ts';
@@ -116,14 +116,14 @@ await runMain(values.help ? help : undefined, async (signal) => {
       '--kill-node applies only to temporary clusters: omit --server and --zookeeper',
     );
   const scope: OwnScope = {
-    rounds: readWhole(values.rounds, '--rounds', 1, 20),
+    rounds: readWholeNumber(values.rounds, '--rounds', 1, 20),
     seconds,
-    connections: readWhole(values.connections, '--connections', 1, 64),
+    connections: readWholeNumber(values.connections, '--connections', 1, 64),
     path: readChoice(values.path, paths, '--path'),
     coordinators: readChoice(values.coordinators, ['one', 'all'], '--coordinators'),
-    keys: readWhole(values.keys, '--keys', 1, 10_000_000),
+    keys: readWholeNumber(values.keys, '--keys', 1, 10_000_000),
     distribution: readChoice(values.distribution, distributions, '--distribution'),
-    valueBytes: readWhole(
+    valueBytes: readWholeNumber(
       values['value-size'] ?? values['value-bytes'],
       '--value-bytes',
       0,
@@ -135,7 +135,7 @@ await runMain(values.help ? help : undefined, async (signal) => {
   const servers = {
     places: target === undefined ? readChoices(values.storage, places, '--storage') : [],
     mode: parseMode(values.mode),
-    nodes: readWhole(values.nodes, '--nodes', 3, 16),
+    nodes: readWholeNumber(values.nodes, '--nodes', 3, 16),
     echo: !values['no-echo'],
   };
   const share = values['read-share'];

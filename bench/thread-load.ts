@@ -1,5 +1,5 @@
 import { LatencyHistogram } from '../src/cli/bench/latency-histogram.ts';
-import { type EndedCall, Load } from '../src/cli/bench/load.ts';
+import { type CompletedCall, Load } from '../src/cli/bench/load.ts';
 import type { Clock } from '../src/runtime/clock.ts';
 import type { Random } from '../src/runtime/random.ts';
 import { chooseKeys } from './key-choice.ts';
@@ -45,9 +45,9 @@ export class ThreadLoad {
     this.#choose = () => firstKey + choose();
     this.#startMs = clock.monotonicMs();
     this.#middleMs = this.#startMs + (pace.kind === 'once' ? 0 : pace.durationMs / 2);
-    const onCall = (call: EndedCall) => this.#add(call);
-    const codesOfLoad = pace.kind === 'open' ? codesOfOpenLoad : undefined;
-    this.#load = new Load(clock, { signal, onCall, ...(codesOfLoad && { codesOfLoad }) });
+    const onCall = (call: CompletedCall) => this.#add(call);
+    const overloadCodes = pace.kind === 'open' ? codesOfOpenLoad : undefined;
+    this.#load = new Load(clock, { signal, onCall, ...(overloadCodes && { overloadCodes }) });
   }
 
   /** Right answers so far; for a load that calls each key once, the keys that are done. */
@@ -126,7 +126,7 @@ export class ThreadLoad {
     return unsent;
   }
 
-  #add({ dueMs, madeMs, endMs, isRight, error }: EndedCall): void {
+  #add({ dueMs, madeMs, endMs, isRight, error }: CompletedCall): void {
     // The time to refuse counts from the call: the client is not to blame if the loop was late.
     if (error?.code === 'OVERLOADED') this.#refusals.add(endMs - madeMs);
     if (!isRight) return;

@@ -2,7 +2,7 @@
 import { createHistogram } from 'node:perf_hooks';
 import { parseArgs } from 'node:util';
 import { type Column, layOut } from '../src/cli/bench/columns.ts';
-import { readNumber, readWhole } from '../src/cli/framework/readers.ts';
+import { readNumber, readWholeNumber } from '../src/cli/framework/readers.ts';
 import { formatTable } from '../src/cli/framework/table.ts';
 import { say } from '../src/cli/framework/terminal.ts';
 import { QuorateClient } from '../src/client/index.ts';
@@ -70,8 +70,8 @@ const columns: readonly Column<PhaseResult>[] = [
 ];
 
 await runMain(values.help ? help : undefined, async (signal) => {
-  const watchers = readWhole(values.watchers, '--watchers', 1, 10_000);
-  const rate = readWhole(values.rate, '--rate', 1, 100_000);
+  const watchers = readWholeNumber(values.watchers, '--watchers', 1, 10_000);
+  const rate = readWholeNumber(values.rate, '--rate', 1, 100_000);
   const seconds = readNumber(values.seconds, '--seconds', 1, 600);
   const clock = new SystemClock();
   const place = readChoice(values.storage, places, '--storage');

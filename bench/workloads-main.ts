@@ -1,7 +1,7 @@
 /** The command line of `npm run bench:workloads`; see {@link help}. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { readNumber, readWhole } from '../src/cli/framework/readers.ts';
+import { readNumber, readWholeNumber } from '../src/cli/framework/readers.ts';
 import { say } from '../src/cli/framework/terminal.ts';
 import { parseFlags, readChoices, readNumbers } from './flags.ts';
 import { runMain } from './main.ts';
@@ -45,9 +45,9 @@ await runMain(process.argv.includes('--help') ? help : undefined, async (signal)
     },
   });
   const settings: WorkloadSettings = {
-    keys: readWhole(values.keys, '--keys', 1, keysMax),
-    nodes: readWhole(values.nodes, '--nodes', 3, 9),
-    rounds: readWhole(values.rounds, '--rounds', 1, 20),
+    keys: readWholeNumber(values.keys, '--keys', 1, keysMax),
+    nodes: readWholeNumber(values.nodes, '--nodes', 3, 9),
+    rounds: readWholeNumber(values.rounds, '--rounds', 1, 20),
     seconds: readNumber(values.seconds, '--seconds', 0.1, 60),
     callers: readNumbers(values.callers, '--callers', 4_096),
     workloads: readChoices(values.workloads, workloadNames, '--workloads'),

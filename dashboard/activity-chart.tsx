@@ -1,7 +1,7 @@
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import uPlot from 'uplot';
 import type { ActivityPoint } from '../src/server/api/http/routes/dashboard-state.ts';
-import { dotsOf, parted, smoothed } from './activity-columns.ts';
+import { dotsOf, smoothed, withGaps } from './activity-columns.ts';
 
 interface ChartProps {
   readonly title: string;
@@ -92,7 +92,7 @@ function columnsOf(
 ): uPlot.AlignedData {
   return [
     points.map(({ timeMs }) => timeMs / 1_000),
-    ...series.map(([, pick]) => parted(points.map(pick))),
+    ...series.map(([, pick]) => withGaps(points.map(pick))),
   ] as uPlot.AlignedData;
 }
 

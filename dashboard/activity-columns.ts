@@ -34,7 +34,7 @@ function slowest(values: readonly (number | undefined)[]): number | undefined {
 }
 
 /** Breaks the line wherever samples are missing for more than `bridgedSecondsMax`. */
-export function parted(column: Column): Column {
+export function withGaps(column: Column): Column {
   let lastIndex = 0;
   return column.map((value, index) => {
     if (typeof value === 'number') lastIndex = index;

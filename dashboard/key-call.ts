@@ -21,7 +21,7 @@ export type Verb = 'read' | 'write' | 'delete';
 export type ValueKind = 'text' | 'json';
 
 /** A Get, Put or Delete response in protobuf's JSON mapping, which omits default values. */
-export interface KeyAnswer {
+export interface KeyResponse {
   readonly found?: boolean;
   readonly value?: string;
   readonly rawValue?: string;
@@ -63,7 +63,7 @@ export interface KeyError {
 
 export interface Outcome {
   readonly request: KeyRequest;
-  readonly result: KeyAnswer | KeyError;
+  readonly result: KeyResponse | KeyError;
   /** Whether a watch event, rather than the user, triggered the read. */
   readonly isNews?: boolean;
 }
@@ -96,7 +96,7 @@ export async function callKey(request: KeyRequest): Promise<Outcome> {
   }
 }
 
-async function sendRequest(request: KeyRequest): Promise<KeyAnswer | KeyError> {
+async function sendRequest(request: KeyRequest): Promise<KeyResponse | KeyError> {
   const { verb, key, level, value, kind, ttl, condition } = request;
   const isJson = verb === 'write' && kind === 'json';
   if (isJson && !isExact(value)) return putVerbatim(request);
@@ -107,7 +107,7 @@ async function sendRequest(request: KeyRequest): Promise<KeyAnswer | KeyError> {
     headers: jsonType,
     body: JSON.stringify({ ...keyField(key), consistency: level, explain: true, ...written }),
   });
-  const result = (await response.json()) as KeyAnswer | KeyError;
+  const result = (await response.json()) as KeyResponse | KeyError;
   if (isError(result)) return result;
   if (verb === 'write' && condition && !result.applied) return conflict;
   const { json, ...rest } = { ...result, clockOffsetMs: clockOffsetOf(response) };
@@ -126,7 +126,7 @@ async function putVerbatim({
   value,
   ttl,
   condition,
-}: KeyRequest): Promise<KeyAnswer | KeyError> {
+}: KeyRequest): Promise<KeyResponse | KeyError> {
   const query = new URLSearchParams({ consistency: level, ...(ttl !== '' && { ttl }) });
   const precondition =
     condition &&
@@ -188,19 +188,19 @@ export function draftOf(outcome: Outcome | undefined, key: string | undefined) {
 const detailsPattern = / \((\w+=.*)\)$/s;
 
 /** An error message without its details. */
-export const briefly = (message: string) => message.replace(detailsPattern, '');
+export const withoutDetails = (message: string) => message.replace(detailsPattern, '');
 
 /** An error message with its details rewritten as a readable list. */
-export const inFull = (message: string) =>
+export const withReadableDetails = (message: string) =>
   message.replace(detailsPattern, (_, text: string) => {
     const parts = text.replace('replicas=', '').split(/,? (?=\S+=)/);
     return `: ${parts.join(', ').replaceAll('=', ' ')}`;
   });
 
-export const isError = (result: KeyAnswer | KeyError): result is KeyError => 'message' in result;
+export const isError = (result: KeyResponse | KeyError): result is KeyError => 'message' in result;
 
 /** Summarizes the outcome of a request in one line. */
-export function outcomeSentence(
+export function outcomeLabel(
   { request: { verb }, result }: Outcome,
   ago: (time: string) => string,
 ): string {
@@ -217,7 +217,7 @@ export function outcomeSentence(
 }
 
 function describeRead(
-  { found, version = '', writeTime, expireTime }: KeyAnswer,
+  { found, version = '', writeTime, expireTime }: KeyResponse,
   ago: (time: string) => string,
 ): string {
   if (found) return writeTime === undefined ? 'Found' : `Written ${ago(writeTime)} ago`;
@@ -229,7 +229,7 @@ function describeRead(
 }
 
 /** A short label for one replica's response. */
-export function replicaSentence(
+export function replicaLabel(
   { state, hinted, version = '' }: ReplicaReport,
   { request, result }: Outcome,
 ): string {

@@ -6,13 +6,13 @@ import { asEdit, type EditBase, nextBase } from './edit-base.ts';
 import { formatMs, formatSpan } from './format.ts';
 import {
   draftOf,
-  inFull,
   isError,
   type Outcome,
-  outcomeSentence,
-  replicaSentence,
+  outcomeLabel,
+  replicaLabel,
   type ValueKind,
   type Verb,
+  withReadableDetails,
 } from './key-call.ts';
 import { KeyList } from './key-list.tsx';
 import { KeyValue } from './key-value.tsx';
@@ -189,7 +189,7 @@ function OutcomeView({ state, outcome, onReadAgain }: OutcomeViewProps) {
     <>
       <div class={outcome.isNews ? 'said news' : 'said'} key={`${request.verb} ${stateOf(result)}`}>
         <p class={`sentence ${tone}`}>
-          <b>{outcomeSentence(outcome, ago)}</b>
+          <b>{outcomeLabel(outcome, ago)}</b>
           {!isError(result) && result.found && result.expireTime !== undefined && (
             <span>, expires in {formatSpan(Date.parse(result.expireTime) - Date.now())}</span>
           )}
@@ -200,7 +200,7 @@ function OutcomeView({ state, outcome, onReadAgain }: OutcomeViewProps) {
           )}
         </p>
         {isError(result) ? (
-          <p class="faint">{inFull(result.message)}</p>
+          <p class="faint">{withReadableDetails(result.message)}</p>
         ) : (
           <KeyValue answer={result} />
         )}
@@ -216,7 +216,7 @@ function OutcomeView({ state, outcome, onReadAgain }: OutcomeViewProps) {
                 <li key={replica.node} class={hasAnswered ? '' : isDown ? 'down' : 'aside'}>
                   <i class="swatch" style={{ '--colour': nodeColour(index) }} />
                   {replica.node}
-                  <span>{replicaSentence(replica, outcome)}</span>
+                  <span>{replicaLabel(replica, outcome)}</span>
                   <span class="number">{hasAnswered && formatMs(replica.milliseconds ?? 0)}</span>
                 </li>
               );

@@ -1,11 +1,11 @@
 import { formatBytes } from './format.ts';
-import type { KeyAnswer } from './key-call.ts';
+import type { KeyResponse } from './key-call.ts';
 
 const shownCharactersMax = 4_000;
 const shownBytesMax = 64;
 
 /** Renders a value as text, JSON, an image, or a hex dump of its first bytes. */
-export function KeyValue({ answer }: { readonly answer: KeyAnswer }) {
+export function KeyValue({ answer }: { readonly answer: KeyResponse }) {
   const { found, value, rawValue, jsonText } = answer;
   if (!found) return null;
   if (rawValue !== undefined) return <Bytes base64={rawValue} />;

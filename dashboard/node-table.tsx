@@ -1,6 +1,6 @@
 import { formatHostPort } from '../src/model/node-address.ts';
 import type { DashboardState } from '../src/server/api/http/routes/dashboard-state.ts';
-import { clockApartMsMax } from '../src/server/protocol/clock-monitor.ts';
+import { clockSkewMsMax } from '../src/server/protocol/clock-monitor.ts';
 import { formatBytes, formatCount, formatMs, formatSpan } from './format.ts';
 import { nodeColour } from './node-colour.ts';
 
@@ -76,7 +76,7 @@ function Row({ node, index, isSelf, seesAll, hasZones }: RowProps) {
           <StatCell
             label="clock"
             value={clockAheadMs !== undefined && formatClockOffset(clockAheadMs)}
-            isAlarming={Math.abs(clockAheadMs ?? 0) > clockApartMsMax}
+            isAlarming={Math.abs(clockAheadMs ?? 0) > clockSkewMsMax}
           />
         </>
       ) : (

@@ -6,7 +6,7 @@ import { formatCount, formatMs, formatSpan } from './format.ts';
 import { KeyPanel } from './key-panel.tsx';
 import { NodeTable } from './node-table.tsx';
 import { Ring } from './ring.tsx';
-import { type Sight, useCluster } from './use-cluster.ts';
+import { type PolledCluster, useCluster } from './use-cluster.ts';
 import type { FoundKey } from './use-outcome.ts';
 
 /** The dashboard's layout: health summary, ring, charts, key browser and node table. */
@@ -81,7 +81,13 @@ export function Page() {
  * The health summary. The node computes it; the page substitutes its own if the node is
  * unreachable.
  */
-function Status({ cluster, state }: { readonly cluster: Sight; readonly state: DashboardState }) {
+function Status({
+  cluster,
+  state,
+}: {
+  readonly cluster: PolledCluster;
+  readonly state: DashboardState;
+}) {
   const { silentSinceMs } = cluster;
   const isUnreachable = silentSinceMs !== undefined;
   const headline = isUnreachable

@@ -5,7 +5,7 @@ import type {
 } from '../src/server/api/http/routes/dashboard-state.ts';
 
 /** The result of polling the node that serves the page. */
-export interface Sight {
+export interface PolledCluster {
   /** The latest response; `undefined` before the first one. */
   readonly state: DashboardState | undefined;
   readonly activity: readonly ActivityPoint[];
@@ -21,8 +21,8 @@ const pointsMax = 15 * 60;
  * Polls the cluster state and new activity samples every second while the tab is visible. A stream
  * would occupy one of the browser's six connections per host, and a seventh tab would never load.
  */
-export function useCluster(): Sight {
-  const [cluster, setCluster] = useState<Sight>({
+export function useCluster(): PolledCluster {
+  const [cluster, setCluster] = useState<PolledCluster>({
     state: undefined,
     activity: [],
     silentSinceMs: undefined,

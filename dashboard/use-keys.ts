@@ -1,6 +1,6 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { ConsistencyLevel } from '../src/model/consistency-level.ts';
-import { briefly, type KeyAnswer } from './key-call.ts';
+import { type KeyResponse, withoutDetails } from './key-call.ts';
 
 /** The latest result of listing a prefix. */
 export interface ListedKeys {
@@ -51,7 +51,11 @@ export function useKeys({ prefix, level, limit }: KeyQuery, written: unknown): L
       try {
         const response = await fetch(`./v1/keys?${query}`, { signal: controller.signal });
         const { keys = [], next, message } = (await response.json()) as ListResponse;
-        setListed({ keys, hasMore: next !== undefined, problem: message && briefly(message) });
+        setListed({
+          keys,
+          hasMore: next !== undefined,
+          problem: message && withoutDetails(message),
+        });
       } catch {
         // The health summary already reports an unreachable node.
       }
@@ -66,7 +70,7 @@ export function useKeys({ prefix, level, limit }: KeyQuery, written: unknown): L
 }
 
 /** A change in a `WatchResponse`, in protobuf's JSON mapping. */
-type Change = Pick<KeyAnswer, 'version' | 'found'>;
+type Change = Pick<KeyResponse, 'version' | 'found'>;
 
 /**
  * Watches a key and reports its current state, then its changes. A hidden tab closes the stream,

@@ -2,9 +2,9 @@ import { useRef, useState } from 'preact/hooks';
 import {
   callKey,
   isError,
-  type KeyAnswer,
   type KeyError,
   type KeyRequest,
+  type KeyResponse,
   type Outcome,
 } from './key-call.ts';
 import { useChanges } from './use-keys.ts';
@@ -43,6 +43,6 @@ export function useOutcome(onFound: (found: FoundKey | undefined) => void) {
 }
 
 /** Identifies a key's state. It includes `found` because an expired value keeps its version. */
-export function stateOf(result: Pick<KeyAnswer, 'version' | 'found'> | KeyError): string {
+export function stateOf(result: Pick<KeyResponse, 'version' | 'found'> | KeyError): string {
   return 'message' in result ? '' : `${result.version} ${result.found ?? false}`;
 }

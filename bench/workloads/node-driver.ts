@@ -1,4 +1,4 @@
-import { figuresOf } from '../../src/cli/bench/cluster-bench.ts';
+import { loadStatsOf } from '../../src/cli/bench/cluster-bench.ts';
 import { Load, type LoadClient } from '../../src/cli/bench/load.ts';
 import type { Random } from '../../src/runtime/random.ts';
 import type { RunScope } from '../run-scope.ts';
@@ -33,7 +33,7 @@ export function nodeDriver({ clock, random, signal }: RunScope): Driver {
         seconds * 1_000,
         nextKey,
       );
-      return figuresOf(load.outcome());
+      return loadStatsOf(load.outcome());
     },
   };
 }

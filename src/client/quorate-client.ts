@@ -4,7 +4,6 @@ import { defaultConsistencyLevel } from '../model/consistency-level.ts';
 import { SystemClock } from '../runtime/system-clock.ts';
 import { SystemRandom } from '../runtime/system-random.ts';
 import { parseConnectionString } from './connection-string.ts';
-import { CallingView, type CallingViewInit } from './keys/calling-view.ts';
 import {
   checkCodec,
   checkOptions,
@@ -13,6 +12,7 @@ import {
   viewOptions,
   type WorkArguments,
 } from './keys/checked-arguments.ts';
+import { ClientKeyView, type ClientKeyViewInit } from './keys/client-key-view.ts';
 import { type AnyValue, anyKind, type Codec } from './keys/codec.ts';
 import type { UntypedValue } from './keys/deprecated.ts';
 import { increment } from './keys/increment.ts';
@@ -34,8 +34,8 @@ import type {
   ListedEntry,
   ListedKey,
   ListRange,
-  SpelledLike,
-  Spelling,
+  ResultKey,
+  TextOrBytes,
   WatchOptions,
   WatchRange,
 } from './keys/range-options.ts';
@@ -67,8 +67,8 @@ const describeMsMax = 2_000;
  */
 export class QuorateClient implements AsyncDisposable {
   readonly #calls: Calls;
-  readonly #options: Omit<CallingViewInit<unknown>, 'codec' | 'prefix'>;
-  readonly #values: CallingView<unknown>;
+  readonly #options: Omit<ClientKeyViewInit<unknown>, 'codec' | 'prefix'>;
+  readonly #values: ClientKeyView<unknown>;
   readonly #recipes: RecipeContext;
   /** Set by the first call to `close`. */
   #closed: Promise<void> | undefined;
@@ -144,9 +144,9 @@ export class QuorateClient implements AsyncDisposable {
     return this.#view(codec, checkOptions(options, viewOptions));
   }
 
-  #view<T>(codec: Codec<T>, options: ViewOptions): CallingView<T> {
+  #view<T>(codec: Codec<T>, options: ViewOptions): ClientKeyView<T> {
     const { prefix = '', consistency, timeoutMs } = options;
-    return new CallingView(this.#calls, {
+    return new ClientKeyView(this.#calls, {
       ...this.#options,
       codec,
       prefix,
@@ -202,16 +202,16 @@ export class QuorateClient implements AsyncDisposable {
    * duration.
    * @throws QuorateError during iteration.
    */
-  list<T = unknown, Given extends Spelling = string>(
+  list<T = unknown, Given extends TextOrBytes = string>(
     range?: ListRange<Given> & { readonly keysOnly?: false | undefined },
     options?: CallOptions,
-  ): AsyncIterable<ListedEntry<T, SpelledLike<Given>>>;
+  ): AsyncIterable<ListedEntry<T, ResultKey<Given>>>;
   /** Lists keys in byte order, without values. @throws QuorateError during iteration. */
-  list<Given extends Spelling = string>(
+  list<Given extends TextOrBytes = string>(
     range: ListRange<Given>,
     options?: CallOptions,
-  ): AsyncIterable<ListedKey<SpelledLike<Given>>>;
-  list(range: ListRange<Spelling> = {}, options?: CallOptions): AsyncIterable<never> {
+  ): AsyncIterable<ListedKey<ResultKey<Given>>>;
+  list(range: ListRange<TextOrBytes> = {}, options?: CallOptions): AsyncIterable<never> {
     return this.#values.list(range, options) as AsyncIterable<never>;
   }
 
@@ -229,10 +229,10 @@ export class QuorateClient implements AsyncDisposable {
    *
    * @throws QuorateError during iteration.
    */
-  watch<T = unknown, Given extends Spelling = string>(
+  watch<T = unknown, Given extends TextOrBytes = string>(
     range?: WatchRange<Given>,
     options?: WatchOptions,
-  ): AsyncIterable<Change<T, SpelledLike<Given>>> {
+  ): AsyncIterable<Change<T, ResultKey<Given>>> {
     const view = this.#values as KeyView<T>;
     return view.watch(range, options);
   }

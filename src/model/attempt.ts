@@ -34,7 +34,7 @@ export interface BatchShare {
 }
 
 /** The attempt to assume for a compare-and-set on `base` that received no response. */
-export function unheardAttempt(base: Version, requestId: string): Attempt {
+export function assumedAttempt(base: Version, requestId: string): Attempt {
   return {
     version: versionAfter(base),
     requestId,

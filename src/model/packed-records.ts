@@ -6,8 +6,8 @@ import {
   isPlain,
   isRecord,
   kindIn,
-  layOutRecord,
   recordIn,
+  serializeRecord,
   valueStartOf,
   versionIn,
 } from './record-layout.ts';
@@ -30,7 +30,7 @@ export class PackedRecord implements KeyedRecord {
   }
 
   static of({ key, record }: KeyedRecord): PackedRecord {
-    const memory = Buffer.concat([key, layOutRecord(record)]);
+    const memory = Buffer.concat([key, serializeRecord(record)]);
     return new PackedRecord(memory, 0, key.length, memory.length);
   }
 

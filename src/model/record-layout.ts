@@ -32,7 +32,7 @@ import {
  * Numbers are big-endian. The storage layer fills in the checksum. Any other layout, including a later
  * format, is treated as corrupt, so read support must ship before a new format is written.
  */
-export function layOutRecord({ version, value, origin }: VersionedValue): Buffer {
+export function serializeRecord({ version, value, origin }: VersionedValue): Buffer {
   const name = nodeNameBytes(version.node);
   assert(name.length <= nameBytesMax, 'the name of a node fits a record');
   const expireTimeMs = value?.expireTimeMs;

@@ -127,7 +127,7 @@ export function isAbsentBefore(record: VersionedValue, clock: bigint): boolean {
 }
 
 /** The implicit tombstone of a GC threshold version; `undefined` for any other version. */
-export function recordOfFloor(version: Version | undefined): VersionedValue | undefined {
+export function thresholdTombstone(version: Version | undefined): VersionedValue | undefined {
   if (version === undefined || !isThresholdVersion(version)) return undefined;
   return { version, value: undefined };
 }

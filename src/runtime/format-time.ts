@@ -11,7 +11,7 @@ export function parseTime(text: string): number | undefined {
 }
 
 /** Parses a certificate time such as `Dec 17 15:37:09 2027 GMT`. */
-export function momentOf(text: string): number {
+export function parseCertificateTime(text: string): number {
   return Date.parse(text);
 }
 

@@ -84,7 +84,7 @@ export class ClusterNetwork {
   }
 
   /** Whether two nodes are on the same side of the partition. */
-  areJoined(one: string, other: string): boolean {
+  areConnected(one: string, other: string): boolean {
     return this.#groupOf.get(one) === this.#groupOf.get(other);
   }
 
@@ -100,7 +100,7 @@ export class ClusterNetwork {
       link.backward.isHeld = isHeld;
       link.isRefusing =
         ends.some((node) => this.#down.has(node)) ||
-        (from !== undefined && !this.areJoined(from, to));
+        (from !== undefined && !this.areConnected(from, to));
       if (link.isRefusing) link.reset();
       else link.pump();
     }

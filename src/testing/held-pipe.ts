@@ -2,7 +2,7 @@ import type { Socket } from 'node:net';
 import type { Clock, Timer } from '../runtime/clock.ts';
 
 /** The network conditions in one direction, shared by all connections of a link. */
-export interface Weather {
+export interface LinkConditions {
   /** Whether data and close events are buffered instead of delivered. */
   isHeld: boolean;
   /** Added latency. */
@@ -23,13 +23,13 @@ export class HeldPipe {
   readonly #clock: Clock;
   readonly #source: Socket;
   readonly #target: Socket;
-  readonly #conditions: Weather;
+  readonly #conditions: LinkConditions;
   readonly #waiting: Chunk[] = [];
   #waitingBytes = 0;
   #isClosed = false;
   #timer: Timer | undefined;
 
-  constructor(clock: Clock, source: Socket, target: Socket, conditions: Weather) {
+  constructor(clock: Clock, source: Socket, target: Socket, conditions: LinkConditions) {
     this.#clock = clock;
     this.#source = source;
     this.#target = target;

@@ -1,6 +1,6 @@
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import type { Clock } from '../runtime/clock.ts';
-import { HeldPipe, type Weather } from './held-pipe.ts';
+import { HeldPipe, type LinkConditions } from './held-pipe.ts';
 
 /** The host of all test nodes and proxies. */
 export const loopback = '127.0.0.1';
@@ -18,8 +18,8 @@ export class ProxiedLink {
   readonly #server: Server;
   readonly #connections = new Set<Connection>();
   /** From the connecting node to the listening one. */
-  readonly forward: Weather = { isHeld: false, delayMs: 0 };
-  readonly backward: Weather = { isHeld: false, delayMs: 0 };
+  readonly forward: LinkConditions = { isHeld: false, delayMs: 0 };
+  readonly backward: LinkConditions = { isHeld: false, delayMs: 0 };
   /** Whether connections are refused. */
   isRefusing = false;
 

@@ -266,7 +266,7 @@ export class TestCluster implements AsyncDisposable {
     const peers = this.nodes.filter(awake);
     for (const { name, node } of this.#running().filter((running) => awake(running.name))) {
       for (const peer of peers.filter((other) => other !== name)) {
-        const isReached = this.#nodes.get(peer)?.node && this.#network.areJoined(name, peer);
+        const isReached = this.#nodes.get(peer)?.node && this.#network.areConnected(name, peer);
         if (isReached && !node.hasMet(peer)) return `${name} has not connected to ${peer}`;
         if (!isReached && node.isLive(peer)) return `${name} still considers ${peer} live`;
       }

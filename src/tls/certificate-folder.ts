@@ -16,10 +16,10 @@ import {
   issueCertificate,
   type Validity,
 } from './issue.ts';
-import { daysLeft, isVouchedFor, parseIdentity } from './tls-identity.ts';
+import { chainsToTrustedCa, daysLeft, parseIdentity } from './tls-identity.ts';
 
 /** The status of one certificate in the folder. */
-export interface HeldCertificate {
+export interface CertificateStatus {
   readonly name: string;
   readonly kind: 'authority' | CertificateName['kind'];
   readonly path: string;
@@ -66,7 +66,7 @@ export class CertificateFolder {
    * @param users the users to add. Existing users' certificates are renewed too.
    * @throws QuorateError CONFIGURATION if a file cannot be read or written.
    */
-  complete(nodes: readonly NodeAddress[], users: readonly string[]): readonly HeldCertificate[] {
+  complete(nodes: readonly NodeAddress[], users: readonly string[]): readonly CertificateStatus[] {
     const { authority, isNew } = this.#authority();
     const all = new Set([...this.#users(), ...users]);
     return [
@@ -92,7 +92,7 @@ export class CertificateFolder {
     throw new QuorateError('CONFIGURATION', { path, cluster }, message);
   }
 
-  pathOf(kind: HeldCertificate['kind'], name: string): string {
+  pathOf(kind: CertificateStatus['kind'], name: string): string {
     return join(this.#path, kind === 'authority' ? 'authority.crt' : `${kind}s/${name}.pem`);
   }
 
@@ -131,7 +131,7 @@ export class CertificateFolder {
     kind: CertificateName['kind'],
     name: string,
     hosts: readonly string[],
-  ): HeldCertificate {
+  ): CertificateStatus {
     const path = this.pathOf(kind, name);
     const existing = existsSync(path) ? this.#reusable(path, authority, hosts) : undefined;
     if (existing !== undefined) return this.#describe(kind, name, existing, false);
@@ -150,17 +150,17 @@ export class CertificateFolder {
     const coversHosts = hosts.every((host) => {
       return isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host);
     });
-    const isFromThisCa = isVouchedFor(parseIdentity(authority.certificate, path), certificate);
+    const isFromThisCa = chainsToTrustedCa(parseIdentity(authority.certificate, path), certificate);
     const isFresh = this.#daysLeft(certificate) >= renewedAtDays;
     return coversHosts && isFromThisCa && isFresh ? certificate.toString() : undefined;
   }
 
   #describe(
-    kind: HeldCertificate['kind'],
+    kind: CertificateStatus['kind'],
     name: string,
     certificate: string,
     isNew: boolean,
-  ): HeldCertificate {
+  ): CertificateStatus {
     const left = this.#daysLeft(new X509Certificate(certificate));
     return { kind, name, path: this.pathOf(kind, name), daysLeft: left, isNew };
   }

@@ -1,6 +1,6 @@
 /** Certificate chains: building them, and passing trust anchors to OpenSSL. */
 import type { X509Certificate } from 'node:crypto';
-import { momentOf } from '../runtime/format-time.ts';
+import { parseCertificateTime } from '../runtime/format-time.ts';
 import { identifier, sequence } from './der.ts';
 
 /** Encoded object identifiers of the two extended key usages of TLS. */
@@ -22,7 +22,9 @@ export function issuersOf(
   if (isIssuedBy(certificate, certificate)) return [];
   const [issuer] = candidates
     .filter((candidate) => isIssuedBy(certificate, candidate))
-    .sort((left, right) => momentOf(right.validTo) - momentOf(left.validTo));
+    .sort(
+      (left, right) => parseCertificateTime(right.validTo) - parseCertificateTime(left.validTo),
+    );
   if (issuer === undefined) return [];
   return [
     issuer,

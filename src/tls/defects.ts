@@ -1,6 +1,6 @@
-import { momentOf } from '../runtime/format-time.ts';
+import { parseCertificateTime } from '../runtime/format-time.ts';
 import { unusableFile } from './pem.ts';
-import { endOf, isVouchedFor, type TlsIdentity } from './tls-identity.ts';
+import { chainExpiryMs, chainsToTrustedCa, type TlsIdentity } from './tls-identity.ts';
 
 const usageIds = { serverAuth: '1.3.6.1.5.5.7.3.1', clientAuth: '1.3.6.1.5.5.7.3.2' } as const;
 
@@ -9,7 +9,7 @@ export function defectsOf(identity: TlsIdentity, nowMs: number): readonly string
   if (identity.own === undefined) return ['the private key is missing'];
   const { certificate, name } = identity.own;
   const defects: string[] = [];
-  if (!isVouchedFor(identity, certificate)) {
+  if (!chainsToTrustedCa(identity, certificate)) {
     defects.push(
       'the certificate does not chain to a trusted CA; add the missing intermediate or CA',
     );
@@ -22,8 +22,10 @@ export function defectsOf(identity: TlsIdentity, nowMs: number): readonly string
       defects.push(`the certificate needs the extended key usage ${usage}`);
     }
   }
-  if (momentOf(certificate.validFrom) > nowMs) defects.push('the certificate is not valid yet');
-  if ((endOf(identity) ?? nowMs) < nowMs) defects.push('the certificate or its CA has expired');
+  if (parseCertificateTime(certificate.validFrom) > nowMs)
+    defects.push('the certificate is not valid yet');
+  if ((chainExpiryMs(identity) ?? nowMs) < nowMs)
+    defects.push('the certificate or its CA has expired');
   return defects;
 }
 

@@ -1,6 +1,6 @@
 /** Decides when a node warns that a certificate in its chain is about to expire. */
 import type { X509Certificate } from 'node:crypto';
-import { momentOf } from '../runtime/format-time.ts';
+import { parseCertificateTime } from '../runtime/format-time.ts';
 import { clusterOf } from './issue.ts';
 import { daysLeft, type TlsIdentity } from './tls-identity.ts';
 
@@ -22,7 +22,9 @@ export function expiryWarning(
   if (own === undefined) return undefined;
   const [first] = [own.certificate, ...own.issuers]
     .filter((certificate) => dueAtMs(certificate) < nowMs)
-    .sort((left, right) => momentOf(left.validTo) - momentOf(right.validTo));
+    .sort(
+      (left, right) => parseCertificateTime(left.validTo) - parseCertificateTime(right.validTo),
+    );
   if (first === undefined) return undefined;
   const state = describeExpiry(daysLeft(first, nowMs));
   if (first !== own.certificate) {
@@ -35,8 +37,8 @@ export function expiryWarning(
 }
 
 function dueAtMs({ validFrom, validTo }: X509Certificate): number {
-  const endMs = momentOf(validTo);
-  return endMs - Math.min(noticeMsMax, (endMs - momentOf(validFrom)) * noticeShare);
+  const endMs = parseCertificateTime(validTo);
+  return endMs - Math.min(noticeMsMax, (endMs - parseCertificateTime(validFrom)) * noticeShare);
 }
 
 function describeExpiry(days: number): string {

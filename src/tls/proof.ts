@@ -3,7 +3,7 @@ import { isIP, type Socket } from 'node:net';
 import { connect, type TLSSocket } from 'node:tls';
 import type { CertificateName } from '../model/certificate-name.ts';
 import { parseCertificateName } from '../model/certificate-name.ts';
-import { isVouchedFor, type TlsIdentity, tlsOptions } from './tls-identity.ts';
+import { chainsToTrustedCa, type TlsIdentity, tlsOptions } from './tls-identity.ts';
 
 /** The result of verifying a TLS peer's certificate: its identity, or why it has none. */
 export type Proof =
@@ -23,7 +23,7 @@ export function proofOf(
   if (certificate === undefined) return unidentified('it shows no certificate');
   const isOld = !socket.authorized && String(socket.authorizationError) === 'CERT_HAS_EXPIRED';
   // OpenSSL reports only one error, so an expired certificate may also be untrusted.
-  if (!socket.authorized && !(isOld && isVouchedFor(identity, certificate))) {
+  if (!socket.authorized && !(isOld && chainsToTrustedCa(identity, certificate))) {
     const code = String(socket.authorizationError);
     return unidentified(
       `${verifyProblems[code] ?? 'its certificate does not chain to a trusted CA'} (${code})`,
@@ -54,7 +54,7 @@ function unidentified(problem: string): Proof {
  * @param host sent as SNI, unless it is an IP address (RFC 6066, section 3).
  * @throws Error with a message suitable for users.
  */
-export function secured(
+export function connectWithTls(
   socket: Socket,
   identity: TlsIdentity,
   checkPeer: (proof: Proof, verified: X509Certificate | undefined) => string | undefined,

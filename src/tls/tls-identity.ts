@@ -1,7 +1,7 @@
 import type { KeyObject, X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
 import { type CertificateName, parseCertificateName } from '../model/certificate-name.ts';
-import { momentOf } from '../runtime/format-time.ts';
+import { parseCertificateTime } from '../runtime/format-time.ts';
 import { isIssuedBy, issuersOf, trustAnchors } from './chain.ts';
 import { type PemContents, parsePem, unusableFile } from './pem.ts';
 
@@ -89,7 +89,7 @@ export function decodeIdentity(text: string): TlsIdentity {
 }
 
 /** Whether a certificate chains to a trusted CA through known intermediates, even if it has expired. */
-export function isVouchedFor(
+export function chainsToTrustedCa(
   { authorities, own }: TlsIdentity,
   certificate: X509Certificate,
 ): boolean {
@@ -98,9 +98,12 @@ export function isVouchedFor(
 }
 
 /** When the own certificate or one of its issuers expires, in milliseconds since 1970. */
-export function endOf({ own }: TlsIdentity): number | undefined {
+export function chainExpiryMs({ own }: TlsIdentity): number | undefined {
   return (
-    own && Math.min(...[own.certificate, ...own.issuers].map(({ validTo }) => momentOf(validTo)))
+    own &&
+    Math.min(
+      ...[own.certificate, ...own.issuers].map(({ validTo }) => parseCertificateTime(validTo)),
+    )
   );
 }
 
@@ -108,5 +111,5 @@ const dayMs = 86_400_000;
 
 /** Whole days until expiry; negative afterwards. */
 export function daysLeft(certificate: X509Certificate, nowMs: number): number {
-  return Math.floor((momentOf(certificate.validTo) - nowMs) / dayMs);
+  return Math.floor((parseCertificateTime(certificate.validTo) - nowMs) / dayMs);
 }

@@ -65,7 +65,7 @@ const clockVerdicts = enumWords(DescribeClusterResponse_ClockVerdict).words;
 export const ringActions = enumWords(ChangeRingRequest_Action).values;
 export type RingAction = keyof typeof ringActions;
 /** The parameters of a ring change. */
-export type RingWish = Omit<ChangeRingRequest, 'action'>;
+export type RingChangeParameters = Omit<ChangeRingRequest, 'action'>;
 
 /** One node as another sees it. */
 export interface NodeAnswer

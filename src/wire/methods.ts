@@ -4,7 +4,7 @@ import { decodeImport } from './entry-proto.ts';
 import { encodeListed } from './listed-codec.ts';
 import { encodeRequest } from './outgoing-request.ts';
 import { decodeStrictly, type StrictDecoder } from './protobuf.ts';
-import { decodeList, decodeWatch, encodeNews } from './range-proto.ts';
+import { decodeList, decodeWatch, encodeWatchEvents } from './range-proto.ts';
 import { decodeRequest, type KeyRequestKind } from './request-codec.ts';
 import { encodeResult, encodeSum } from './result-codec.ts';
 
@@ -58,7 +58,7 @@ export const methods = {
   watch: {
     ...keyValue.watch,
     requestDeserialize: decodeWatch,
-    responseSerialize: encodeNews,
+    responseSerialize: encodeWatchEvents,
     ...read,
   },
   // Pipeline sessions decode each call themselves.

@@ -32,7 +32,7 @@ export type PipelineAnswer =
   | { readonly id: number; readonly kind: 'error'; readonly error: QuorateError };
 
 /** Estimates the encoded size of a response. */
-export function answerBytes(response: PipelineAnswer): number {
+export function estimateResponseBytes(response: PipelineAnswer): number {
   if (response.kind === 'error') return errorBytes;
   const read = 'current' in response.result ? response.result.current : response.result;
   const overhead = read.explanation === undefined ? overheadBytes : explainedBytes;

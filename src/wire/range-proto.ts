@@ -53,7 +53,7 @@ export function decodeWatch(bytes: Buffer): WatchQuery {
 }
 
 /** Memoized, because watchers share batches of events. */
-export function encodeNews(events: WatchEvents): Buffer {
+export function encodeWatchEvents(events: WatchEvents): Buffer {
   return encodedBatches.of(events, () => encodeBatch(events));
 }
 

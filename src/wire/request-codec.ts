@@ -58,11 +58,11 @@ export function decodeRequestIn(
   reader.pos = part.start;
   const plain = kind === 'increment' ? undefined : readPlain(kind, reader, part.stop);
   reader.pos = next;
-  return plain ?? decodeByContract(kind, message.subarray(part.start, part.stop));
+  return plain ?? decodeWithGeneratedCode(kind, message.subarray(part.start, part.stop));
 }
 
 /** Decodes any request with the generated code. */
-export function decodeByContract(kind: KeyRequestKind, body: Buffer): KeyRequest {
+export function decodeWithGeneratedCode(kind: KeyRequestKind, body: Buffer): KeyRequest {
   if (kind === 'get') return { kind, ...baseOf(decodeStrictly(GetRequest.decode, body)) };
   if (kind === 'increment') return decodeIncrement(body);
   if (kind === 'delete') {

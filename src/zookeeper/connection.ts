@@ -39,7 +39,7 @@ export type ZnodeOperation =
   | { readonly kind: 'delete' | 'check'; readonly path: string; readonly version?: number };
 
 /** The credentials for resuming a session. */
-export interface SessionProof {
+export interface SessionCredentials {
   readonly sessionId: bigint;
   readonly password: Buffer;
   /** The last transaction seen; a server that is behind it refuses the connection. */
@@ -50,7 +50,7 @@ export interface ConnectionRequest {
   readonly server: ServerAddress;
   readonly sessionTimeoutMs: number;
   /** The session to resume; without it, a new one is opened. */
-  readonly resume?: SessionProof;
+  readonly resume?: SessionCredentials;
 }
 
 export interface OpenedSession {

@@ -8,7 +8,7 @@ import type {
   OpenConnection,
   OpenedSession,
   ServerAddress,
-  SessionProof,
+  SessionCredentials,
   ZookeeperConnection,
 } from './connection.ts';
 import { ServerRotation } from './server-rotation.ts';
@@ -291,7 +291,7 @@ export class SessionKeeper {
     this.#listener.onConnectionGone();
   }
 
-  #resumeCredentials(): SessionProof | undefined {
+  #resumeCredentials(): SessionCredentials | undefined {
     if (this.#session === undefined) return undefined;
     const { sessionId, password } = this.#session;
     return { sessionId, password, lastZxid: this.#lastZxid };

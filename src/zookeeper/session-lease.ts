@@ -1,7 +1,7 @@
 import { assert } from '../base/assert.ts';
 
 /** The state of a {@link SessionLease}; `over` means expired. */
-export type LeaseStanding = 'valid' | 'doubtful' | 'over';
+export type SessionLeaseState = 'valid' | 'doubtful' | 'over';
 
 const doubtfulShare = 1 / 2;
 const expiredShare = 2 / 3;
@@ -62,7 +62,7 @@ export class SessionLease {
     return nowMs - this.#validatedAtMs < this.sessionTimeoutMs * doubtfulShare;
   }
 
-  standing(nowMs: number): LeaseStanding {
+  standing(nowMs: number): SessionLeaseState {
     if (nowMs - this.#silentSinceMs >= this.sessionTimeoutMs * expiredShare) return 'over';
     return this.isValid(nowMs) ? 'valid' : 'doubtful';
   }

@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { dotsOf, parted } from '../../dashboard/activity-columns.ts';
+import { dotsOf, withGaps } from '../../dashboard/activity-columns.ts';
 
 const nothing = (seconds: number) => Array<undefined>(seconds).fill(undefined);
 
 describe('a line in the charts', () => {
   it('bridges idle periods of up to a minute and breaks at longer ones', () => {
     const short = [4, ...nothing(59), 5];
-    assert.deepEqual(parted(short), short);
-    const long = parted([4, ...nothing(300), 5]);
+    assert.deepEqual(withGaps(short), short);
+    const long = withGaps([4, ...nothing(300), 5]);
     assert.equal(long.length, 302);
     assert.ok(long.includes(null));
     assert.deepEqual([long[0], long[301]], [4, 5]);

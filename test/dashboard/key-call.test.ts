@@ -1,19 +1,19 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it, mock } from 'node:test';
 import {
-  briefly,
   callKey,
   draftOf,
-  inFull,
-  type KeyAnswer,
   type KeyError,
-  outcomeSentence,
-  replicaSentence,
+  type KeyResponse,
+  outcomeLabel,
+  replicaLabel,
   type Verb,
+  withoutDetails,
+  withReadableDetails,
 } from '../../dashboard/key-call.ts';
-import { HttpDoor } from '../support/http-door.ts';
+import { HttpTestServer } from '../support/http-test-server.ts';
 
-function outcomeOf(verb: Verb, result: KeyAnswer | KeyError) {
+function outcomeOf(verb: Verb, result: KeyResponse | KeyError) {
   const request = { verb, key: 'k', level: 'QUORUM', value: '', kind: 'text', ttl: '' } as const;
   return { request, result };
 }
@@ -21,7 +21,7 @@ function outcomeOf(verb: Verb, result: KeyAnswer | KeyError) {
 const ago = (time: string) => `[${time}]`;
 const message = 'Too few replicas acknowledged the write in time';
 
-const outcomes: readonly (readonly [Verb, KeyAnswer | KeyError, string])[] = [
+const outcomes: readonly (readonly [Verb, KeyResponse | KeyError, string])[] = [
   ['read', { found: true, version: '2', writeTime: 'noon' }, 'Written [noon] ago'],
   ['read', { found: false, version: '2', writeTime: 'noon' }, 'Deleted [noon] ago'],
   ['read', { version: '2', writeTime: 'noon', expireTime: 'one' }, 'Expired [one] ago'],
@@ -43,7 +43,7 @@ const outcomes: readonly (readonly [Verb, KeyAnswer | KeyError, string])[] = [
 describe('the outcome of a dashboard request', () => {
   for (const [verb, result, sentence] of outcomes) {
     it(`of a ${verb}: "${sentence}"`, () => {
-      assert.equal(outcomeSentence(outcomeOf(verb, result), ago), sentence);
+      assert.equal(outcomeLabel(outcomeOf(verb, result), ago), sentence);
     });
   }
 
@@ -52,14 +52,14 @@ describe('the outcome of a dashboard request', () => {
     const write = outcomeOf('write', { version: '2' });
     const answered = { node: 'replica0', state: 'STATE_ANSWERED' };
     const said = [
-      replicaSentence({ ...answered, version: '2' }, read),
-      replicaSentence({ ...answered, version: '1' }, read),
-      replicaSentence(answered, read),
-      replicaSentence({ ...answered, state: 'STATE_NOT_ASKED' }, read),
-      replicaSentence({ ...answered, version: '2' }, write),
-      replicaSentence({ ...answered, state: 'STATE_DOWN', hinted: true }, write),
-      replicaSentence({ ...answered, state: 'STATE_PENDING' }, write),
-      replicaSentence({ ...answered, state: 'STATE_PENDING' }, read),
+      replicaLabel({ ...answered, version: '2' }, read),
+      replicaLabel({ ...answered, version: '1' }, read),
+      replicaLabel(answered, read),
+      replicaLabel({ ...answered, state: 'STATE_NOT_ASKED' }, read),
+      replicaLabel({ ...answered, version: '2' }, write),
+      replicaLabel({ ...answered, state: 'STATE_DOWN', hinted: true }, write),
+      replicaLabel({ ...answered, state: 'STATE_PENDING' }, write),
+      replicaLabel({ ...answered, state: 'STATE_PENDING' }, read),
     ];
     assert.deepEqual(said, [
       'has this version',
@@ -76,9 +76,12 @@ describe('the outcome of a dashboard request', () => {
   it('presents error details as readable text', () => {
     const error = 'Not enough replicas are reachable';
     const logged = `${error} (required=2, alive=1, replicas=replica0=up replica1=down)`;
-    assert.equal(briefly(logged), error);
-    assert.equal(inFull(logged), `${error}: required 2, alive 1, replica0 up, replica1 down`);
-    assert.equal(inFull('ada may not write (yet)'), 'ada may not write (yet)');
+    assert.equal(withoutDetails(logged), error);
+    assert.equal(
+      withReadableDetails(logged),
+      `${error}: required 2, alive 1, replica0 up, replica1 down`,
+    );
+    assert.equal(withReadableDetails('ada may not write (yet)'), 'ada may not write (yet)');
   });
 
   it('provides the value and kind of a read to the editor', () => {
@@ -100,7 +103,7 @@ describe('the outcome of a dashboard request', () => {
 });
 
 describe('JSON on the dashboard', () => {
-  const door = new HttpDoor();
+  const door = new HttpTestServer();
   const fetched = globalThis.fetch;
   before(async () => {
     await door.start();
@@ -120,7 +123,7 @@ describe('JSON on the dashboard', () => {
     it(`keeps long numbers as they are, under ${key}`, async () => {
       const text = '{"id": 12345678901234567890, "price": 1.10}';
       const written = await call('write', key, text);
-      assert.equal(outcomeSentence(written, ago), 'Written');
+      assert.equal(outcomeLabel(written, ago), 'Written');
       const read = await call('read', key);
       assert.deepEqual(draftOf(read, key), { value: text, kind: 'json' });
     });

@@ -6,7 +6,7 @@ import { peerPortOf } from '../../src/model/node-address.ts';
 import { readTextFile } from '../../src/runtime/text-file.ts';
 import { GrpcDialer } from '../../src/server/node/peer-stream.ts';
 import type { ResponseFrame } from '../../src/server/peers/codecs/frames.ts';
-import { secured } from '../../src/tls/proof.ts';
+import { connectWithTls } from '../../src/tls/proof.ts';
 import { SecureCredentials } from '../../src/tls/secure-credentials.ts';
 import { parseIdentity } from '../../src/tls/tls-identity.ts';
 import { dataOf, helloOf } from '../server/peers/fake-streams.ts';
@@ -24,7 +24,7 @@ describe('the port for nodes', () => {
   const comingWith = (path: string) => {
     const identity = parseIdentity(readTextFile(path), path);
     return new SecureCredentials(async (socket) => ({
-      socket: await secured(socket, identity, () => undefined),
+      socket: await connectWithTls(socket, identity, () => undefined),
       secure: true,
     }));
   };

@@ -6,11 +6,11 @@ import type { Browser, Page, Route } from 'playwright-core';
 import { TestCluster } from '../../src/testing/index.ts';
 import { launchBrowser, skipWithoutBrowser } from '../support/browser.ts';
 import { invent } from '../support/dashboard-states.ts';
-import { HttpDoor } from '../support/http-door.ts';
+import { HttpTestServer } from '../support/http-test-server.ts';
 import { until } from '../support/processes.ts';
 
 describe('keys on the dashboard', { skip: skipWithoutBrowser }, () => {
-  const door = new HttpDoor();
+  const door = new HttpTestServer();
   let browser: Browser;
   let page: Page;
   before(async () => {

@@ -4,7 +4,7 @@ import { after, before, describe, it } from 'node:test';
 import type { Browser, Page } from 'playwright-core';
 import { faultsOf, launchBrowser, skipWithoutBrowser } from '../support/browser.ts';
 import { invent, situations } from '../support/dashboard-states.ts';
-import { HttpDoor } from '../support/http-door.ts';
+import { HttpTestServer } from '../support/http-test-server.ts';
 import {
   CliProcess,
   freePorts,
@@ -21,7 +21,7 @@ describe('the dashboard', { skip: skipWithoutBrowser }, () => {
   after(() => browser.close());
 
   describe('in any situation', () => {
-    const door = new HttpDoor();
+    const door = new HttpTestServer();
     before(() => door.start());
     after(() => door.stop());
 
@@ -61,7 +61,7 @@ describe('the dashboard', { skip: skipWithoutBrowser }, () => {
   });
 
   it('asks once a second for what is new, and not while nobody looks', async () => {
-    const door = new HttpDoor();
+    const door = new HttpTestServer();
     await door.start();
     const page = await browser.newPage();
     await page.clock.install();
@@ -91,7 +91,7 @@ describe('the dashboard', { skip: skipWithoutBrowser }, () => {
   });
 
   it('never says that there are no keys when it could not read them', async () => {
-    const door = new HttpDoor();
+    const door = new HttpTestServer();
     await door.start();
     const page = await browser.newPage();
     await page.route('**/dashboard/state?*', (route) =>
@@ -111,7 +111,7 @@ describe('the dashboard', { skip: skipWithoutBrowser }, () => {
   });
 
   it('loads itself anew when its node comes back with another page', async () => {
-    const door = new HttpDoor();
+    const door = new HttpTestServer();
     await door.start();
     const page = await browser.newPage();
     let asked = 0;

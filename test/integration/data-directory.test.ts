@@ -238,20 +238,20 @@ describe('a data directory', () => {
   it('is refused with another ring than the one that its data belongs to', async () => {
     const directory = copy();
     const first = await open(directory);
-    await first.belongTo('epoch=1 owners=0-255:a');
+    await first.bindToRing('epoch=1 owners=0-255:a');
     await first.close();
     const again = await open(directory);
-    await again.belongTo('epoch=1 owners=0-255:a');
+    await again.bindToRing('epoch=1 owners=0-255:a');
     await again.close();
     const other = await open(directory);
-    await assert.rejects(other.belongTo('epoch=1 owners=0-255:b'), {
+    await assert.rejects(other.bindToRing('epoch=1 owners=0-255:b'), {
       code: 'CONFIGURATION',
       message: /placed by the ring .*0-255:a, not by .*0-255:b: .*--data-dir/,
     });
     // It is closed: the next start, with the right ring, finds nobody in it.
     await (await open(directory)).close();
     const empty = await open(join(folder, 'of no ring yet'));
-    for (const owner of ['a', 'b']) await empty.belongTo(`epoch=1 owners=0-255:${owner}`);
+    for (const owner of ['a', 'b']) await empty.bindToRing(`epoch=1 owners=0-255:${owner}`);
     await empty.close();
   });
 
@@ -336,7 +336,7 @@ describe('a data directory', () => {
       const directory = copy();
       const { origin } = nodeRing({ replicas: [{ name: 'replica0', host: 'h', port: 1 }] });
       const before = await open(directory);
-      await before.belongTo(origin);
+      await before.bindToRing(origin);
       await before.close();
       const fail = () => assert.fail('no room');
       const failing = { ...components, random: { uint64: fail, fraction: fail } };

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { NodeClient } from '../../src/client/transport/node-client.ts';
-import type { EntryAnswer } from '../../src/client/transport/responses.ts';
+import type { EntryResult } from '../../src/client/transport/responses.ts';
 import { byFirstByte, type ProcessCluster, startCluster, until } from '../support/processes.ts';
 
 const isLong = process.env['QUORATE_TEST_LONG'] !== undefined;
@@ -59,7 +59,7 @@ describe('a node that was killed while it kept hints', () => {
       // The last may have died between its answer and its flush: then its token is DIRTY.
       assert.ok((await waiting([again])) >= 19);
       await cluster.restart('replica1');
-      const isNumber = (key: EntryAnswer['key']) => Number.isInteger(Number(key));
+      const isNumber = (key: EntryResult['key']) => Number.isInteger(Number(key));
       await until('all keys', async () => (await held(cluster, 'replica1', isNumber)) === 20);
       await until('nothing is left to do', async () => {
         const targets = await again.listHints();
@@ -119,7 +119,7 @@ async function waiting(clients: readonly NodeClient[]): Promise<number> {
 async function held(
   cluster: ProcessCluster,
   name: string,
-  isCounted: (key: EntryAnswer['key']) => boolean,
+  isCounted: (key: EntryResult['key']) => boolean,
 ): Promise<number> {
   let count = 0;
   for await (const { key } of cluster.client(name).listEntries({ timeoutMs: 30_000 })) {
@@ -128,7 +128,7 @@ async function held(
   return count;
 }
 
-function isMissed(key: EntryAnswer['key']): boolean {
+function isMissed(key: EntryResult['key']): boolean {
   return typeof key === 'string' && key.startsWith('\u0001missed');
 }
 

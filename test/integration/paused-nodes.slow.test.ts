@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import type { NodeClient } from '../../src/client/transport/node-client.ts';
-import type { EntryAnswer } from '../../src/client/transport/responses.ts';
+import type { EntryResult } from '../../src/client/transport/responses.ts';
 import { type ProcessCluster, startCluster, until } from '../support/processes.ts';
 
 const clientsPerNode = 50;
@@ -115,8 +115,8 @@ async function agree(clients: readonly NodeClient[]): Promise<boolean> {
   return true;
 }
 
-async function entriesByKey(client: NodeClient): Promise<Map<unknown, EntryAnswer>> {
-  const entries = new Map<unknown, EntryAnswer>();
+async function entriesByKey(client: NodeClient): Promise<Map<unknown, EntryResult>> {
+  const entries = new Map<unknown, EntryResult>();
   for await (const entry of client.listEntries()) entries.set(entry.key, entry);
   return entries;
 }

@@ -16,7 +16,7 @@ import { readTextFile } from '../../src/runtime/text-file.ts';
 import { httpRoutes } from '../../src/server/api/http/routes/routes.ts';
 import { hashOf } from '../../src/tls/secret.ts';
 import { methods, type Verb } from '../../src/wire/methods.ts';
-import { OneCopyEngine } from '../support/http-door.ts';
+import { SingleReplicaEngine } from '../support/http-test-server.ts';
 import { clusterName, SecureCluster } from '../support/secure-cluster.ts';
 
 const users = `
@@ -182,7 +182,7 @@ function statusBy(
 }
 
 const metrics = { text: async () => '', activity: { samplesAfter: () => [] } };
-const routes = httpRoutes({ engine: new OneCopyEngine(), logger: silentLogger, metrics });
+const routes = httpRoutes({ engine: new SingleReplicaEngine(), logger: silentLogger, metrics });
 
 /** The paths that say something of keys, by what they need. */
 const keyPaths = /^\/(v1\/(keys|watch)|get|put|delete)\b/;

@@ -7,10 +7,10 @@ import { parseReplicas } from '../../src/server/config/replicas-file.ts';
 import { nodeRing } from '../../src/server/node/node-ring.ts';
 import {
   abortChange,
+  advanceChange,
   beginChange,
   endChange,
-  isTurnedBack,
-  moveOn,
+  isRollback,
 } from '../../src/server/ring/ring-change.ts';
 import { withNode } from '../../src/server/ring/ring-nodes.ts';
 import {
@@ -37,7 +37,7 @@ function begin(ring: Ring, plan: RingPlan): Ring {
 }
 
 function finish(ring: Ring): Ring {
-  return ring.change ? finish(moveOn(ring, 256, () => true) ?? endChange(ring)) : ring;
+  return ring.change ? finish(advanceChange(ring, 256, () => true) ?? endChange(ring)) : ring;
 }
 
 function add(ring: Ring, name: string, zone: string): Ring {
@@ -133,8 +133,8 @@ describe('relabelling', () => {
   it('warns about unlabelled nodes, and can be aborted', () => {
     const partial = planZones(plain, parseZones('n0=a,n1=a'));
     assert.match(zoneWarning(plain, partial) ?? '', /no zone is set for n2, n3, n4, n5/);
-    const moving = moveOn(begin(plain, partial), 32, () => true);
-    assert.ok(moving && !isTurnedBack(moving));
+    const moving = advanceChange(begin(plain, partial), 32, () => true);
+    assert.ok(moving && !isRollback(moving));
     const back = finish(abortChange(moving));
     assert.deepEqual([back.hasZones, back.heldRanges()], [false, plain.heldRanges()]);
   });

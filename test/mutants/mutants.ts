@@ -333,7 +333,7 @@ export const mutants: readonly Mutant[] = [
         file: 'src/server/hinted-handoff/hint-dispatcher.js',
         find: 'const reply = await askReplica(this.#context, this.#target, request);',
         replace:
-          'ledger.hints.removeHint(this.#target, key, record.version);\n        const reply = await askReplica(this.#context, this.#target, request);',
+          'backlog.hints.removeHint(this.#target, key, record.version);\n        const reply = await askReplica(this.#context, this.#target, request);',
       },
       {
         file: 'src/server/hinted-handoff/hint-dispatcher.js',
@@ -392,7 +392,7 @@ export const mutants: readonly Mutant[] = [
     firstSeed: 12,
     edits: [
       {
-        file: 'src/server/hinted-handoff/healer.js',
+        file: 'src/server/hinted-handoff/repair-scheduler.js',
         find: 'const reply = await askReplica(this.#context, target, request);',
         replace: "const reply = { outcome: 'copying', isDone: true, request };",
       },
@@ -933,7 +933,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'true',
       },
     ],
-    test: ['test/server/paxos/agreement.test.js', 'inherits the value with the greatest ballot'],
+    test: ['test/server/paxos/paxos.test.js', 'inherits the value with the greatest ballot'],
   },
   {
     name: 'counts the answer of a replica where the condition does not hold as a promise',
@@ -988,22 +988,19 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     name: 'forgets what it has promised when it restarts',
     edits: [
       {
-        file: 'src/server/storage/records/promises.js',
+        file: 'src/server/storage/records/promised-ballots.js',
         find: "this.#all = { clock: this.#durable, node: '' };",
         replace: "this.#all = { clock: 0n, node: '' };",
       },
     ],
-    test: [
-      'test/server/storage/records/votes.test.js',
-      'are acknowledged only once durable',
-    ],
+    test: ['test/server/storage/records/votes.test.js', 'are acknowledged only once durable'],
   },
   {
     name: 'rebuilds a disk without what the others have accepted',
     edits: [
       {
         file: 'src/server/repair/rebuild.js',
-        find: 'await copier.copyProposals(source, tokens)',
+        find: 'await streamer.copyProposals(source, tokens)',
         replace: '0n',
       },
     ],
@@ -1047,7 +1044,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: 'src/server/gc/gc-participant.js',
-        find: 'await floors.seal([], () => 0n);',
+        find: 'await floors.flushBarrier();',
         replace: '',
       },
     ],

@@ -121,7 +121,7 @@ export const watchScenarioPlants: readonly ScenarioPlant[] = [
   },
   {
     name: 'does not look for what a replica has forgotten',
-    edits: [{ file: follower, find: 'core.hearMissing(', replace: '(() => {})(' }],
+    edits: [{ file: follower, find: 'core.reportMissing(', replace: '(() => {})(' }],
     test: [scenarios, 'takes a key for gone that no replica lists any more'],
   },
   {

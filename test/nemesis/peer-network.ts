@@ -1,5 +1,5 @@
 import { SystemClock } from '../../src/runtime/system-clock.ts';
-import type { Weather } from '../../src/testing/held-pipe.ts';
+import type { LinkConditions } from '../../src/testing/held-pipe.ts';
 import { ProxiedLink } from '../../src/testing/proxied-link.ts';
 
 /**
@@ -74,7 +74,7 @@ export class PeerNetwork {
     for (const links of this.#links.values()) for (const link of links.values()) link.close();
   }
 
-  #change(node: string, direction: Direction, change: (weather: Weather) => void): void {
+  #change(node: string, direction: Direction, change: (weather: LinkConditions) => void): void {
     for (const { link, isOwn } of this.#linksOf(node)) {
       const said = isOwn ? link.forward : link.backward;
       const heard = isOwn ? link.backward : link.forward;

@@ -1,6 +1,6 @@
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import type { NodeClient } from '../../src/client/transport/node-client.ts';
-import type { GetAnswer } from '../../src/client/transport/responses.ts';
+import type { GetResult } from '../../src/client/transport/responses.ts';
 import { type Caller, outcomeOf, type Told, type Wish, wordsOf } from './caller.ts';
 import { type Coordinator, type Coordinators, suspectAfterMs } from './coordinators.ts';
 
@@ -71,7 +71,7 @@ export class PlainCaller implements Caller {
   }
 }
 
-function textIn({ value, version }: GetAnswer): Pick<Told, 'text' | 'version'> {
+function textIn({ value, version }: GetResult): Pick<Told, 'text' | 'version'> {
   return { text: value?.kind === 'text' ? value.text : undefined, version };
 }
 

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { NodeClient } from '../../src/client/transport/node-client.ts';
 import type { ClusterAnswer } from '../../src/client/transport/responses.ts';
-import type { RingAction, RingWish } from '../../src/wire/cluster-proto.ts';
+import type { RingAction, RingChangeParameters } from '../../src/wire/cluster-proto.ts';
 import { until } from '../support/processes.ts';
 import type { SeededRandom } from '../support/simulated-time.ts';
 import type { NemesisCluster } from './nemesis-cluster.ts';
@@ -109,12 +109,12 @@ export class RingOperator {
     return name;
   }
 
-  async #change(action: RingAction, wish: Partial<RingWish>): Promise<void> {
+  async #change(action: RingAction, wish: Partial<RingChangeParameters>): Promise<void> {
     await this.#begin(action, wish);
     await this.#until(`${action} is over`, (change) => change === undefined);
   }
 
-  async #begin(action: RingAction, wish: Partial<RingWish>): Promise<void> {
+  async #begin(action: RingAction, wish: Partial<RingChangeParameters>): Promise<void> {
     const { planId } = await this.#client.changeRing(action, wish);
     await this.#client.changeRing(action, { ...wish, planId });
   }

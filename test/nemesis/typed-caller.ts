@@ -1,5 +1,5 @@
 import { QuorateError } from '../../src/base/quorate-error.ts';
-import { CallingView } from '../../src/client/keys/calling-view.ts';
+import { ClientKeyView } from '../../src/client/keys/client-key-view.ts';
 import { text } from '../../src/client/keys/codec.ts';
 import { increment } from '../../src/client/keys/increment.ts';
 import type { KeyView } from '../../src/client/keys/key-view.ts';
@@ -29,7 +29,7 @@ export class TypedCaller implements Caller {
   private constructor(clients: readonly Calls[], timeoutMs: number) {
     const init = { codec: text, prefix: '', consistency: 'QUORUM', timeoutMs } as const;
     this.#timeoutMs = timeoutMs;
-    this.#clients = clients.map((calls) => ({ calls, view: new CallingView(calls, init) }));
+    this.#clients = clients.map((calls) => ({ calls, view: new ClientKeyView(calls, init) }));
   }
 
   /** @param addresses some nodes, as `host:port`. */

@@ -209,7 +209,7 @@ describe('damaged keys', () => {
       await cluster.time.until(() => alarms() === 10, 300_000);
       await cluster.time.until(() => damaged(cluster) === 0 && missing() === 0, 120_000);
       await cluster.time.until(
-        () => cluster.engine('replica0').ledger.dirtyTokens('replica0').isEmpty,
+        () => cluster.engine('replica0').backlog.dirtyTokens('replica0').isEmpty,
       );
       assert.equal(storage.entryCount(), 20);
     });

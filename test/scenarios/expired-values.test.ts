@@ -44,7 +44,7 @@ describe('the value of a record that has expired', () => {
     assert.ok(full !== undefined);
     await cluster.time.settle(cluster.engine('replica1').storage.remove([{ key, version }]));
     const spread = { operation: 'spread', key, record: full } as const;
-    cluster.engine('replica3').ledger.keep('replica0', key, spread.record);
+    cluster.engine('replica3').backlog.keep('replica0', key, spread.record);
     await cluster.read('replica0', 7, 'ALL');
     await cluster.time.until(() => cluster.owesNothing());
     assert.deepEqual(cluster.engine('replica1').storage.versionOf(key), version);

@@ -6,7 +6,7 @@ import { healthExitCode, waitUntilHealthy } from '../../src/cli/commands/status-
 import { consistencyLevels } from '../../src/model/consistency-level.ts';
 import type { Handlers } from '../../src/server/api/request/engine.ts';
 import { reportingFailures } from '../../src/server/handlers/reporting-failures.ts';
-import { headlineOf } from '../../src/server/status/health-summary.ts';
+import { summarizeHealth } from '../../src/server/status/health-summary.ts';
 import { failureLines } from '../../src/server/status/request-failures.ts';
 import { clusterAnswer } from '../../src/wire/cluster-proto.ts';
 import { handlersOf } from '../support/cluster-handlers.ts';
@@ -64,13 +64,13 @@ describe('health reports', () => {
       await cluster.time.advance(1_000);
       return statusOf(cluster);
     };
-    assert.equal(headlineOf(await fail()).tone, 'good', 'errors of the caller do not count');
+    assert.equal(summarizeHealth(await fail()).tone, 'good', 'errors of the caller do not count');
     code = 'REPLICA_FAILURE';
     const status = await fail();
     assert.deepEqual(failureLines(status), ['increment with REPLICA_FAILURE through replica1']);
-    assert.equal(headlineOf(status).tone, 'bad');
+    assert.equal(summarizeHealth(status).tone, 'bad');
     await cluster.time.advance(10_000);
-    assert.equal(headlineOf(await statusOf(cluster)).tone, 'good');
+    assert.equal(summarizeHealth(await statusOf(cluster)).tone, 'good');
   });
 
   it('say unknown for the state of an unreachable node', async () => {

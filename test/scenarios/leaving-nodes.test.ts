@@ -49,9 +49,9 @@ describe('a node that leaves the ring', () => {
     const record = { version: { clock, node: 'replica2' }, value: textValue('mine') };
     await cluster.give('replica2', Uint8Array.of(101), record);
     await time.settle(cluster.leave('replica0', 'replica2'));
-    const { ledger, storage } = cluster.engine('replica2');
+    const { backlog, storage } = cluster.engine('replica2');
     await time.until(() => storage.entryCount() === 0, 60_000, 10);
-    ledger.keep('replica4', Uint8Array.of(240), record);
+    backlog.keep('replica4', Uint8Array.of(240), record);
     cluster.network.cut('replica2', 'replica4');
     await time.advance(30_000);
     assert.ok(!hasLeft(cluster, 'replica2'), 'it keeps a write for replica 4');

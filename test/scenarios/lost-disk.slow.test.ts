@@ -145,7 +145,7 @@ describe('a node that lost its disk', () => {
     assert.equal(cluster.hints('replica0', 'replica1'), 1);
     await loseDisk(cluster, 'replica0');
     await cluster.time.advance(1_000);
-    const dirty = (target: string) => cluster.engine('replica0').ledger.dirtyTokens(target);
+    const dirty = (target: string) => cluster.engine('replica0').backlog.dirtyTokens(target);
     assert.deepEqual(
       [7, 128, 64].map((token) => dirty('replica1').has(token)),
       [true, false, true],

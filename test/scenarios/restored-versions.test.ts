@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { Entry } from '../../generated/quorate/v1/cluster.ts';
-import { type Attempt, unheardAttempt } from '../../src/model/attempt.ts';
+import { type Attempt, assumedAttempt } from '../../src/model/attempt.ts';
 import type { Condition } from '../../src/model/condition.ts';
 import { compareVersions, formatVersion, type Version } from '../../src/model/version.ts';
 import { exportEntries } from '../../src/server/handlers/export-handler.ts';
@@ -94,10 +94,10 @@ describe('versions after an import into a new cluster', () => {
     const { version } = await old.put('replica0', 1, '2');
     const cluster = await successorOf(old);
     await restore(cluster, await backUp(old));
-    assert.equal(await cas(cluster, stale, unheardAttempt(stale, 'other')), false);
+    assert.equal(await cas(cluster, stale, assumedAttempt(stale, 'other')), false);
     assert.equal(await cas(cluster, version), true);
     await increment(cluster, 1);
-    assert.equal(await cas(cluster, version, unheardAttempt(version, 'cas')), true);
+    assert.equal(await cas(cluster, version, assumedAttempt(version, 'cas')), true);
     assert.equal(await cluster.get('replica2', 1), '11');
   });
 

@@ -6,7 +6,7 @@ import { StaticMembership } from '../../src/server/membership/membership.ts';
 import {
   abortChange,
   canDoWithout,
-  isTurnedBack,
+  isRollback,
   resumeChange,
 } from '../../src/server/ring/ring-change.ts';
 import {
@@ -99,7 +99,7 @@ describe('a ring that changes', () => {
     await begin(cluster);
     await cluster.time.until(() => cluster.ring.epoch >= 6, 30_000, 50);
     await cluster.time.settle(cluster.engine('replica4').ringChanges.decide(abortChange));
-    assert.ok(isTurnedBack(cluster.ring));
+    assert.ok(isRollback(cluster.ring));
     await checkSettled(cluster);
     assert.deepEqual(cluster.ring.owners, evenOwners(cluster.names));
   });
@@ -243,7 +243,7 @@ describe('a ring that changes', () => {
   it('leaves nothing on a node that was comparing its keys when they left it', async () => {
     const cluster = await filled();
     const { time } = cluster;
-    const { copier, ring } = cluster.engine('replica1');
+    const { streamer, ring } = cluster.engine('replica1');
     const records = Array.from({ length: 3_000 }, (_, index) => {
       const key = Uint8Array.of(8, index >> 8, index & 0xff);
       return { key, record: recordOf(cluster, 'replica0', `${index}`) };
@@ -256,7 +256,7 @@ describe('a ring that changes', () => {
       goOn = resolve;
     });
     const tokens = ring.current.tokensHeld('replica1');
-    const compared = copier.copyFrom('replica0', tokens, { onProgress: () => held });
+    const compared = streamer.copyFrom('replica0', tokens, { onProgress: () => held });
     // Key 8 goes from replicas 0, 1 and 2 to 3, 4 and 0.
     await begin(cluster);
     await checkSettled(cluster);

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { tokenCount } from '../../src/model/partitioner.ts';
 import { evenOwners } from '../../src/model/ring.ts';
-import { abortChange, moveOn } from '../../src/server/ring/ring-change.ts';
+import { abortChange, advanceChange } from '../../src/server/ring/ring-change.ts';
 import { SimulatedCluster, textValue } from '../support/simulated-cluster.ts';
 
 /** Key 7 is on replicas 0, 1 and 2, and goes to 3, 4 and 0. */
@@ -14,7 +14,7 @@ const start = () => SimulatedCluster.start({ nodes: 5, isDurable: true });
 async function makeJoint(cluster: SimulatedCluster): Promise<void> {
   await cluster.changeRing('replica1', () => turned);
   const { ringChanges } = cluster.engine('replica1');
-  await ringChanges.decide((ring) => moveOn(ring, tokenCount, () => false));
+  await ringChanges.decide((ring) => advanceChange(ring, tokenCount, () => false));
 }
 
 describe('a request that meets a newer ring', () => {

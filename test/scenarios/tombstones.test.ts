@@ -132,8 +132,8 @@ describe('old tombstones', () => {
     const cluster = await start();
     await cluster.delete('replica3', 7);
     for (let seconds = 0; seconds < 60; seconds++) {
-      const { ledger } = cluster.engine('replica3');
-      await cluster.time.settle(ledger.mark('replica2', TokenSet.of([7])));
+      const { backlog } = cluster.engine('replica3');
+      await cluster.time.settle(backlog.mark('replica2', TokenSet.of([7])));
       await cluster.time.advance(1_000);
     }
     assert.equal(cluster.gcThresholdOf('replica0', 7), 0n);
@@ -143,16 +143,16 @@ describe('old tombstones', () => {
   it('stay while a node that is no replica keeps a hint from before', async () => {
     const cluster = await start();
     await cluster.delete('replica3', 7);
-    const { ledger } = cluster.engine('replica3');
+    const { backlog } = cluster.engine('replica3');
     const asked = new Set<boolean>();
-    ledger.isClear = (tokens) => {
+    backlog.isClear = (tokens) => {
       asked.add(tokens.has(7));
       return false;
     };
     await cluster.time.advance(60_000);
     assert.deepEqual([...asked], [true]);
     assert.equal(cluster.gcThresholdOf('replica0', 7), 0n);
-    ledger.isClear = () => true;
+    backlog.isClear = () => true;
     await cluster.time.until(() => areGone(cluster), anyTime);
   });
 
@@ -179,7 +179,7 @@ describe('below a floor', () => {
     await cluster.delete('replica3', 7);
     await cluster.time.until(() => areGone(cluster), anyTime);
     const value = { kind: 'text', bytes: Buffer.from('old') } as const;
-    cluster.engine('replica3').ledger.keep('replica0', key, { version: old.version, value });
+    cluster.engine('replica3').backlog.keep('replica0', key, { version: old.version, value });
     await cluster.time.until(() => cluster.hints('replica3', 'replica0') === 0, 30_000);
     assert.equal(cluster.held('replica0', 7), undefined);
     assert.equal(await cluster.get('replica0', 7, 'ONE'), undefined);
@@ -200,8 +200,8 @@ describe('below a floor', () => {
       await cluster.time.advance(3_000);
     }
     assert.deepEqual([cluster.held('replica1', 7), cluster.held('replica2', 7)], ['x', 'x']);
-    const { ledger } = cluster.engine('replica1');
-    await cluster.time.settle(ledger.mark('replica0', TokenSet.of([7])));
+    const { backlog } = cluster.engine('replica1');
+    await cluster.time.settle(backlog.mark('replica0', TokenSet.of([7])));
     await cluster.time.until(() => cluster.held('replica0', 7) === 'x');
     assert.equal(await cluster.get('replica0', 7), 'x');
   });

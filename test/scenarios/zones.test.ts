@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { knownRingOf } from '../../src/client/routing/routes.ts';
 import { type Release, unannouncedRelease } from '../../src/model/capabilities.ts';
-import { headlineOf } from '../../src/server/status/health-summary.ts';
+import { summarizeHealth } from '../../src/server/status/health-summary.ts';
 import { ringActions } from '../../src/wire/cluster-proto.ts';
 import { handlersOf } from '../support/cluster-handlers.ts';
 import { SimulatedCluster } from '../support/simulated-cluster.ts';
@@ -35,7 +35,7 @@ describe('labelling a running cluster', () => {
     assert.equal((await statusOf(cluster, 'replica1')).toleratesZoneFailure, undefined);
     await label(cluster, 'abca');
     const status = await statusOf(cluster, 'replica1');
-    assert.equal(headlineOf(status).effect, 'any one zone may fail');
+    assert.equal(summarizeHealth(status).effect, 'any one zone may fail');
     assert.deepEqual(knownRingOf(status)?.heldRanges(), cluster.ring.heldRanges());
     cluster.kill('replica0');
     cluster.kill('replica3');

@@ -1,5 +1,5 @@
 import { evenOwners, type Ring } from '../../src/model/ring.ts';
-import { abortChange, isTurnedBack } from '../../src/server/ring/ring-change.ts';
+import { abortChange, isRollback } from '../../src/server/ring/ring-change.ts';
 import { planJoin } from '../../src/server/ring/ring-plan.ts';
 import type { SimulatedCluster } from '../support/simulated-cluster.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
@@ -246,7 +246,7 @@ export class Faults {
 
   #turnRingBack(node: string): void {
     if (!this.#isAwake(node)) return;
-    const isDone = (ring: Ring) => ring.change === undefined || isTurnedBack(ring);
+    const isDone = (ring: Ring) => ring.change === undefined || isRollback(ring);
     const wish = (ring: Ring) => (isDone(ring) ? undefined : abortChange(ring));
     this.#cluster
       .engine(node)

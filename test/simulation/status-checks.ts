@@ -1,4 +1,4 @@
-import { headlineOf } from '../../src/server/status/health-summary.ts';
+import { summarizeHealth } from '../../src/server/status/health-summary.ts';
 import { connectClient } from '../support/simulated-client.ts';
 import type { SimulatedCluster } from '../support/simulated-cluster.ts';
 import { statusOf } from '../support/simulated-connection.ts';
@@ -13,7 +13,7 @@ export async function statusProblems(cluster: SimulatedCluster, node: string): P
   const failure = (await Promise.allSettled(calls)).find((call) => call.status === 'rejected');
   await client.close();
   const status = await statusOf(cluster, node);
-  const { tone, state, effect } = headlineOf(status);
+  const { tone, state, effect } = summarizeHealth(status);
   const isReady = cluster.engine(node).healthMonitor.unavailability('QUORUM') === undefined;
   if (isReady !== (failure === undefined)) {
     return [

@@ -1,6 +1,6 @@
 import { formatHex } from '../../src/base/bytes.ts';
 import { QuorateError } from '../../src/base/quorate-error.ts';
-import { type Attempt, parseAttempt, unheardAttempt } from '../../src/model/attempt.ts';
+import { type Attempt, assumedAttempt, parseAttempt } from '../../src/model/attempt.ts';
 import type { Condition } from '../../src/model/condition.ts';
 import type { ConsistencyLevel } from '../../src/model/consistency-level.ts';
 import type { ConditionalChange, ConditionalRequest } from '../../src/model/request.ts';
@@ -208,7 +208,7 @@ function unheard(
 ): Heard {
   const outcome = kind === 'get' ? 'failed' : 'uncertain';
   const base = typeof condition === 'object' ? parseVersion(condition.version) : undefined;
-  const lost = base && { ...unheardAttempt(base, requestId), expireTimeMs };
+  const lost = base && { ...assumedAttempt(base, requestId), expireTimeMs };
   return { outcome, version: '', text, left: kind === 'add' ? undefined : (attempt ?? lost) };
 }
 

@@ -6,8 +6,8 @@ import {
   dashboardState,
 } from '../../src/server/api/http/routes/dashboard-state.ts';
 import {
+  advanceChange,
   beginChange,
-  moveOn,
   tokensLeft,
   tokensMoving,
 } from '../../src/server/ring/ring-change.ts';
@@ -147,7 +147,7 @@ export function invent(situation: Situation, nowMs: number): DashboardState {
 function halfLeft(first: Ring, leaver: string): Ring {
   const { id, command, owners } = planLeave(first, leaver);
   let ring = beginChange(first, { id, command, owners, leaver, isPaused: false, without: [] });
-  for (let step = 0; step < 4; step++) ring = moveOn(ring, 32, () => true) ?? ring;
+  for (let step = 0; step < 4; step++) ring = advanceChange(ring, 32, () => true) ?? ring;
   return ring;
 }
 

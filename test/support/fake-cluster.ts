@@ -9,13 +9,13 @@ import {
   type WatchResponse,
 } from '../../generated/quorate/v1/key_value.ts';
 import { QuorateError } from '../../src/base/quorate-error.ts';
-import { CallingView } from '../../src/client/keys/calling-view.ts';
+import { ClientKeyView } from '../../src/client/keys/client-key-view.ts';
 import { text } from '../../src/client/keys/codec.ts';
 import type { KeyView } from '../../src/client/keys/key-view.ts';
 import type { Connection } from '../../src/client/routing/call-attempt.ts';
 import { Calls, type CallsInit } from '../../src/client/routing/calls.ts';
 import type { PipelineEvents, PipelineStream } from '../../src/client/transport/pipeline-stream.ts';
-import type { ClusterAnswer, GetAnswer } from '../../src/client/transport/responses.ts';
+import type { ClusterAnswer, GetResult } from '../../src/client/transport/responses.ts';
 import { errorToWire } from '../../src/wire/error-status.ts';
 import { clusterAnswer, nodeAnswer } from './cluster-answer.ts';
 import { FakeAnswers } from './fake-answers.ts';
@@ -77,7 +77,7 @@ export class FakeCluster {
 
   view(calls: Calls): KeyView<string> {
     const init = { codec: text, prefix: '', consistency: 'QUORUM', timeoutMs: 2_000 } as const;
-    return new CallingView(calls, init);
+    return new ClientKeyView(calls, init);
   }
 
   describe(node: FakeNode): ClusterAnswer {
@@ -194,7 +194,7 @@ export class FakeNode {
     };
   }
 
-  async #unary(): Promise<GetAnswer> {
+  async #unary(): Promise<GetResult> {
     const plan = this.plans.shift() ?? this.habit;
     if (plan instanceof QuorateError) throw plan;
     return {

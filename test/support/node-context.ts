@@ -43,7 +43,7 @@ export function contextOf(
 
 /** Of a replica that has everything of all its tokens. */
 export const noArrivals: BootstrapProgress = {
-  areOpening: false,
+  hasBlockedTokens: false,
   opening: () => undefined,
   isWhole: () => true,
   whole: () => allTokens,

@@ -406,7 +406,7 @@ export class SimulatedCluster {
 
   /** How many hints a node keeps for another. */
   hints(holder: string, target: string): number {
-    return this.engine(holder).ledger.hintCount(target);
+    return this.engine(holder).backlog.hintCount(target);
   }
 
   /** The floor of a token on one node; 0 if it has none. */
@@ -415,9 +415,9 @@ export class SimulatedCluster {
   }
 
   #owesNothing(holder: string): boolean {
-    const { ledger } = this.engine(holder);
+    const { backlog } = this.engine(holder);
     return this.names.every(
-      (target) => ledger.hintCount(target) === 0 && ledger.dirtyTokens(target).isEmpty,
+      (target) => backlog.hintCount(target) === 0 && backlog.dirtyTokens(target).isEmpty,
     );
   }
 

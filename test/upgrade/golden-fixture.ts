@@ -12,7 +12,7 @@ import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { NodeClient } from '../../src/client/transport/node-client.ts';
-import type { GetAnswer } from '../../src/client/transport/responses.ts';
+import type { GetResult } from '../../src/client/transport/responses.ts';
 import { silentLogger } from '../../src/runtime/logger.ts';
 import { SystemClock } from '../../src/runtime/system-clock.ts';
 import { parseKey } from '../../src/server/config/key-spelling.ts';
@@ -50,7 +50,7 @@ export function archivePath(name: string): string {
   return fileURLToPath(new URL(`../../../test/fixtures/golden/${name}.tar.gz`, import.meta.url));
 }
 
-function readingOf({ value, version, expireTimeMs }: GetAnswer): Reading {
+function readingOf({ value, version, expireTimeMs }: GetResult): Reading {
   if (value === undefined) return {};
   const content =
     value.kind === 'bytes'

@@ -18,7 +18,7 @@ import {
   migrate,
 } from '../../src/server/migration/migrate.ts';
 import { DataDirectory } from '../../src/server/storage/directory/data-directory.ts';
-import { ownRun } from '../../src/server/storage/directory/process-life.ts';
+import { currentProcess } from '../../src/server/storage/directory/process-identity.ts';
 import { encodeHint, hintRowKey } from '../../src/server/storage/records/hint-row.ts';
 import { LmdbTables } from '../../src/server/storage/tables/lmdb-tables.ts';
 import type { TableChange } from '../../src/server/storage/tables/tables.ts';
@@ -161,7 +161,7 @@ describe('migration from data format 1', { concurrency: 2 }, () => {
     await rejects(['data/replica0', 'data/replica1'], /do not belong together/);
     await edit(fixture, { table: 'meta', key: encodeText('rebuilding'), value: encodeText('{}') });
     await rejects(['data/replica0'], /rebuild has not finished/);
-    writeFileSync(fixture.path('data/replica0/lock/99'), JSON.stringify(ownRun()));
+    writeFileSync(fixture.path('data/replica0/lock/99'), JSON.stringify(currentProcess()));
     await rejects(['data'], /is in use by process/);
     assert.equal(existsSync(fixture.path('data/replica0/migrating')), false);
   });

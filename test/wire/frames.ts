@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { encodeText, formatHex } from '../../src/base/bytes.ts';
 import { RecordPacker } from '../../src/model/packed-records.ts';
-import { layOutRecord } from '../../src/model/record-layout.ts';
+import { serializeRecord } from '../../src/model/record-layout.ts';
 import { clockMax } from '../../src/model/version.ts';
 import type {
   Hello,
@@ -236,7 +236,7 @@ function arbitraryReply(ms: number): fc.Arbitrary<ReplicaReply> {
         .array(fc.tuple(arbitraryKey, arbitraryRecord), { maxLength: 3 })
         .map((records) => {
           const packer = new RecordPacker();
-          for (const [key, record] of records) packer.add(key, layOutRecord(record));
+          for (const [key, record] of records) packer.add(key, serializeRecord(record));
           return packer.packed();
         }),
       digests: fc.array(fc.uint8Array({ minLength: 16, maxLength: 16 }), { maxLength: 2 }),

@@ -22,7 +22,7 @@ import {
   type PipelineAnswer,
   PipelineResponseReader,
 } from '../../src/wire/pipeline-response-codec.ts';
-import { decodeByContract, type KeyRequestKind } from '../../src/wire/request-codec.ts';
+import { decodeWithGeneratedCode, type KeyRequestKind } from '../../src/wire/request-codec.ts';
 import { readResultToWire, writeResultToWire } from '../../src/wire/result-codec.ts';
 import { outgoingValue, type ValueForm } from '../../src/wire/value-proto.ts';
 
@@ -80,7 +80,7 @@ const body = fc.oneof(
 
 /** The generated decoder's result or error. */
 function byContract(kind: KeyRequestKind, encoded: Uint8Array): unknown {
-  return outcome(() => decodeByContract(kind, Buffer.from(encoded)));
+  return outcome(() => decodeWithGeneratedCode(kind, Buffer.from(encoded)));
 }
 
 function outcome(act: () => unknown): unknown {
@@ -292,7 +292,10 @@ it('an increment rejects the attempt of a put, which would delete the key', () =
   const decode = (attempt: string) => {
     const keyed = { $case: 'textKey', value: 'a' } as const;
     const request = IncrementRequest.fromPartial({ keyForm: keyed, attempt });
-    return decodeByContract('increment', Buffer.from(IncrementRequest.encode(request).finish()));
+    return decodeWithGeneratedCode(
+      'increment',
+      Buffer.from(IncrementRequest.encode(request).finish()),
+    );
   };
   assert.equal(decode('0000000000000001-a!11/2///text5/r').kind, 'increment');
   const refusal = {

@@ -15,7 +15,7 @@ import { contracts } from '../../src/wire/contract-registry.ts';
 import { flatShape, type MessageShape, requestShapes } from '../../src/wire/message-shapes.ts';
 import { methods } from '../../src/wire/methods.ts';
 import { PipelineCallReader } from '../../src/wire/pipeline-call-codec.ts';
-import { decodeByContract } from '../../src/wire/request-codec.ts';
+import { decodeWithGeneratedCode } from '../../src/wire/request-codec.ts';
 
 type MethodName = keyof typeof methods;
 
@@ -87,7 +87,9 @@ describe('request decoders agree with the reference decoder', () => {
     it(`on reordered, repeated, unknown, malformed and truncated fields of ${name}`, () => {
       const decode = methods[name].requestDeserialize;
       const decodeCanonical =
-        name === 'list' || name === 'watch' ? decode : decodeByContract.bind(undefined, name);
+        name === 'list' || name === 'watch'
+          ? decode
+          : decodeWithGeneratedCode.bind(undefined, name);
       let accepted = 0;
       const property = fc.property(
         messages(name),

@@ -10,7 +10,7 @@ import {
   writeSync,
 } from 'node:fs';
 import { QuorateError } from '../../base/quorate-error.ts';
-import type { EntryAnswer, ImportedEntry } from '../../client/transport/responses.ts';
+import type { EntryResult, ImportedEntry } from '../../client/transport/responses.ts';
 import type { KeySpelling } from '../../server/config/key-spelling.ts';
 import { entryFromFields, type Fields } from '../framework/entry-line.ts';
 import { usageError } from '../framework/exit-code.ts';
@@ -85,7 +85,7 @@ export class ExportFile {
   }
 
   /** @throws QuorateError CONFIGURATION if the disk is full, or another export writes to the file. */
-  append(entries: readonly EntryAnswer[]): void {
+  append(entries: readonly EntryResult[]): void {
     const written = this.#written;
     const lines = entries.map((entry) => `${written.totals.formatLine(entry)}\n`);
     this.#write(lines.join(''), written.bytes);

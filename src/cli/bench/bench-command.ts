@@ -7,13 +7,13 @@ import { SystemClock } from '../../runtime/system-clock.ts';
 import { SystemRandom } from '../../runtime/system-random.ts';
 import { defineCommand, type ValuesOf } from '../framework/command.ts';
 import { type ExitCode, exitCodes } from '../framework/exit-code.ts';
-import { askFlags, consistencyFlag, optional, preset } from '../framework/flags.ts';
-import { readNumber, readWhole } from '../framework/readers.ts';
+import { clientFlags, consistencyFlag, optional, preset } from '../framework/flags.ts';
+import { readNumber, readWholeNumber } from '../framework/readers.ts';
 import type { Session } from '../framework/session.ts';
 import { printRows } from '../framework/table.ts';
 import { givenTarget, targetOf } from '../framework/target.ts';
 import { say } from '../framework/terminal.ts';
-import { ClusterBench, figuresOf, keyCallsOf } from './cluster-bench.ts';
+import { ClusterBench, keyCallsOf, loadStatsOf } from './cluster-bench.ts';
 import { type Column, formatErrors, layOut } from './columns.ts';
 import { fullBenchmarkFlags, runFullBenchmark, selectsFullBenchmark } from './full-benchmark.ts';
 
@@ -26,21 +26,21 @@ const warmUpMs = 1_000;
 
 /** All values are bounded, so that every benchmark terminates. */
 const benchFlags = {
-  ...askFlags,
+  ...clientFlags,
   // The full benchmark has other defaults for --consistency and --seconds.
   consistency: { ...consistencyFlag, ...optional(consistencyFlag.describe, parseLevel) },
   inFlight: optional(
     `concurrent requests, as number[,number] [default: ${inFlightDefault}]`,
-    (given) => given.split(',').map((part) => readWhole(part, '--in-flight', 1, inFlightMax)),
+    (given) => given.split(',').map((part) => readWholeNumber(part, '--in-flight', 1, inFlightMax)),
   ),
   seconds: optional('duration of each measurement [default: 3]', (given) =>
     readNumber(given, '--seconds', 0.1, 600),
   ),
   keys: preset('1000', 'number of keys, spread over the ring', (given) =>
-    readWhole(given, '--keys', 1, 10_000_000),
+    readWholeNumber(given, '--keys', 1, 10_000_000),
   ),
   valueBytes: preset('100', 'size of each value', (given) =>
-    readWhole(given, '--value-bytes', 0, 1024 * 1024),
+    readWholeNumber(given, '--value-bytes', 0, 1024 * 1024),
   ),
   ...fullBenchmarkFlags,
 };
@@ -95,7 +95,7 @@ async function runBench(args: ValuesOf<typeof benchFlags>, session: Session): Pr
         const outcome = await bench.measure(action, callers, seconds * 1_000, signal);
         if (signal.aborted) break;
         const operation = `${action} ${consistency}`;
-        results.push({ operation, inFlight: callers, ...figuresOf(outcome) });
+        results.push({ operation, inFlight: callers, ...loadStatsOf(outcome) });
       }
     }
   } finally {
@@ -135,7 +135,7 @@ async function removeKeys(bench: ClusterBench): Promise<void> {
   }
 }
 
-interface BenchResult extends ReturnType<typeof figuresOf> {
+interface BenchResult extends ReturnType<typeof loadStatsOf> {
   readonly operation: string;
   readonly inFlight: number;
 }

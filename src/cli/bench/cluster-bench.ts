@@ -103,7 +103,7 @@ export class ClusterBench {
 }
 
 /** Computes throughput and latency. Percentiles are NaN if no request succeeded. */
-export function figuresOf({ calls, wrong, errors, elapsedMs, latencies }: LoadOutcome) {
+export function loadStatsOf({ calls, wrong, errors, elapsedMs, latencies }: LoadOutcome) {
   const failures = Object.values(errors).reduce((sum, count) => sum + count, 0);
   const all = LatencyHistogram.sum([latencies]);
   const answers = calls - wrong - failures;

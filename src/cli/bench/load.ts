@@ -10,7 +10,7 @@ export interface LoadClient {
 }
 
 /** A completed request. Times are monotonic. */
-export interface EndedCall {
+export interface CompletedCall {
   /** The scheduled start, at or before the actual start `madeMs`. */
   readonly dueMs: number;
   readonly madeMs: number;
@@ -35,8 +35,8 @@ interface LoadOptions {
   /** Stops the load early. In-flight requests are still awaited. */
   readonly signal: AbortSignal;
   /** Error codes that are expected under overload. They are counted but never abort the run. */
-  readonly codesOfLoad?: readonly string[];
-  readonly onCall?: (call: EndedCall) => void;
+  readonly overloadCodes?: readonly string[];
+  readonly onCall?: (call: CompletedCall) => void;
 }
 
 /** The run aborts when failures exceed both this count and 10% of all requests. */
@@ -147,7 +147,7 @@ export class Load {
 
   #fail(error: QuorateError): void {
     this.#errors[error.code] = (this.#errors[error.code] ?? 0) + 1;
-    if ((this.#options.codesOfLoad ?? ['OVERLOADED']).includes(error.code)) return;
+    if ((this.#options.overloadCodes ?? ['OVERLOADED']).includes(error.code)) return;
     this.#failures++;
     if (this.#failures > errorsMax && this.#failures * 10 > this.#calls) this.#failure = error;
   }

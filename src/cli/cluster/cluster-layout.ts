@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type NodeAddress, portMax } from '../../model/node-address.ts';
 import type { ValuesOf } from '../framework/command.ts';
-import { type DataPlace, rootDefault } from '../framework/data-flags.ts';
+import { rootDefault, type StorageArgs } from '../framework/data-flags.ts';
 import { usageError } from '../framework/exit-code.ts';
 import { optional } from '../framework/flags.ts';
-import { readPort, readWhole } from '../framework/readers.ts';
+import { readPort, readWholeNumber } from '../framework/readers.ts';
 import { portDefault, replicasFile, replicasPath } from '../framework/target.ts';
 
 const nodesDefault = 4;
@@ -17,7 +17,7 @@ const nodesMax = 32;
 export const layoutFlags = {
   nodes: optional(
     `number of nodes, instead of a replicas file [default: ${nodesDefault}]`,
-    (text) => readWhole(text, '--nodes', 1, nodesMax),
+    (text) => readWholeNumber(text, '--nodes', 1, nodesMax),
   ),
   port: optional(
     `client port of the first node; the others follow it [default: ${portDefault}]`,
@@ -64,7 +64,7 @@ export function chooseLayout(flags: ValuesOf<typeof layoutFlags>): ClusterLayout
  * @throws QuorateError CONFIGURATION if there is nothing to restore, or `--nodes` has grown.
  */
 export function checkNodeFolders(
-  { dataDir = rootDefault, inMemory, restore }: DataPlace & { readonly restore: boolean },
+  { dataDir = rootDefault, inMemory, restore }: StorageArgs & { readonly restore: boolean },
   { isGenerated }: ClusterLayout,
   nodes: readonly NodeAddress[],
 ): void {

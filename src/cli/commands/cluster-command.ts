@@ -18,8 +18,13 @@ import { invocation } from '../cluster/invocation.ts';
 import { Keyboard } from '../cluster/keyboard.ts';
 import { LocalCluster } from '../cluster/local-cluster.ts';
 import { type LocalSecurity, prepareSecurity } from '../cluster/local-security.ts';
-import { defineCommand, type Given, type ValuesOf } from '../framework/command.ts';
-import { dataFlags, dataFlagsOf, describePlace, rootDefault } from '../framework/data-flags.ts';
+import { defineCommand, type RawArgument, type ValuesOf } from '../framework/command.ts';
+import {
+  dataFlags,
+  dataFlagsOf,
+  describeStorageArgs,
+  rootDefault,
+} from '../framework/data-flags.ts';
 import { type ExitCode, exitCodes } from '../framework/exit-code.ts';
 import { preset, toggle } from '../framework/flags.ts';
 import { modeHelp, nodeFlags, zookeeperHelp } from '../framework/node-flags.ts';
@@ -68,7 +73,7 @@ async function runCluster(args: ClusterArgs): Promise<ExitCode> {
   const layout = chooseLayout(args);
   const listed = readReplicas(layout.path);
   const replicas = args.inMemory ? listed : nodesOnDisk(args.dataDir ?? rootDefault, listed);
-  const storage = describePlace(args);
+  const storage = describeStorageArgs(args);
   checkNodeFolders(args, layout, replicas);
   const stopRequested = stopRequest();
   await checkPorts(replicas, layout);
@@ -168,7 +173,7 @@ function securityArgs(security: LocalSecurity | undefined, node: NodeAddress): r
 }
 
 /** Checks the address before it is passed to any node. */
-function readZookeeper(address: Given): Given {
+function readZookeeper(address: RawArgument): RawArgument {
   if (typeof address === 'string') parseZookeeper(address);
   return address;
 }

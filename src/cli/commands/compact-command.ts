@@ -3,7 +3,7 @@ import { SystemClock } from '../../runtime/system-clock.ts';
 import { SystemRandom } from '../../runtime/system-random.ts';
 import { defineCommand } from '../framework/command.ts';
 import { exitCodes } from '../framework/exit-code.ts';
-import { askFlags, optional, required } from '../framework/flags.ts';
+import { clientFlags, optional, required } from '../framework/flags.ts';
 import { formatCount, ProgressLine } from '../framework/progress-line.ts';
 import { printRows } from '../framework/table.ts';
 
@@ -16,7 +16,7 @@ export const compactCommand = defineCommand({
     tempDir: optional('directory on another persistent disk for the temporary copy', (path) =>
       resolve(path),
     ),
-    output: askFlags.output,
+    output: clientFlags.output,
   },
   examples: [['$0 compact /var/lib/quorate/replica0', '']],
   notes:

@@ -1,11 +1,11 @@
 import type { NodeClient } from '../../client/transport/node-client.ts';
-import type { EntryAnswer } from '../../client/transport/responses.ts';
+import type { EntryResult } from '../../client/transport/responses.ts';
 import { formatTime } from '../../runtime/format-time.ts';
 import { formatKey } from '../../server/config/key-spelling.ts';
 import { defineCommand } from '../framework/command.ts';
 import { formatEntryLine } from '../framework/entry-line.ts';
 import { exitCodes } from '../framework/exit-code.ts';
-import { askFlags, limitFlag, type OutputForm, timeoutFlag } from '../framework/flags.ts';
+import { clientFlags, limitFlag, type OutputFormat, timeoutFlag } from '../framework/flags.ts';
 import { textOf } from '../framework/key-value-output.ts';
 import { shorten, visible } from '../framework/terminal.ts';
 
@@ -19,7 +19,7 @@ export const entriesCommand = defineCommand({
   names: ['entries'],
   describe: "List one node's local records, including tombstones",
   flags: {
-    ...askFlags,
+    ...clientFlags,
     timeout: timeoutFlag('30s'),
     limit: limitFlag,
   },
@@ -37,7 +37,7 @@ export const entriesCommand = defineCommand({
 /** Streams a node's records as formatted lines. */
 export async function* entryLines(
   client: NodeClient,
-  format: OutputForm,
+  format: OutputFormat,
   limit = 0,
   timeoutMs?: number,
 ): AsyncIterable<string> {
@@ -46,7 +46,7 @@ export async function* entryLines(
   for await (const entry of client.listEntries(options)) yield lineOf(entry, format);
 }
 
-function lineOf(entry: EntryAnswer, format: OutputForm): string {
+function lineOf(entry: EntryResult, format: OutputFormat): string {
   const { value, version, token, expireTimeMs } = entry;
   const key = formatKey(entry.key);
   switch (format) {

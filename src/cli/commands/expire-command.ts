@@ -4,7 +4,7 @@ import { SystemClock } from '../../runtime/system-clock.ts';
 import { parseKey } from '../../server/config/key-spelling.ts';
 import { defineCommand } from '../framework/command.ts';
 import { exitCodes } from '../framework/exit-code.ts';
-import { askFlags, keyArgument, required } from '../framework/flags.ts';
+import { clientFlags, keyArgument, required } from '../framework/flags.ts';
 import { printGet } from '../framework/key-value-output.ts';
 import { rewriteWithTtl } from './rewrite-with-ttl.ts';
 
@@ -18,7 +18,7 @@ export const expireCommand = defineCommand({
       text.toLowerCase() === 'never' ? undefined : parseDuration(text),
     ),
   },
-  flags: askFlags,
+  flags: clientFlags,
   examples: [
     ['$0 expire session:7 30m', 'expires 30 minutes from now'],
     ['$0 expire session:7 never', 'removes the TTL'],

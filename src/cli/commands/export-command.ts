@@ -11,7 +11,7 @@ import { defineCommand } from '../framework/command.ts';
 import { exitCodes } from '../framework/exit-code.ts';
 import { optional, targetFlags, toggle } from '../framework/flags.ts';
 import { countOf, ProgressLine } from '../framework/progress-line.ts';
-import type { AskArgs, Session } from '../framework/session.ts';
+import type { ClientArgs, Session } from '../framework/session.ts';
 
 /**
  * `quorate export`: the newest record of every key of the cluster in key order, one line of JSON
@@ -57,7 +57,7 @@ async function* paced(lines: AsyncIterable<string>): AsyncIterable<string> {
   }
 }
 
-interface FileArgs extends AskArgs {
+interface FileArgs extends ClientArgs {
   readonly file: string;
   readonly resume: boolean;
   readonly discardPartial: boolean;
@@ -110,7 +110,7 @@ async function exportTo(
 /** Roughly how many keys there are, estimated from the nodes that can be reached. */
 async function countKeys(
   address: string,
-  { timeout: timeoutMs, ...options }: AskArgs,
+  { timeout: timeoutMs, ...options }: ClientArgs,
 ): Promise<number> {
   const describeNode = async (target: string) => {
     const client = new NodeClient(target, { timeoutMs, ...credentialsOf(options) });

@@ -1,4 +1,4 @@
-import type { GetAnswer } from '../../client/transport/responses.ts';
+import type { GetResult } from '../../client/transport/responses.ts';
 import { parseKey } from '../../server/config/key-spelling.ts';
 import { defineCommand } from '../framework/command.ts';
 import { exitCodes } from '../framework/exit-code.ts';
@@ -21,7 +21,7 @@ export const getCommand = defineCommand({
     const { key: keys, consistency, explain, output } = args;
     const read = await session.ask(args, (client) =>
       Promise.all(
-        keys.map(async (key): Promise<readonly [string, GetAnswer]> => {
+        keys.map(async (key): Promise<readonly [string, GetResult]> => {
           return [key, await client.get(parseKey(key), { consistency, explain })];
         }),
       ),

@@ -1,9 +1,9 @@
-import type { HintTargetAnswer } from '../../client/transport/responses.ts';
+import type { HintTargetResult } from '../../client/transport/responses.ts';
 import { parseChoice } from '../../model/choices.ts';
 import { formatDuration } from '../../model/duration.ts';
 import { defineCommand } from '../framework/command.ts';
 import { exitCodes, usageError } from '../framework/exit-code.ts';
-import { askFlags, optional } from '../framework/flags.ts';
+import { clientFlags, optional } from '../framework/flags.ts';
 import { countOf } from '../framework/progress-line.ts';
 import { printRows } from '../framework/table.ts';
 
@@ -21,7 +21,7 @@ export const hintsCommand = defineCommand({
     ),
     node: optional('the node that missed the writes', String),
   },
-  flags: askFlags,
+  flags: clientFlags,
   examples: [
     ['$0 hints -s 127.0.0.1:9090', 'the hints that this node will replay'],
     ['$0 hints drop replica1', 'discard hints and mark their tokens dirty'],
@@ -50,7 +50,7 @@ function readNode(node: string | undefined): string {
   throw usageError('hints drop needs the name of a node, as in: quorate hints drop replica1');
 }
 
-function rowOf(target: HintTargetAnswer): readonly (string | number)[] {
+function rowOf(target: HintTargetResult): readonly (string | number)[] {
   const { node, count, bytes, oldestAgeMs, dropped, dirtyTokens } = target;
   const oldest = oldestAgeMs === undefined ? '-' : formatDuration(oldestAgeMs);
   return [node, count, bytes, oldest, dropped, formatTokens(dirtyTokens)];

@@ -6,7 +6,7 @@ import type { ImportSource } from '../backup/import-source.ts';
 import { Importer } from '../backup/importer.ts';
 import { defineCommand } from '../framework/command.ts';
 import { usageError } from '../framework/exit-code.ts';
-import { askFlags, required, toggle } from '../framework/flags.ts';
+import { clientFlags, required, toggle } from '../framework/flags.ts';
 import { ProgressLine } from '../framework/progress-line.ts';
 import type { Session } from '../framework/session.ts';
 import { printRows, type Rows } from '../framework/table.ts';
@@ -20,7 +20,7 @@ export const importCommand = defineCommand({
   describe: 'Load an export, CSV, JSON, .env, etcd or Consul data',
   positionals: { file: required('the file, which may be gzipped; - for stdin', String) },
   flags: {
-    ...askFlags,
+    ...clientFlags,
     asNew: toggle("ignore an export's versions, to restore deleted keys or load edited records"),
     overwrite: toggle('for new writes: also replace existing values'),
     dryRun: toggle('for new writes: only count, without writing anything'),

@@ -1,12 +1,12 @@
 import { ListCall } from '../../client/keys/list-call.ts';
 import { listRequest } from '../../client/keys/range-requests.ts';
 import type { NodeClient } from '../../client/transport/node-client.ts';
-import { listedAnswer } from '../../client/transport/responses.ts';
+import { toListedResult } from '../../client/transport/responses.ts';
 import type { ConsistencyLevel } from '../../model/choices.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import type { KeySpelling } from '../../server/config/key-spelling.ts';
 import { ProgressLine } from '../framework/progress-line.ts';
-import type { AskArgs, Session } from '../framework/session.ts';
+import type { ClientArgs, Session } from '../framework/session.ts';
 
 /** Which keys to scan, and what to do with them. */
 export interface KeyScan {
@@ -29,7 +29,7 @@ const batchKeys = 100;
  */
 export async function scanKeys(
   session: Session,
-  args: AskArgs & { readonly consistency: ConsistencyLevel },
+  args: ClientArgs & { readonly consistency: ConsistencyLevel },
   { label, prefix, limit = Number.POSITIVE_INFINITY, visit }: KeyScan,
 ): Promise<number> {
   const { interruption } = session;
@@ -41,7 +41,7 @@ export async function scanKeys(
     const range = { prefix, startAfter, keysOnly: true, limit: Math.min(pageKeys, limit - count) };
     const call = new ListCall(
       listRequest('', range, args.consistency),
-      (entry) => listedAnswer(entry).key,
+      (entry) => toListedResult(entry).key,
     );
     const keys: KeySpelling[] = [];
     for await (const part of call.ask(client, interruption)) keys.push(...call.take(part));

@@ -1,12 +1,12 @@
 import { ListCall } from '../../client/keys/list-call.ts';
 import { listRequest } from '../../client/keys/range-requests.ts';
 import type { NodeClient } from '../../client/transport/node-client.ts';
-import { listedAnswer } from '../../client/transport/responses.ts';
+import { toListedResult } from '../../client/transport/responses.ts';
 import { formatKey } from '../../server/config/key-spelling.ts';
 import { defineCommand } from '../framework/command.ts';
 import { exitCodes } from '../framework/exit-code.ts';
 import {
-  askFlags,
+  clientFlags,
   consistencyFlag,
   limitFlag,
   prefixArgument,
@@ -26,7 +26,7 @@ export const listCommand = defineCommand({
   describe: 'List keys in order, by prefix',
   positionals: { prefix: prefixArgument },
   flags: {
-    ...askFlags,
+    ...clientFlags,
     consistency: consistencyFlag,
     limit: limitFlag,
     reverse: toggle('list in descending key order'),
@@ -48,7 +48,7 @@ export const listCommand = defineCommand({
     }
     const request = listRequest('', { prefix, limit, reverse, keysOnly }, consistency);
     const call = new ListCall(request, (entry) => {
-      const listed = listedAnswer(entry);
+      const listed = toListedResult(entry);
       const key = formatKey(listed.key);
       if (!keysOnly) return entryLineOf(key, listed, output);
       return output === 'json' ? JSON.stringify({ key, version: listed.version }) : key;

@@ -1,7 +1,7 @@
 import { parseKey } from '../../server/config/key-spelling.ts';
 import { defineCommand } from '../framework/command.ts';
 import { exitCodes } from '../framework/exit-code.ts';
-import { askFlags, keyArgument } from '../framework/flags.ts';
+import { clientFlags, keyArgument } from '../framework/flags.ts';
 import { printRows } from '../framework/table.ts';
 
 /** `quorate locate`. `-o json`: `{key, token, ringEpoch, preferenceList}`. */
@@ -9,7 +9,7 @@ export const locateCommand = defineCommand({
   names: ['locate'],
   describe: 'Show the token and replicas of a key',
   positionals: { key: keyArgument },
-  flags: askFlags,
+  flags: clientFlags,
   examples: [
     ['$0 locate 7', 'the token, replicas and ring epoch'],
     ['$0 locate user:42 -o raw', 'only the nodes, one per line, the owner first'],

@@ -6,7 +6,7 @@ import { credentialsOf } from '../../client/transport/credentials.ts';
 import { formatDuration, parseDuration } from '../../model/duration.ts';
 import { nodesScheme, zookeeperScheme } from '../../model/target.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
-import { defineCommand, type GivenMany, type ValuesOf } from '../framework/command.ts';
+import { defineCommand, type RawArgumentList, type ValuesOf } from '../framework/command.ts';
 import { type ExitCode, exitCodes, usageError } from '../framework/exit-code.ts';
 import { optional, preset, required, targetFlags } from '../framework/flags.ts';
 import type { Session } from '../framework/session.ts';
@@ -20,7 +20,7 @@ const lockArguments = {
     isRequired: true,
     isMany: true,
     followsDashes: true,
-    read: (words: GivenMany): GivenMany => words,
+    read: (words: RawArgumentList): RawArgumentList => words,
   },
 } as const;
 

@@ -9,7 +9,7 @@ import type { ValuesOf } from '../framework/command.ts';
 import { dataFlags } from '../framework/data-flags.ts';
 import { optional, optionalList, required, tlsFileFlags, toggle } from '../framework/flags.ts';
 import { modeHelp, nodeFlags, zookeeperHelp } from '../framework/node-flags.ts';
-import { readPort, readReplicas, readWhole } from '../framework/readers.ts';
+import { readPort, readReplicas, readWholeNumber } from '../framework/readers.ts';
 
 export const replicaArguments = {
   name: required('the name of the node', String),
@@ -46,7 +46,7 @@ export const replicaFlags = {
   workers: {
     ...optional(
       'number of worker processes that handle client connections; 0 for none [default: one per core, at most 4; none on a single core]',
-      (text) => readWhole(text, '--workers', 0, workersMax),
+      (text) => readWholeNumber(text, '--workers', 0, workersMax),
     ),
     aliases: ['doors'],
   },

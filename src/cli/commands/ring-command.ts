@@ -1,6 +1,6 @@
 import { quote } from '../../base/quote.ts';
 import type { NodeClient } from '../../client/transport/node-client.ts';
-import type { ClusterAnswer, RingPlanAnswer } from '../../client/transport/responses.ts';
+import type { ClusterAnswer, RingPlanResult } from '../../client/transport/responses.ts';
 import { parseChoice } from '../../model/choices.ts';
 import { tokenCount } from '../../model/partitioner.ts';
 import { sleep } from '../../runtime/clock.ts';
@@ -8,7 +8,13 @@ import { SystemClock } from '../../runtime/system-clock.ts';
 import { changeObstacle, changeSummary } from '../../server/status/change-summary.ts';
 import { defineCommand, type Flag } from '../framework/command.ts';
 import { type ExitCode, exitCodes, usageError } from '../framework/exit-code.ts';
-import { askFlags, type OutputForm, optional, optionalList, toggle } from '../framework/flags.ts';
+import {
+  clientFlags,
+  type OutputFormat,
+  optional,
+  optionalList,
+  toggle,
+} from '../framework/flags.ts';
 import { countOf } from '../framework/progress-line.ts';
 import type { Session } from '../framework/session.ts';
 import { printRows } from '../framework/table.ts';
@@ -45,7 +51,7 @@ export const ringCommand = defineCommand({
     labels: moreLabels,
   },
   flags: {
-    ...askFlags,
+    ...clientFlags,
     commit: optional('execute the plan with this id', String),
     without: optionalList('proceed without these permanently lost nodes, as name[,name]', String),
     watch: toggle('with status: poll every second until the change completes'),
@@ -151,7 +157,7 @@ function parseTokens(text: string): { readonly first: number; readonly last: num
 async function showRing(
   client: NodeClient,
   session: Session,
-  output: OutputForm,
+  output: OutputFormat,
 ): Promise<ExitCode> {
   const cluster = await client.describeCluster();
   const { ringEpoch, partitioner, replicationFactor } = cluster;
@@ -171,9 +177,9 @@ async function showRing(
 
 function showPlan(
   session: Session,
-  output: OutputForm,
+  output: OutputFormat,
   command: string,
-  plan: RingPlanAnswer,
+  plan: RingPlanResult,
 ): ExitCode {
   const isByLoad = plan.shares.some(({ load }) => load !== undefined);
   printRows(session, output, {
@@ -196,7 +202,7 @@ function showPlan(
   return exitCodes.ok;
 }
 
-type Share = RingPlanAnswer['shares'][number];
+type Share = RingPlanResult['shares'][number];
 
 const loadHead = ['keys', 'MB', 'calls', 'load'];
 
@@ -219,7 +225,7 @@ const short = new Intl.NumberFormat('en', { notation: 'compact', maximumSignific
 async function showStatus(
   client: NodeClient,
   session: Session,
-  output: OutputForm,
+  output: OutputFormat,
   isWatching: boolean,
 ): Promise<ExitCode> {
   if (output === 'json' && !isWatching) {

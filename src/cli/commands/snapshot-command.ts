@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { defineCommand } from '../framework/command.ts';
 import { exitCodes } from '../framework/exit-code.ts';
-import { askFlags, required } from '../framework/flags.ts';
+import { clientFlags, required } from '../framework/flags.ts';
 import { formatCount, ProgressLine } from '../framework/progress-line.ts';
 import { printRows } from '../framework/table.ts';
 
@@ -15,7 +15,7 @@ export const snapshotCommand = defineCommand({
       resolve(path),
     ),
   },
-  flags: askFlags,
+  flags: clientFlags,
   examples: [['$0 snapshot /backup/replica0 -s 127.0.0.1:9090', '']],
   notes:
     'To restore a whole cluster, start every node once on its own snapshot with --restore. Never roll a single node back to a snapshot: use --rebuild instead.',

@@ -1,7 +1,7 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import { type Clock, sleep } from '../../runtime/clock.ts';
-import type { ClusterSight } from '../../server/status/cluster-sight.ts';
-import { headlineOf } from '../../server/status/health-summary.ts';
+import { summarizeHealth } from '../../server/status/health-summary.ts';
+import type { ObservedCluster } from '../../server/status/observed-cluster.ts';
 import { failureLines } from '../../server/status/request-failures.ts';
 import { type ExitCode, exitCodes } from '../framework/exit-code.ts';
 import type { Session } from '../framework/session.ts';
@@ -9,8 +9,8 @@ import type { Session } from '../framework/session.ts';
 const pollMs = 500;
 
 /** 0 if the cluster is healthy, 1 if it is degraded but serves QUORUM, 3 if requests fail. */
-export function healthExitCode(cluster: ClusterSight): ExitCode {
-  const { tone } = headlineOf(cluster);
+export function healthExitCode(cluster: ObservedCluster): ExitCode {
+  const { tone } = summarizeHealth(cluster);
   if (tone === 'good') return exitCodes.ok;
   const isFailing =
     tone === 'bad' || cluster.status !== 'ready' || failureLines(cluster).length > 0;
@@ -23,7 +23,7 @@ export function healthExitCode(cluster: ClusterSight): ExitCode {
  * @returns the last description, healthy or not.
  * @throws QuorateError if the last poll failed, or at once if retrying cannot help.
  */
-export async function waitUntilHealthy<Cluster extends ClusterSight>(
+export async function waitUntilHealthy<Cluster extends ObservedCluster>(
   describe: () => Promise<Cluster>,
   limitMs: number,
   clock: Clock,
@@ -44,10 +44,10 @@ export async function waitUntilHealthy<Cluster extends ClusterSight>(
   }
 }
 
-function progressOf(result: ClusterSight | QuorateError): { state: string; isFinal: boolean } {
+function progressOf(result: ObservedCluster | QuorateError): { state: string; isFinal: boolean } {
   if (result instanceof QuorateError) {
     return { state: `no node responds (${result.code})`, isFinal: !result.retryable };
   }
-  const { state, tone } = headlineOf(result);
+  const { state, tone } = summarizeHealth(result);
   return { state, isFinal: tone === 'good' };
 }

@@ -3,11 +3,11 @@ import { parseDuration } from '../../model/duration.ts';
 import { zoneTolerance } from '../../model/zone-tolerance.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { formatHostPort } from '../../server/config/replicas-file.ts';
-import { headlineOf } from '../../server/status/health-summary.ts';
+import { summarizeHealth } from '../../server/status/health-summary.ts';
 import { failureLines } from '../../server/status/request-failures.ts';
 import { defineCommand } from '../framework/command.ts';
 import { exitCodes, usageError } from '../framework/exit-code.ts';
-import { askFlags, optional, toggle } from '../framework/flags.ts';
+import { clientFlags, optional, toggle } from '../framework/flags.ts';
 import { countOf } from '../framework/progress-line.ts';
 import { printRows } from '../framework/table.ts';
 import { paintFor } from '../framework/terminal.ts';
@@ -30,7 +30,7 @@ export const statusCommand = defineCommand({
   describe: 'Show cluster health as seen by one node',
   positionals: { duration: optional('how long --wait waits [default: 60s]', parseDuration) },
   flags: {
-    ...askFlags,
+    ...clientFlags,
     check: {
       isCommandLineOnly: true,
       ...toggle('exit 0 if healthy, 1 if degraded but serving QUORUM, 3 if requests fail'),
@@ -109,7 +109,7 @@ function formatMs(ms: number | undefined, plus: string): string {
 function summaryOf(cluster: ClusterAnswer): readonly string[] {
   const { node, serverId, nodeCount, clusterName, status } = cluster;
   const { ringEpoch, partitioner, replicationFactor } = cluster;
-  const headline = headlineOf(cluster);
+  const headline = summarizeHealth(cluster);
   const zones = zoneTolerance(cluster);
   return [
     `${headline.state}: ${headline.effect}`,

@@ -4,7 +4,12 @@ import { SystemClock } from '../../runtime/system-clock.ts';
 import { parseKey } from '../../server/config/key-spelling.ts';
 import { defineCommand } from '../framework/command.ts';
 import { exitCodes } from '../framework/exit-code.ts';
-import { askFlags, consistencyFlag, keyArgument, type OutputForm } from '../framework/flags.ts';
+import {
+  clientFlags,
+  consistencyFlag,
+  keyArgument,
+  type OutputFormat,
+} from '../framework/flags.ts';
 import { printGet } from '../framework/key-value-output.ts';
 
 /** `quorate ttl`. `-o json` prints `{key, found}`, plus `ttlMs` and `expireTime` if the key expires. */
@@ -12,7 +17,7 @@ export const ttlCommand = defineCommand({
   names: ['ttl'],
   describe: 'Show the remaining time to live of a key',
   positionals: { key: keyArgument },
-  flags: { ...askFlags, consistency: consistencyFlag },
+  flags: { ...clientFlags, consistency: consistencyFlag },
   examples: [['$0 ttl session:7 -o raw', 'whole seconds, or -1 if the key never expires']],
   notes: "The remaining time is measured against this machine's clock.",
   run: async (args, session) => {
@@ -27,7 +32,10 @@ export const ttlCommand = defineCommand({
   },
 });
 
-function describeExpiry(key: string, expireTimeMs: number | undefined): Record<OutputForm, string> {
+function describeExpiry(
+  key: string,
+  expireTimeMs: number | undefined,
+): Record<OutputFormat, string> {
   if (expireTimeMs === undefined) {
     return { table: 'never expires', json: JSON.stringify({ key, found: true }), raw: '-1' };
   }

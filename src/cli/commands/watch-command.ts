@@ -1,17 +1,17 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import { watchRequest } from '../../client/keys/range-requests.ts';
-import { type Turning, WatchCall } from '../../client/keys/watch-call.ts';
+import { type SyncEvent, WatchCall } from '../../client/keys/watch-call.ts';
 import { pause } from '../../client/routing/backoff.ts';
 import type { NodeClient } from '../../client/transport/node-client.ts';
-import { listedAnswer } from '../../client/transport/responses.ts';
+import { toListedResult } from '../../client/transport/responses.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { formatKey } from '../../server/config/key-spelling.ts';
 import { defineCommand } from '../framework/command.ts';
 import { exitCodes } from '../framework/exit-code.ts';
 import {
-  askFlags,
+  clientFlags,
   limitFlag,
-  type OutputForm,
+  type OutputFormat,
   prefixArgument,
   toggle,
   warnOfWildcard,
@@ -34,7 +34,7 @@ export const watchCommand = defineCommand({
   describe: 'Print changes as they happen, by prefix',
   positionals: { prefix: prefixArgument },
   flags: {
-    ...askFlags,
+    ...clientFlags,
     current: toggle('print the current values first'),
     limit: { ...limitFlag, describe: 'exit after this many changes [default: no limit]' },
   },
@@ -50,7 +50,7 @@ export const watchCommand = defineCommand({
     let printed = 0;
     const request = watchRequest('', { prefix, includeCurrent: current });
     const call = new WatchCall<string>(request, (change) => {
-      const response = listedAnswer(change);
+      const response = toListedResult(change);
       return entryLineOf(formatKey(response.key), response, output);
     });
     /** Prints one node's events until its stream closes or the limit is reached. */
@@ -81,12 +81,12 @@ export const watchCommand = defineCommand({
   },
 });
 
-function printMarker(session: Session, output: OutputForm, { type }: Turning): void {
+function printMarker(session: Session, output: OutputFormat, { type }: SyncEvent): void {
   if (output === 'json') session.print(JSON.stringify({ watch: type }));
   else session.say(`quorate: ${markerMessages[type]}`);
 }
 
-const markerMessages: Readonly<Record<Turning['type'], string>> = {
+const markerMessages: Readonly<Record<SyncEvent['type'], string>> = {
   current: 'watching; Ctrl-C ends it',
   restart: 'changes were missed: all current values follow, and keys not listed no longer exist',
 };

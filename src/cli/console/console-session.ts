@@ -8,14 +8,14 @@ import type { Settings } from '../../server/config/settings.ts';
 import {
   type CoordinatorSelector,
   nameOf,
-  type OnMoved,
+  type OnCoordinatorChange,
 } from '../framework/coordinator-selector.ts';
-import type { AskArgs, NodeAction, Session } from '../framework/session.ts';
-import { describeMove, givenTarget } from '../framework/target.ts';
+import type { ClientArgs, NodeAction, Session } from '../framework/session.ts';
+import { describeFailover, givenTarget } from '../framework/target.ts';
 
 /** The dependencies of a console session. */
 export interface ConsoleSessionComponents {
-  readonly open: (target: string, onMoved: OnMoved) => CoordinatorSelector;
+  readonly open: (target: string, onMoved: OnCoordinatorChange) => CoordinatorSelector;
   /** Also used by commands that target other nodes. */
   readonly credentials: Credentials;
   /** Handles all output, and requests from lines that name their own target. */
@@ -82,7 +82,7 @@ export class ConsoleSession implements Session {
 
   /** Whether another node takes over when the coordinator fails. */
   get isMoving(): boolean {
-    return this.#coordinator.isOneOfMany;
+    return this.#coordinator.hasOtherNodes;
   }
 
   /** Node addresses by name, as reported by the coordinator. */
@@ -155,13 +155,13 @@ export class ConsoleSession implements Session {
     this.#coordinator.close();
   }
 
-  ask<Result>(args: AskArgs, call: NodeAction<Result>): Promise<Result> {
+  ask<Result>(args: ClientArgs, call: NodeAction<Result>): Promise<Result> {
     if (givenTarget(args) !== undefined) return this.#components.commandLine.ask(args, call);
     const { timeout } = args;
     return this.#coordinator.use(timeout, (client) => call(client.within(timeout)));
   }
 
-  async askOne<Result>(args: AskArgs, call: NodeAction<Result>): Promise<Result> {
+  async askOne<Result>(args: ClientArgs, call: NodeAction<Result>): Promise<Result> {
     if (givenTarget(args) !== undefined) return this.#components.commandLine.askOne(args, call);
     return call((await this.#coordinator.connect(args.timeout)).within(args.timeout));
   }
@@ -187,7 +187,7 @@ export class ConsoleSession implements Session {
     this.#components.commandLine.say(line);
   }
 
-  readonly #onMoved: OnMoved = (failed, to) => {
+  readonly #onMoved: OnCoordinatorChange = (failed, to) => {
     const nodes = [...this.#addresses];
     const named = (node: Seed): Seed => {
       const name = node.name ?? nodes.find(([, address]) => address === node.address)?.[0];
@@ -198,7 +198,7 @@ export class ConsoleSession implements Session {
     this.#isIdentified = false;
     if (failed.length === 0) return;
     this.notify(
-      describeMove(
+      describeFailover(
         failed.map(({ node, error }) => ({ node: named(node), error })),
         named(to),
       ),

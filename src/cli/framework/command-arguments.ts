@@ -3,7 +3,7 @@ import { quote } from '../../base/quote.ts';
 import { parseConsistencyLevel } from '../../model/consistency-level.ts';
 import type { Warn } from '../../server/config/source-line.ts';
 import { nearest } from '../../server/config/suggestion.ts';
-import type { Command, GivenValues, Word } from './command.ts';
+import type { Command, RawArguments, Word } from './command.ts';
 import { parseWords, usageOf } from './command-parser.ts';
 import { joinSwitchValues, needsDashedArguments } from './deprecated-syntax.ts';
 import { usageError } from './exit-code.ts';
@@ -15,7 +15,7 @@ export function readArguments(
   line: readonly Word[],
   command: Command,
   { isConsole, warn }: { readonly isConsole: boolean; readonly warn: Warn },
-): GivenValues {
+): RawArguments {
   const words = quoteAfterDashes(line).flatMap((word) => expandShorthand(word, command));
   const plain = splitFlags(words, command, isConsole);
   const joined = joinSwitchValues(words, plain.others.length, command, warn);
@@ -67,9 +67,9 @@ function splitFlags(
   words: readonly Word[],
   command: Command,
   isConsole: boolean,
-): { readonly typed: GivenValues; readonly others: Word[] } {
+): { readonly typed: RawArguments; readonly others: Word[] } {
   const parsed = parseWords(words, command);
-  const typed: GivenValues = new Map(parsed.flags);
+  const typed: RawArguments = new Map(parsed.flags);
   for (const [name, { isSwitch, canBeOff }] of Object.entries(command.flags)) {
     if (typed.get(name) !== false || isSwitch || canBeOff) continue;
     throw usageError(`--no-${kebab(name)} is not a flag: --${kebab(name)} takes a value`);

@@ -1,14 +1,14 @@
 /** Wraps yargs for flag parsing, help layout and shell completion. */
 import yargs from 'yargs';
 import { parseBoolean } from '../../model/choices.ts';
-import type { Command, Flags, Given, Word } from './command.ts';
+import type { Command, Flags, RawArgument, Word } from './command.ts';
 import { usageError } from './exit-code.ts';
 import { findFlag, kebab } from './flags.ts';
 import { flagHeading, flagHeadings } from './help-groups.ts';
 
 export interface ParsedWords {
   /** Raw values by flag name. */
-  readonly flags: ReadonlyMap<string, Given>;
+  readonly flags: ReadonlyMap<string, RawArgument>;
   /** Positional arguments and unknown flags. */
   readonly others: readonly Word[];
 }
@@ -78,7 +78,7 @@ function toLongForm(word: string, flags: Flags): string {
   return `${long}=${found.flag.isSwitch ? parseBoolean(value, long) : value}`;
 }
 
-function readGiven(value: unknown, isRepeatable = false): Given {
+function readGiven(value: unknown, isRepeatable = false): RawArgument {
   if (Array.isArray(value)) {
     const values = value.map((each) => readGiven(each));
     return isRepeatable && !values.includes(false) ? values.join(',') : values.at(-1);

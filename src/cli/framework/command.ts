@@ -2,13 +2,13 @@ import type { ExitCode } from './exit-code.ts';
 import type { Session } from './session.ts';
 
 /** The raw value of a flag or argument: `undefined` if absent, `false` after `--no-`. */
-export type Given = string | false | undefined;
+export type RawArgument = string | false | undefined;
 
 /** The raw values of a variadic argument. */
-export type GivenMany = readonly string[];
+export type RawArgumentList = readonly string[];
 
 /** Raw command-line values by flag or argument name. */
-export type GivenValues = Map<string, Given | GivenMany>;
+export type RawArguments = Map<string, RawArgument | RawArgumentList>;
 
 /** One word of a command line. */
 export interface Word {
@@ -45,7 +45,7 @@ export interface Flag<Value = unknown> {
   /** Whether the last argument is variadic. */
   readonly isMany?: true;
   /** Parses the raw value. @throws QuorateError CONFIGURATION */
-  read(given: Given | GivenMany): Value;
+  read(given: RawArgument | RawArgumentList): Value;
 }
 
 /** Flags or arguments by name; the name `dataDir` is typed as `--data-dir`. */

@@ -17,13 +17,17 @@ export interface CoordinatorComponents<Client> {
 }
 
 /** A node that failed as coordinator, with its error. */
-export interface LeftNode {
+export interface FailedNode {
   readonly node: Seed;
   readonly error: QuorateError;
 }
 
 /** Receives each new coordinator and the nodes that failed since the previous one. */
-export type OnMoved = (failures: readonly LeftNode[], to: Seed, isOneOfMany: boolean) => void;
+export type OnCoordinatorChange = (
+  failures: readonly FailedNode[],
+  to: Seed,
+  hasOtherNodes: boolean,
+) => void;
 
 type Connectable = Pick<NodeClient, 'connect' | 'close'>;
 
@@ -40,22 +44,25 @@ const connectMsMin = 100;
  */
 export class CoordinatorSelector<Client extends Connectable = NodeClient> {
   readonly #components: CoordinatorComponents<Client>;
-  readonly #onMoved: OnMoved;
+  readonly #onMoved: OnCoordinatorChange;
   /** In the order in which they are tried; nodes that failed move to the end. */
   #nodes: readonly Seed[] = [];
   #current: { readonly node: Seed; readonly client: Client } | undefined;
   #connecting: Promise<Client> | undefined;
   #isClosed = false;
   /** The nodes that failed since a coordinator was last selected. */
-  #failures: LeftNode[] = [];
+  #failures: FailedNode[] = [];
 
-  constructor(components: CoordinatorComponents<Client>, onMoved: OnMoved = () => undefined) {
+  constructor(
+    components: CoordinatorComponents<Client>,
+    onMoved: OnCoordinatorChange = () => undefined,
+  ) {
     this.#components = components;
     this.#onMoved = onMoved;
   }
 
   /** Whether failover is possible. */
-  get isOneOfMany(): boolean {
+  get hasOtherNodes(): boolean {
     return this.#nodes.length > 1;
   }
 
@@ -138,7 +145,7 @@ export class CoordinatorSelector<Client extends Connectable = NodeClient> {
         continue;
       }
       const failures = this.#failures.splice(0);
-      this.#onMoved(this.isOneOfMany ? failures : [], node, this.isOneOfMany);
+      this.#onMoved(this.hasOtherNodes ? failures : [], node, this.hasOtherNodes);
       return client;
     }
     return undefined;
@@ -161,7 +168,7 @@ export class CoordinatorSelector<Client extends Connectable = NodeClient> {
 export function openCoordinator(
   target: Target,
   credentials: Credentials,
-  onMoved?: OnMoved,
+  onMoved?: OnCoordinatorChange,
 ): CoordinatorSelector {
   const machine = { clock: new SystemClock(), random: new SystemRandom() };
   const opening = openSeeds(machine, target);
@@ -182,7 +189,7 @@ function isClientTimeout({ code, details }: QuorateError): boolean {
   return (code === 'READ_TIMEOUT' || code === 'WRITE_TIMEOUT') && !('required' in details);
 }
 
-function unreachable(failures: readonly LeftNode[], nodes: readonly Seed[]): QuorateError {
+function unreachable(failures: readonly FailedNode[], nodes: readonly Seed[]): QuorateError {
   const [only] = failures;
   if (only !== undefined && nodes.length === 1) return only.error;
   const reasons = [...new Set(failures.map(({ error }) => String(error.details['reason'])))];

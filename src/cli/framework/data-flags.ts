@@ -12,7 +12,7 @@ export function dataFlags(dataDirHelp: string) {
 }
 
 /** The parsed values of {@link dataFlags}. */
-export interface DataPlace {
+export interface StorageArgs {
   readonly dataDir: string | undefined;
   readonly inMemory: boolean;
 }
@@ -26,7 +26,7 @@ export const rootDefault = '.quorate';
  * @throws QuorateError CONFIGURATION if the flags conflict.
  */
 export function directoryOf(
-  storage: DataPlace,
+  storage: StorageArgs,
   node: string,
   recovery: { readonly rebuild?: boolean; readonly restore?: boolean } = {},
 ): string | undefined {
@@ -50,13 +50,13 @@ export function directoryOf(
 }
 
 /** The storage flags that a local cluster passes to one of its nodes. */
-export function dataFlagsOf(storage: DataPlace, node: string): readonly string[] {
+export function dataFlagsOf(storage: StorageArgs, node: string): readonly string[] {
   const { dataDir = rootDefault, inMemory } = storage;
   return [inMemory ? '--in-memory' : `--data-dir=${join(dataDir, node)}`];
 }
 
 /** Describes the storage location and its durability, for the startup banner. */
-export function describePlace(storage: DataPlace): string {
+export function describeStorageArgs(storage: StorageArgs): string {
   checkStorage(storage);
   const { dataDir = rootDefault, inMemory } = storage;
   return inMemory
@@ -64,7 +64,7 @@ export function describePlace(storage: DataPlace): string {
     : `durable, in ${dataDir}; acknowledged writes survive restarts and power cuts.`;
 }
 
-function checkStorage({ dataDir, inMemory }: DataPlace): void {
+function checkStorage({ dataDir, inMemory }: StorageArgs): void {
   if (dataDir === undefined || !inMemory) return;
   throw usageError('--data-dir and --in-memory contradict each other: give one of them');
 }

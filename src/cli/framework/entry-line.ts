@@ -4,7 +4,7 @@
  * JSON that parsing would alter is also included verbatim as `text`. The parser ignores `token`.
  */
 import { valueBytesMax } from '../../base/limits.ts';
-import type { EntryAnswer, ImportedEntry, PlainValue } from '../../client/transport/responses.ts';
+import type { EntryResult, ImportedEntry, PlainValue } from '../../client/transport/responses.ts';
 import { parseVersion } from '../../model/version.ts';
 import { formatTime, parseTime } from '../../runtime/format-time.ts';
 import { formatHexKey, formatKey, parseKey } from '../../server/config/key-spelling.ts';
@@ -17,12 +17,12 @@ import { jsonOf } from './key-value-output.ts';
 export const formerTextPrefix = /^text:(?=text:|hex:|\d{1,3}$)/;
 
 /** Serializes an entry as one line. */
-export function formatEntryLine(entry: EntryAnswer): string {
+export function formatEntryLine(entry: EntryResult): string {
   return JSON.stringify(entryFields(entry));
 }
 
 /** The fields of an entry's line. */
-export function entryFields(entry: EntryAnswer): Fields {
+export function entryFields(entry: EntryResult): Fields {
   const { value, version, token, writeTimeMs, expireTimeMs } = entry;
   const key = formatKey(entry.key);
   return {

@@ -9,7 +9,14 @@ import { type ConfigEntry, parseConfig } from '../../server/config/config-file.t
 import { environmentName, type Settings } from '../../server/config/settings.ts';
 import { errorAt, messageAt, type Warn } from '../../server/config/source-line.ts';
 import { similarSetting } from '../../server/config/suggestion.ts';
-import type { Command, Flag, Flags, Given, GivenMany, GivenValues } from './command.ts';
+import type {
+  Command,
+  Flag,
+  Flags,
+  RawArgument,
+  RawArgumentList,
+  RawArguments,
+} from './command.ts';
 import { usageError } from './exit-code.ts';
 import { kebab, spellingsOf } from './flags.ts';
 
@@ -22,7 +29,7 @@ export interface SettingsContext {
 }
 
 interface SourcedValue {
-  readonly given: Given | GivenMany;
+  readonly given: RawArgument | RawArgumentList;
   /** The variable, or the file and line. Absent for the command line. */
   readonly origin?: string;
 }
@@ -32,7 +39,7 @@ type Layer = ReadonlyMap<string, SourcedValue>;
 /** Parses all flags and arguments of a command. @throws QuorateError CONFIGURATION */
 export function resolveValues(
   command: Command,
-  typed: GivenValues,
+  typed: RawArguments,
   context: SettingsContext,
 ): Record<string, unknown> {
   const { settings, warn } = context;
@@ -118,7 +125,7 @@ function configLayer(flags: Flags, entries: readonly ConfigEntry[], warn: Warn):
   return layer;
 }
 
-function givenOf({ key, value, source }: ConfigEntry, flag: Flag): Given {
+function givenOf({ key, value, source }: ConfigEntry, flag: Flag): RawArgument {
   if (String(value).includes('\ufffd')) {
     throw errorAt(source, `"${key}" contains invalid UTF-8: save the file as UTF-8`);
   }

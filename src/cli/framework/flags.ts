@@ -5,9 +5,9 @@ import { consistencyLevels, parseBoolean, parseChoice, parseLevel } from '../../
 import { parseDuration } from '../../model/duration.ts';
 import { type KeySpelling, parseKey } from '../../server/config/key-spelling.ts';
 import type { Warn } from '../../server/config/source-line.ts';
-import type { Flag, Flags, GivenMany } from './command.ts';
+import type { Flag, Flags, RawArgumentList } from './command.ts';
 import { usageError } from './exit-code.ts';
-import { readWhole } from './readers.ts';
+import { readWholeNumber } from './readers.ts';
 import { readServers, readZookeeperTarget } from './target.ts';
 
 /** Converts `dataDir` to `data-dir`. */
@@ -126,7 +126,7 @@ export function timeoutFlag(defaultValue: string) {
 
 const outputForms = ['table', 'json', 'raw'] as const;
 
-export type OutputForm = (typeof outputForms)[number];
+export type OutputFormat = (typeof outputForms)[number];
 
 export const outputFlag = {
   letter: 'o',
@@ -151,11 +151,11 @@ export const targetFlags = {
 };
 
 /** The common flags of client commands. */
-export const askFlags = { ...targetFlags, output: outputFlag };
+export const clientFlags = { ...targetFlags, output: outputFlag };
 
 /** Flags of the commands that read or write a key. */
 export const keyFlags = {
-  ...askFlags,
+  ...clientFlags,
   consistency: consistencyFlag,
   explain: toggle("show each replica's response"),
 };
@@ -171,7 +171,7 @@ export const keysArgument = {
   describe: keyArgument.describe,
   isRequired: true,
   isMany: true,
-  read: (given: GivenMany) => given.map((text) => keyArgument.read(text)),
+  read: (given: RawArgumentList) => given.map((text) => keyArgument.read(text)),
 } as const;
 
 /** A key prefix; empty or absent for all keys. */
@@ -188,7 +188,7 @@ export function warnOfWildcard(prefix: KeySpelling | undefined, warn: Warn): voi
 const limitMax = 999_999_999;
 
 export const limitFlag = optional('maximum number of results [default: all]', (text) =>
-  readWhole(text, '--limit', 1, limitMax),
+  readWholeNumber(text, '--limit', 1, limitMax),
 );
 
 function readTimeout(text: string): number {

@@ -9,14 +9,14 @@
 import { asBuffer, formatHex } from '../../base/bytes.ts';
 import type {
   Explanation,
-  GetAnswer,
+  GetResult,
   PlainValue,
   WriteOutcome,
   Written,
 } from '../../client/transport/responses.ts';
 import { formatTime } from '../../runtime/format-time.ts';
 import { type ExitCode, exitCodes } from './exit-code.ts';
-import type { OutputForm } from './flags.ts';
+import type { OutputFormat } from './flags.ts';
 import type { Session } from './session.ts';
 import { formatTable } from './table.ts';
 import { shorten, visible, visibleLines } from './terminal.ts';
@@ -25,8 +25,8 @@ import { shorten, visible, visibleLines } from './terminal.ts';
 export function printGet(
   session: Session,
   key: string,
-  response: GetAnswer,
-  format: OutputForm,
+  response: GetResult,
+  format: OutputFormat,
 ): void {
   const { value, version, explanation } = response;
   if (format === 'json') return session.print(JSON.stringify({ key, ...entryJson(response) }));
@@ -38,8 +38,8 @@ export function printGet(
 /** Formats one line of a listing. `-o raw` separates key and value with a tab. */
 export function entryLineOf(
   key: string,
-  response: Omit<GetAnswer, 'explanation'>,
-  format: OutputForm,
+  response: Omit<GetResult, 'explanation'>,
+  format: OutputFormat,
 ): string {
   if (format === 'json') return JSON.stringify({ key, ...entryJson(response) });
   const shown = response.value && visible(textOf(response.value));
@@ -50,7 +50,7 @@ export function entryLineOf(
 /** Entries are printed as they arrive, so the width of the column is fixed. */
 const keyWidth = 24;
 
-function entryJson(response: Omit<GetAnswer, 'explanation'> & Partial<GetAnswer>) {
+function entryJson(response: Omit<GetResult, 'explanation'> & Partial<GetResult>) {
   const { value, version, expireTimeMs, explanation } = response;
   return {
     found: value !== undefined,
@@ -62,7 +62,7 @@ function entryJson(response: Omit<GetAnswer, 'explanation'> & Partial<GetAnswer>
   };
 }
 
-function printValue(session: Session, value: PlainValue, format: OutputForm): void {
+function printValue(session: Session, value: PlainValue, format: OutputFormat): void {
   if (format === 'raw') session.printBytes(rawOf(value));
   else session.print(process.stdout.isTTY ? visibleLines(textOf(value)) : textOf(value));
 }
@@ -71,7 +71,7 @@ function printValue(session: Session, value: PlainValue, format: OutputForm): vo
 function absenceSuffix({
   version,
   expireTimeMs,
-}: Pick<GetAnswer, 'version' | 'expireTimeMs'>): string {
+}: Pick<GetResult, 'version' | 'expireTimeMs'>): string {
   if (expireTimeMs !== undefined) return ` (expired at ${formatTime(expireTimeMs)})`;
   return version === '' ? '' : ` (deleted at ${version})`;
 }
@@ -82,7 +82,7 @@ export function printWrite(
   operation: 'put' | 'delete',
   key: string,
   response: Written,
-  format: OutputForm,
+  format: OutputFormat,
 ): void {
   const { version, explanation } = response;
   if (format === 'json') {
@@ -106,7 +106,7 @@ export function printOutcome(
   operation: 'put' | 'delete',
   key: string,
   outcome: WriteOutcome<PlainValue>,
-  format: OutputForm,
+  format: OutputFormat,
 ): ExitCode {
   if (outcome.applied) {
     printWrite(session, operation, key, outcome, format);

@@ -7,7 +7,7 @@ import { logLevels } from '../../runtime/log-line.ts';
 import { isNodeName } from '../../server/config/replicas-file.ts';
 import { usageError } from './exit-code.ts';
 import { optional, optionalList, preset } from './flags.ts';
-import { readWhole } from './readers.ts';
+import { readWholeNumber } from './readers.ts';
 
 export const modeHelp = 'repair mode: READ-REPAIR, HINTED-HANDOFF, BOTH or NONE';
 
@@ -21,12 +21,12 @@ export const nodeFlags = {
     parsePartitioner,
   ),
   replicationFactor: preset('3', 'number of replicas of each key', (text) =>
-    readWhole(text, '--replication-factor', 1, 256),
+    readWholeNumber(text, '--replication-factor', 1, 256),
   ),
   clusterName: preset('quorate', 'cluster name; must match on all nodes', readClusterName),
   hintLimit: optional(
     'maximum number of hints stored for each other node [default: 100000]',
-    (text) => readWhole(text, '--hint-limit', 1, 100_000_000),
+    (text) => readWholeNumber(text, '--hint-limit', 1, 100_000_000),
   ),
   tombstoneAge: preset(
     '10d',

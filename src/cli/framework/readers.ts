@@ -14,7 +14,7 @@ export function readNumber(given: string, what: string, min: number, max: number
 }
 
 /** A whole number. */
-export function readWhole(given: string, what: string, min: number, max: number): number {
+export function readWholeNumber(given: string, what: string, min: number, max: number): number {
   if (/^\d{1,9}$/.test(given)) return readNumber(given, what, min, max);
   throw usageError(`${what} must be a whole number from ${min} to ${max}, not ${given}`);
 }

@@ -4,10 +4,10 @@ import type { Warn } from '../../server/config/source-line.ts';
 import {
   type CoordinatorSelector,
   nameOf,
-  type OnMoved,
+  type OnCoordinatorChange,
   openCoordinator,
 } from './coordinator-selector.ts';
-import { describeMove, type TargetArgs, targetOf } from './target.ts';
+import { describeFailover, type TargetArgs, targetOf } from './target.ts';
 import { print, printBytes, say } from './terminal.ts';
 
 /** A command's access to the cluster and to output, provided by the CLI or a console. */
@@ -29,12 +29,12 @@ export interface Session {
    */
   list(lines: AsyncIterable<string>): Promise<boolean>;
   /** Runs a request, failing over to another node only if it was definitely not applied. */
-  ask<Result>(args: AskArgs, call: NodeAction<Result>): Promise<Result>;
+  ask<Result>(args: ClientArgs, call: NodeAction<Result>): Promise<Result>;
   /**
    * Runs a request on one node without retrying, for node-local data or a stream. The CLI names the
    * node if the target has several.
    */
-  askOne<Result>(args: AskArgs, call: NodeAction<Result>): Promise<Result>;
+  askOne<Result>(args: ClientArgs, call: NodeAction<Result>): Promise<Result>;
 }
 
 /** Starts every warning on stderr. */
@@ -45,7 +45,7 @@ export function warnTo(session: Session): Warn {
   return (message) => session.say(warningPrefix + message);
 }
 
-export interface AskArgs extends TargetArgs {
+export interface ClientArgs extends TargetArgs {
   /** The request timeout, in milliseconds. */
   readonly timeout: number;
 }
@@ -69,9 +69,9 @@ export const commandLineSession: Session = {
       coordinator.use(args.timeout, (client) => call(client.within(args.timeout))),
     ),
   askOne: (args, call) => {
-    const reportNode: OnMoved = (failed, to, isOneOfMany) => {
-      if (isOneOfMany && failed.length === 0) say(`quorate: asking ${nameOf(to)}`);
-      else reportFailover(failed, to, isOneOfMany);
+    const reportNode: OnCoordinatorChange = (failed, to, hasOtherNodes) => {
+      if (hasOtherNodes && failed.length === 0) say(`quorate: asking ${nameOf(to)}`);
+      else reportFailover(failed, to, hasOtherNodes);
     };
     return withCoordinator(args, reportNode, async (coordinator) =>
       call((await coordinator.connect(args.timeout)).within(args.timeout)),
@@ -79,13 +79,13 @@ export const commandLineSession: Session = {
   },
 };
 
-const reportFailover: OnMoved = (failed, to) => {
-  if (failed.length > 0) say(`quorate: ${describeMove(failed, to)}`);
+const reportFailover: OnCoordinatorChange = (failed, to) => {
+  if (failed.length > 0) say(`quorate: ${describeFailover(failed, to)}`);
 };
 
 async function withCoordinator<Result>(
   args: TargetArgs,
-  onMoved: OnMoved,
+  onMoved: OnCoordinatorChange,
   use: (coordinator: CoordinatorSelector) => Promise<Result>,
 ): Promise<Result> {
   const coordinator = openCoordinator(parseTarget(targetOf(args)), args, onMoved);

@@ -1,5 +1,5 @@
 import Table from 'cli-table3';
-import type { OutputForm } from './flags.ts';
+import type { OutputFormat } from './flags.ts';
 import type { Session } from './session.ts';
 
 /** Aligns rows in columns without borders, so that the output also suits cut and grep. */
@@ -47,7 +47,7 @@ export interface Rows {
 /** Prints a result in the format chosen with `--output`. */
 export function printRows(
   session: Pick<Session, 'print'>,
-  format: OutputForm,
+  format: OutputFormat,
   { json, raw, head, rows }: Rows,
 ): void {
   switch (format) {

@@ -6,7 +6,7 @@ import type { Credentials } from '../../client/transport/credentials.ts';
 import { parseTarget, zookeeperScheme } from '../../model/target.ts';
 import { parseZookeeper } from '../../model/zookeeper-address.ts';
 import { formatHostPort } from '../../server/config/replicas-file.ts';
-import { type LeftNode, nameOf } from './coordinator-selector.ts';
+import { type FailedNode, nameOf } from './coordinator-selector.ts';
 import { usageError } from './exit-code.ts';
 import { readReplicas } from './readers.ts';
 
@@ -90,7 +90,7 @@ export function readZookeeperTarget(given: string | false | undefined): string |
 }
 
 /** Describes a failover: why each node failed, and the new coordinator. */
-export function describeMove(left: readonly LeftNode[], to: Seed): string {
+export function describeFailover(left: readonly FailedNode[], to: Seed): string {
   const reasons = left.map(({ node, error }) => `${nameOf(node)} ${describeFailure(error)}`);
   const isSame = left.at(-1)?.node.address === to.address;
   return `${reasons.join(', ')}; going through ${nameOf(to)} ${isSame ? 'again' : 'now'}`;

@@ -9,8 +9,8 @@ import type {
   ListedEntry,
   ListedKey,
   ListRange,
-  SpelledLike,
-  Spelling,
+  ResultKey,
+  TextOrBytes,
   WatchOptions,
   WatchRange,
 } from './range-options.ts';
@@ -73,15 +73,15 @@ export interface KeyView<T> extends BasicKeyView<T> {
    * duration.
    * @throws QuorateError during iteration.
    */
-  list<Given extends Spelling = string>(
+  list<Given extends TextOrBytes = string>(
     range?: ListRange<Given> & { readonly keysOnly?: false | undefined },
     options?: CallOptions,
-  ): AsyncIterable<ListedEntry<T, SpelledLike<Given>>>;
+  ): AsyncIterable<ListedEntry<T, ResultKey<Given>>>;
   /** Lists keys in byte order, without values. @throws QuorateError during iteration. */
-  list<Given extends Spelling = string>(
+  list<Given extends TextOrBytes = string>(
     range: ListRange<Given>,
     options?: CallOptions,
-  ): AsyncIterable<ListedKey<SpelledLike<Given>>>;
+  ): AsyncIterable<ListedKey<ResultKey<Given>>>;
   /**
    * Yields changes until the caller exits the loop or aborts the signal. Every write acknowledged
    * at QUORUM is delivered, unless a newer write of the same key is delivered instead. Changes to
@@ -90,10 +90,10 @@ export interface KeyView<T> extends BasicKeyView<T> {
    *
    * @throws QuorateError during iteration.
    */
-  watch<Given extends Spelling = string>(
+  watch<Given extends TextOrBytes = string>(
     range?: WatchRange<Given>,
     options?: WatchOptions,
-  ): AsyncIterable<Change<T, SpelledLike<Given>>>;
+  ): AsyncIterable<Change<T, ResultKey<Given>>>;
   /**
    * Deletes all keys in the view, which must have a prefix. Keys written concurrently may remain.
    *

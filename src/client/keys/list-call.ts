@@ -5,10 +5,10 @@ import type {
 } from '../../../generated/quorate/v1/key_value.ts';
 import type { ConsistencyLevel } from '../../model/consistency-level.ts';
 import { levelFromWire } from '../../wire/level-proto.ts';
-import type { LongCall, Streams } from '../routing/long-call.ts';
+import type { StreamingCall, Streams } from '../routing/streaming-call.ts';
 
 /** A resumable list. Tracks the last key and the remaining limit across nodes. */
-export class ListCall<Item> implements LongCall<ListResponse, Item> {
+export class ListCall<Item> implements StreamingCall<ListResponse, Item> {
   readonly operation = 'list';
   readonly consistency: ConsistencyLevel;
   readonly isEndless = false;

@@ -3,7 +3,7 @@ import { decodeText } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Random } from '../../runtime/random.ts';
-import { pause, restMs } from '../routing/backoff.ts';
+import { jitteredBackoffMs, pause } from '../routing/backoff.ts';
 import { callListener } from '../transport/call-listener.ts';
 import type { Change, ListedEntry } from './range-options.ts';
 
@@ -107,7 +107,11 @@ export class Mirror<T> extends EventEmitter<{ change: [MirrorChange<T>] }> {
         // The client was closed during the backoff.
         if (this.#problem.code === 'CANCELLED') break;
       }
-      await pause(this.#init, restMs(this.#init, this.#failures++, backoffMsMax), signal);
+      await pause(
+        this.#init,
+        jitteredBackoffMs(this.#init, this.#failures++, backoffMsMax),
+        signal,
+      );
     }
     this.#problem = new QuorateError('CANCELLED', {}, 'the mirror is closed');
     if (!this.#isReady) throw this.#problem;

@@ -3,13 +3,13 @@ import type { KeyEntry } from '../transport/responses.ts';
 /** Arguments and results of lists and watches. */
 
 /** A key as text or bytes. Results use the same representation as the arguments. */
-export type Spelling = string | Uint8Array;
+export type TextOrBytes = string | Uint8Array;
 
 /** The key type of results. Widens a literal type such as `'user:'` to `string`. */
-export type SpelledLike<Given extends Spelling> = Given extends string ? string : Uint8Array;
+export type ResultKey<Given extends TextOrBytes> = Given extends string ? string : Uint8Array;
 
 /** Selects the keys to list; all keys by default. Keys are ordered by their bytes. */
-export interface ListRange<Given extends Spelling = string> {
+export interface ListRange<Given extends TextOrBytes = string> {
   /** Lists only keys with this prefix. */
   readonly prefix?: Given | undefined;
   /** Inclusive lower bound. */
@@ -38,7 +38,7 @@ export interface ListedEntry<T, Key = string> extends ListedKey<Key> {
 }
 
 /** Selects one key or a prefix to watch; all keys by default. */
-export interface WatchRange<Given extends Spelling = string> {
+export interface WatchRange<Given extends TextOrBytes = string> {
   readonly key?: Given | number | undefined;
   readonly prefix?: Given | undefined;
   /** First yields all existing entries as `put` events, followed by a `current` event. */

@@ -6,15 +6,15 @@ import type { ConsistencyLevel } from '../../model/consistency-level.ts';
 import { rangeOfPrefix } from '../../model/key-range.ts';
 import { plainKey } from '../../wire/key-proto.ts';
 import { levelToWire } from '../../wire/level-proto.ts';
-import type { ListRange, Spelling, WatchRange } from './range-options.ts';
+import type { ListRange, TextOrBytes, WatchRange } from './range-options.ts';
 
 /** Requests the intersection of the prefix and the bounds as a single range. */
 export function listRequest(
   viewPrefix: string,
-  range: ListRange<Spelling>,
+  range: ListRange<TextOrBytes>,
   level: ConsistencyLevel,
 ): ListRequest {
-  const fullKey = (key: Spelling) => withPrefix(viewPrefix, key);
+  const fullKey = (key: TextOrBytes) => withPrefix(viewPrefix, key);
   const { prefix = '', start, end, startAfter } = range;
   const all = rangeOfPrefix(fullKey(prefix));
   const first = start === undefined ? all.start : maxKey(all.start, fullKey(start));
@@ -38,7 +38,7 @@ export function listRequest(
 
 export function watchRequest(
   viewPrefix: string,
-  { key, prefix = '', includeCurrent = false }: WatchRange<Spelling>,
+  { key, prefix = '', includeCurrent = false }: WatchRange<TextOrBytes>,
 ): Pick<WatchRequest, 'keys' | 'includeCurrent'> {
   const keys =
     key === undefined
@@ -48,7 +48,7 @@ export function watchRequest(
 }
 
 /** Whether any key argument is binary, in which case results have binary keys. */
-export function isInBytes(range: ListRange<Spelling> & WatchRange<Spelling>): boolean {
+export function isInBytes(range: ListRange<TextOrBytes> & WatchRange<TextOrBytes>): boolean {
   const { key, prefix, start, end, startAfter } = range;
   return [key, prefix, start, end, startAfter].some((named) => typeof named === 'object');
 }
@@ -58,14 +58,14 @@ export function isInBytes(range: ListRange<Spelling> & WatchRange<Spelling>): bo
  *
  * @throws QuorateError INVALID_KEY if the caller expects text and the key is not valid UTF-8.
  */
-export function keyInView(viewPrefix: string, key: Spelling, inBytes: boolean): Spelling {
+export function keyInView(viewPrefix: string, key: TextOrBytes, inBytes: boolean): TextOrBytes {
   if (inBytes) return withPrefix('', key).subarray(encodeText(viewPrefix).length);
   if (typeof key === 'string') return key.slice(viewPrefix.length);
   const message = `the key ${asBuffer(key).toString('hex')} (hexadecimal) is not text: pass a binary range, such as prefix: new Uint8Array(), to receive all keys as bytes`;
   throw QuorateError.invalid('key', message, 'INVALID_KEY');
 }
 
-function withPrefix(viewPrefix: string, key: Spelling): Buffer {
+function withPrefix(viewPrefix: string, key: TextOrBytes): Buffer {
   if (typeof key === 'string') return Buffer.from(viewPrefix + key);
   return viewPrefix === '' ? asBuffer(key) : Buffer.concat([encodeText(viewPrefix), key]);
 }

@@ -4,7 +4,7 @@ import type { QuorateError } from '../../base/quorate-error.ts';
 import type { ConsistencyLevel } from '../../model/consistency-level.ts';
 import type { PlainValue } from '../../wire/value-proto.ts';
 import type { Calls } from '../routing/calls.ts';
-import { listedAnswer } from '../transport/responses.ts';
+import { toListedResult } from '../transport/responses.ts';
 import {
   checkOptions,
   checkRange,
@@ -21,7 +21,7 @@ import type {
   ListedEntry,
   ListedKey,
   ListRange,
-  Spelling,
+  TextOrBytes,
   WatchOptions,
   WatchRange,
 } from './range-options.ts';
@@ -40,9 +40,9 @@ export interface RangeView<T> extends DeprecatedConnectOptions {
 /** Implements `KeyView.list`. */
 export function list<T>(
   view: RangeView<T>,
-  range: ListRange<Spelling>,
+  range: ListRange<TextOrBytes>,
   given: CallOptions,
-): AsyncIterable<ListedKey<Spelling> | ListedEntry<T, Spelling>> {
+): AsyncIterable<ListedKey<TextOrBytes> | ListedEntry<T, TextOrBytes>> {
   checkRange(range, listRange);
   const options = checkOptions(given, listOptions);
   const { consistency = view.consistency, timeoutMs = view.timeoutMs, signal } = options;
@@ -60,10 +60,10 @@ export function list<T>(
  */
 export function watch<T>(
   view: RangeView<T>,
-  given: WatchRange<Spelling>,
+  given: WatchRange<TextOrBytes>,
   options: WatchOptions,
   onProblem?: (problem: QuorateError | undefined) => void,
-): AsyncIterable<Change<T, Spelling>> {
+): AsyncIterable<Change<T, TextOrBytes>> {
   checkRange(given, watchRange);
   const range =
     given.key === undefined ? given : { ...given, key: encodeNumberKey(given.key, view) };
@@ -74,7 +74,11 @@ export function watch<T>(
   return view.calls.follow(call, Number.POSITIVE_INFINITY, options.signal);
 }
 
-function changeOf<T>(view: RangeView<T>, change: KeyValue, inBytes: boolean): Change<T, Spelling> {
+function changeOf<T>(
+  view: RangeView<T>,
+  change: KeyValue,
+  inBytes: boolean,
+): Change<T, TextOrBytes> {
   const entry = entryOf(view, change, inBytes);
   return 'value' in entry ? { type: 'put', ...entry } : { type: 'delete', ...entry };
 }
@@ -83,7 +87,7 @@ function entryOf<T>(
   { prefix, decode }: RangeView<T>,
   entry: KeyValue,
   inBytes: boolean,
-): ListedKey<Spelling> | ListedEntry<T, Spelling> {
-  const { key, value, ...rest } = listedAnswer(entry);
+): ListedKey<TextOrBytes> | ListedEntry<T, TextOrBytes> {
+  const { key, value, ...rest } = toListedResult(entry);
   return { key: keyInView(prefix, key, inBytes), ...(value && { value: decode(value) }), ...rest };
 }

@@ -4,16 +4,16 @@ import type {
   WatchResponse,
 } from '../../../generated/quorate/v1/key_value.ts';
 import type { QuorateError } from '../../base/quorate-error.ts';
-import type { LongCall, Streams } from '../routing/long-call.ts';
+import type { StreamingCall, Streams } from '../routing/streaming-call.ts';
 
 /** A watch event that reports sync state instead of a changed key. */
-export type Turning = { readonly type: 'current' } | { readonly type: 'restart' };
+export type SyncEvent = { readonly type: 'current' } | { readonly type: 'restart' };
 
 /**
  * A resumable watch. Its position is usable only once the watch has caught up. A stream that fails
  * earlier starts over, and emits `restart` if any events were already delivered.
  */
-export class WatchCall<Item> implements LongCall<WatchResponse, Item | Turning> {
+export class WatchCall<Item> implements StreamingCall<WatchResponse, Item | SyncEvent> {
   readonly operation = 'watch';
   readonly consistency = undefined;
   readonly isEndless = true;
@@ -48,8 +48,8 @@ export class WatchCall<Item> implements LongCall<WatchResponse, Item | Turning> 
     return node.watch({ keys: this.#keys, includeCurrent, position: this.#position }, signal);
   }
 
-  take({ changes, position, isCurrent, restart }: WatchResponse): readonly (Item | Turning)[] {
-    const events: (Item | Turning)[] = [];
+  take({ changes, position, isCurrent, restart }: WatchResponse): readonly (Item | SyncEvent)[] {
+    const events: (Item | SyncEvent)[] = [];
     if (restart || this.#needsRestart) {
       events.push({ type: 'restart' });
       this.#needsRestart = false;

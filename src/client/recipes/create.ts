@@ -1,6 +1,6 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import { drawId } from '../../runtime/random.ts';
-import { pause, restMs } from '../routing/backoff.ts';
+import { jitteredBackoffMs, pause } from '../routing/backoff.ts';
 import type { KeyEntry } from '../transport/responses.ts';
 import { type HeldValue, isHeldBy, type RecipeContext } from './context.ts';
 
@@ -48,7 +48,7 @@ export async function create(
         lost === undefined ? startMs + patienceMs : lost.sentAtMs + resolveTimeoutMs;
       if (!error.retryable || clock.monotonicMs() >= deadlineMs) throw lost?.error ?? error;
     }
-    await pause(context, restMs(context, tries));
+    await pause(context, jitteredBackoffMs(context, tries));
   }
 }
 

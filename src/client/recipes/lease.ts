@@ -1,6 +1,6 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { Timer } from '../../runtime/clock.ts';
-import { pause, restMs } from '../routing/backoff.ts';
+import { jitteredBackoffMs, pause } from '../routing/backoff.ts';
 import { abortWith } from '../transport/on-abort.ts';
 import type { WriteOutcome } from '../transport/responses.ts';
 import { type HeldValue, isHeldBy, type RecipeContext } from './context.ts';
@@ -152,7 +152,7 @@ export class Lease implements HeldLock {
         this.#version = outcome.current.version;
       } catch {
         // Retry after any error. The expiry timer ends the loop.
-        await pause(this.#context, restMs(this.#context, tries));
+        await pause(this.#context, jitteredBackoffMs(this.#context, tries));
       }
     }
   }
@@ -189,7 +189,7 @@ export class Lease implements HeldLock {
       } catch (thrown: unknown) {
         const error = QuorateError.from(thrown);
         if (!error.retryable || tries === triesMax) throw error;
-        await pause(this.#context, restMs(this.#context, tries));
+        await pause(this.#context, jitteredBackoffMs(this.#context, tries));
       }
     }
   }

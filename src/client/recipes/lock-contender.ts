@@ -1,5 +1,5 @@
 import { QuorateError } from '../../base/quorate-error.ts';
-import { pause, restMs } from '../routing/backoff.ts';
+import { jitteredBackoffMs, pause } from '../routing/backoff.ts';
 import type { RecipeContext } from './context.ts';
 import { create } from './create.ts';
 import { Lease } from './lease.ts';
@@ -70,7 +70,7 @@ export class LockContender {
         this.#respondedAtMs = this.#context.clock.monotonicMs();
       } catch (thrown: unknown) {
         this.#rejectOverdue(QuorateError.from(thrown));
-        await pause(this.#context, restMs(this.#context, this.#failures++));
+        await pause(this.#context, jitteredBackoffMs(this.#context, this.#failures++));
       }
       await this.#leaveQueueIfIdle();
     }
@@ -100,7 +100,7 @@ export class LockContender {
   /** @returns how long the next step may be delayed. */
   async #publish(): Promise<number> {
     if ((await this.#queue?.publish(this.#waiters)) === false)
-      return restMs(this.#context, this.#failures++);
+      return jitteredBackoffMs(this.#context, this.#failures++);
     this.#failures = 0;
     return heldPollMs;
   }
@@ -126,7 +126,7 @@ export class LockContender {
   async #leaveQueueIfIdle(): Promise<void> {
     for (let attempt = 0; attempt < 3 && this.#waiters.size === 0; attempt++) {
       if ((await this.#queue?.publish(this.#waiters)) !== false) return;
-      await pause(this.#context, restMs(this.#context, attempt));
+      await pause(this.#context, jitteredBackoffMs(this.#context, attempt));
     }
   }
 

@@ -1,4 +1,4 @@
-import { pause, restMs } from '../routing/backoff.ts';
+import { jitteredBackoffMs, pause } from '../routing/backoff.ts';
 import type { RecipeContext } from './context.ts';
 
 /** Wakes the local waiters of a lock when its key becomes absent. They all share one watch. */
@@ -24,7 +24,7 @@ export class ReleaseWatch {
     const waitMs =
       this.#waitsSinceRelease === undefined
         ? timeoutMs
-        : Math.min(timeoutMs, restMs(this.#context, ++this.#waitsSinceRelease));
+        : Math.min(timeoutMs, jitteredBackoffMs(this.#context, ++this.#waitsSinceRelease));
     await pause(this.#context, waitMs, this.#wakeUp.signal);
     this.#wakeUp = new AbortController();
   }
@@ -43,7 +43,7 @@ export class ReleaseWatch {
     const { signal } = this.#closing;
     for (let failures = 0; !signal.aborted; failures++) {
       await this.#follow(signal).catch(() => undefined);
-      await pause(this.#context, restMs(this.#context, failures), signal);
+      await pause(this.#context, jitteredBackoffMs(this.#context, failures), signal);
       this.wake();
     }
   }

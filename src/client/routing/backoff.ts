@@ -21,7 +21,7 @@ export function pause(
 }
 
 /** Exponential backoff with jitter. */
-export function restMs(
+export function jitteredBackoffMs(
   { random }: { readonly random: Random },
   tries: number,
   maxMs = backoffMsMax,

@@ -11,8 +11,8 @@ import type { PlainValue } from '../../wire/value-proto.ts';
 import type { PipelineEvents, PipelineStream } from '../transport/pipeline-stream.ts';
 import type {
   ClusterAnswer,
-  GetAnswer,
-  KeyAnswer,
+  GetResult,
+  KeyCallResult,
   WriteOutcome,
   Written,
 } from '../transport/responses.ts';
@@ -53,7 +53,7 @@ export interface CallResponse {
   /** For a get: only the value; `undefined` if the key is absent. */
   value(): PlainValue | undefined;
   /** For a get or increment: the value and its metadata. */
-  entry(): GetAnswer;
+  entry(): GetResult;
   /** For a put or delete. */
   written(): Written;
   /** For a put or delete with a condition. */
@@ -92,7 +92,7 @@ export interface Connection {
   describeCluster(): Promise<ClusterAnswer>;
   openPipeline(events: PipelineEvents): PipelineStream;
   /** Makes one call. @throws QuorateError */
-  call(request: OutgoingRequest, timeoutMs: number): Promise<KeyAnswer>;
+  call(request: OutgoingRequest, timeoutMs: number): Promise<KeyCallResult>;
   /** Lists keys, until the signal is aborted. @throws QuorateError */
   list(request: ListRequest, signal?: AbortSignal): AsyncIterable<ListResponse>;
   /** Watches keys, until the signal is aborted. @throws QuorateError */

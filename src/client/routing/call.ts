@@ -9,12 +9,12 @@ import type { CallTrace } from './call-trace.ts';
 import type { ClusterLinks } from './cluster-links.ts';
 import type { NodeLink } from './node-link.ts';
 import type { RecentLatencies } from './recent-latencies.ts';
-import { repeated, withName } from './repeatable-write.ts';
-import { backoffMs, type RetryBudget, speaksAgainstNode, verdictOf } from './retry-policy.ts';
+import { idempotentRetry, withRequestId } from './repeatable-write.ts';
+import { backoffMs, type RetryBudget, shouldPenalizeNode, verdictOf } from './retry-policy.ts';
 import type { SlowReads } from './slow-reads.ts';
 
 /** State shared by all calls of a client. */
-export interface CallSurroundings {
+export interface SharedCallState {
   readonly clock: Clock;
   readonly random: Random;
   readonly links: Pick<ClusterLinks, 'stalled' | 'choose' | 'isAnyUp' | 'problem'>;
@@ -59,7 +59,7 @@ export class Call<Result> implements CallAttempt, OpenCall {
   queuedAtMs = 0;
   sentAtMs = 0;
   readonly #init: CallInit<Result>;
-  readonly #context: CallSurroundings;
+  readonly #context: SharedCallState;
   #isOver = false;
   /** The link that carries the primary attempt, if one is in flight. */
   #link: NodeLink | undefined;
@@ -74,10 +74,10 @@ export class Call<Result> implements CallAttempt, OpenCall {
   #timer: Timer | undefined;
   #stopListening: (() => void) | undefined;
 
-  constructor(context: CallSurroundings, init: CallInit<Result>) {
+  constructor(context: SharedCallState, init: CallInit<Result>) {
     this.#context = context;
     this.#init = init;
-    this.outgoing = withName(init.outgoing, context.random);
+    this.outgoing = withRequestId(init.outgoing, context.random);
     this.deadlineMs = init.deadlineMs;
   }
 
@@ -154,7 +154,7 @@ export class Call<Result> implements CallAttempt, OpenCall {
       fate: 'lost',
       error: new QuorateError('CONNECTION_FAILED', details),
     } as const;
-    if (link === undefined || repeated(this.outgoing, failure) === undefined) return;
+    if (link === undefined || idempotentRetry(this.outgoing, failure) === undefined) return;
     const nowMs = clock.monotonicMs();
     if (links.choose(this, [...this.#failed, link], nowMs) === undefined) return;
     if (!budget.withdraw(nowMs)) return;
@@ -213,7 +213,7 @@ export class Call<Result> implements CallAttempt, OpenCall {
     if (this.#isOver) return;
     const { clock, links } = this.#context;
     const nowMs = clock.monotonicMs();
-    if (speaksAgainstNode(failure, this.outgoing.level)) {
+    if (shouldPenalizeNode(failure, this.outgoing.level)) {
       link.score.failed(nowMs);
       if (failure.error.code !== 'OVERLOADED') {
         link.suspect();
@@ -225,7 +225,7 @@ export class Call<Result> implements CallAttempt, OpenCall {
     // The other attempt may still succeed.
     if (this.#isInFlight) return;
     if (failure.error.mayHaveApplied) this.#uncertainError = failure.error;
-    const retry = repeated(this.outgoing, failure);
+    const retry = idempotentRetry(this.outgoing, failure);
     this.outgoing = retry ?? this.outgoing;
     const verdict = verdictOf(failure, this.#isWrite && retry === undefined);
     if (verdict === 'final') return this.#fail(failure.error);

@@ -3,15 +3,15 @@ import type { Clock } from '../../runtime/clock.ts';
 import { Deadlines } from '../../runtime/deadlines.ts';
 import type { Random } from '../../runtime/random.ts';
 import type { OutgoingRequest } from '../../wire/outgoing-request.ts';
-import { Call, type CallSurroundings } from './call.ts';
+import { Call, type SharedCallState } from './call.ts';
 import type { CallResponse } from './call-attempt.ts';
 import { CallTrace } from './call-trace.ts';
 import { ClusterLinks, type ClusterLinksComponents } from './cluster-links.ts';
-import { follow, type LongCall, type LongCallSurroundings } from './long-call.ts';
 import { clientClosed } from './open-work.ts';
 import { RecentLatencies } from './recent-latencies.ts';
 import { RetryBudget } from './retry-policy.ts';
 import { SlowReads } from './slow-reads.ts';
+import { follow, type StreamingCall, type StreamingCallComponents } from './streaming-call.ts';
 
 /** Routing options. See `ConnectOptions`. */
 export interface CallsInit {
@@ -32,7 +32,7 @@ export class Calls {
   readonly clock: Clock;
   readonly random: Random;
   readonly #links: ClusterLinks;
-  readonly #context: CallSurroundings & LongCallSurroundings;
+  readonly #context: SharedCallState & StreamingCallComponents;
   #open = 0;
   #onEmpty: () => void = () => undefined;
   #onFirstNode: () => void = () => undefined;
@@ -117,7 +117,7 @@ export class Calls {
    * @throws QuorateError
    */
   follow<Response, Item>(
-    call: LongCall<Response, Item>,
+    call: StreamingCall<Response, Item>,
     patienceMs: number,
     signal?: AbortSignal,
   ): AsyncIterableIterator<Item> {

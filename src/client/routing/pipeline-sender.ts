@@ -3,8 +3,13 @@ import { PipelineMessageWriter } from '../../wire/pipeline-call-codec.ts';
 import { PipelineResponseReader } from '../../wire/pipeline-response-codec.ts';
 import type { PlainValue } from '../../wire/value-proto.ts';
 import type { PipelineStream } from '../transport/pipeline-stream.ts';
-import type { GetAnswer, WriteOutcome, Written } from '../transport/responses.ts';
-import { getAnswer, outcomeAnswer, sumAnswer, writeAnswer } from '../transport/responses.ts';
+import type { GetResult, WriteOutcome, Written } from '../transport/responses.ts';
+import {
+  toGetResult,
+  toIncrementResult,
+  toWriteOutcome,
+  toWritten,
+} from '../transport/responses.ts';
 import type { CallAttempt, CallResponse, Sender, SenderInit } from './call-attempt.ts';
 import { InFlightWindow } from './in-flight-window.ts';
 
@@ -221,16 +226,16 @@ class PipelinedResponse implements CallResponse {
     return this.#reader.value();
   }
 
-  entry(): GetAnswer {
+  entry(): GetResult {
     const reader = this.#reader;
-    return reader.kind === 'sum' ? sumAnswer(reader.sum()) : getAnswer(reader.read());
+    return reader.kind === 'sum' ? toIncrementResult(reader.sum()) : toGetResult(reader.read());
   }
 
   written(): Written {
-    return writeAnswer(this.#reader.written());
+    return toWritten(this.#reader.written());
   }
 
   outcome(): WriteOutcome<PlainValue> {
-    return outcomeAnswer(this.#reader.written());
+    return toWriteOutcome(this.#reader.written());
   }
 }

@@ -8,14 +8,14 @@
  * - the `attempt` from the previous error; or
  * - if no response arrived, one that the client derives from the request's `ifVersion`.
  */
-import { formatAttempt, unheardAttempt } from '../../model/attempt.ts';
+import { assumedAttempt, formatAttempt } from '../../model/attempt.ts';
 import { parseVersion } from '../../model/version.ts';
 import type { Random } from '../../runtime/random.ts';
 import type { OutgoingConditional, OutgoingRequest } from '../../wire/outgoing-request.ts';
 import type { Failure } from './call-attempt.ts';
 
 /** Adds a request ID to an `ifVersion` write, so that it can be retried after a lost response. */
-export function withName(outgoing: OutgoingRequest, random: Random): OutgoingRequest {
+export function withRequestId(outgoing: OutgoingRequest, random: Random): OutgoingRequest {
   const { conditional } = outgoing;
   if (conditional?.version === undefined) return outgoing;
   const requestId = random.uint64().toString(36);
@@ -23,7 +23,7 @@ export function withName(outgoing: OutgoingRequest, random: Random): OutgoingReq
 }
 
 /** Returns the request that safely retries a failed attempt, or `undefined` if there is none. */
-export function repeated(
+export function idempotentRetry(
   outgoing: OutgoingRequest,
   { fate, error }: Failure,
 ): OutgoingRequest | undefined {
@@ -45,5 +45,5 @@ export function repeated(
 function attemptOf({ version, requestId }: OutgoingConditional): string | undefined {
   const base = version === undefined ? undefined : parseVersion(version);
   if (base === undefined || requestId === undefined) return undefined;
-  return formatAttempt(unheardAttempt(base, requestId));
+  return formatAttempt(assumedAttempt(base, requestId));
 }

@@ -34,7 +34,7 @@ export function verdictOf({ fate, error }: Failure, isWrite: boolean): Verdict {
 const allReplicaLevels: readonly ConsistencyLevel[] = ['THREE', 'ALL'];
 
 /** Whether the node's next calls are likely to fail too. */
-export function speaksAgainstNode({ fate, error }: Failure, level: ConsistencyLevel): boolean {
+export function shouldPenalizeNode({ fate, error }: Failure, level: ConsistencyLevel): boolean {
   if (fate !== 'refused' || !error.retryable) return false;
   return nodeSpecificCodes.includes(error.code) || !allReplicaLevels.includes(level);
 }

@@ -1,7 +1,7 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import type {
-  GetAnswer,
-  KeyAnswer,
+  GetResult,
+  KeyCallResult,
   PlainValue,
   WriteOutcome,
   Written,
@@ -123,8 +123,8 @@ function valueBytes({ outgoing: { value } }: CallAttempt): number {
 }
 
 /** The casts are safe because each caller uses the accessor that matches its request. */
-function toCallResponse(result: KeyAnswer, atMs: number): CallResponse {
-  const entry = () => result as GetAnswer;
+function toCallResponse(result: KeyCallResult, atMs: number): CallResponse {
+  const entry = () => result as GetResult;
   return {
     atMs,
     entry,

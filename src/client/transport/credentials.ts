@@ -4,7 +4,7 @@ import { ChannelCredentials, Metadata } from '@grpc/grpc-js';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { loadClientIdentity } from '../../tls/client-identity.ts';
 import type { IdentityFiles } from '../../tls/identity-files.ts';
-import { type Proof, secured } from '../../tls/proof.ts';
+import { connectWithTls, type Proof } from '../../tls/proof.ts';
 import { SecureCredentials } from '../../tls/secure-credentials.ts';
 
 /** How a client authenticates itself and the nodes. `certificate` or `tlsCa` enables TLS. */
@@ -63,7 +63,7 @@ export function channelCredentials(
           ? proxyProblem(verified, tlsServerName)
           : nodeProblem(proof, cluster);
       return {
-        socket: await secured(socket, identity, verify, tlsServerName ?? host),
+        socket: await connectWithTls(socket, identity, verify, tlsServerName ?? host),
         secure: true,
       };
     } catch (error: unknown) {

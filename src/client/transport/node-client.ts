@@ -11,7 +11,7 @@ import { type ConsistencyLevel, defaultConsistencyLevel } from '../../model/cons
 import {
   clusterAnswer,
   type RingAction,
-  type RingWish,
+  type RingChangeParameters,
   ringActions,
 } from '../../wire/cluster-proto.ts';
 import { spellingToWire, type WireKeySpelling } from '../../wire/key-proto.ts';
@@ -28,24 +28,24 @@ import { type Credentials, credentialsOf } from './credentials.ts';
 import type { PipelineEvents, PipelineStream } from './pipeline-stream.ts';
 import type {
   ClusterAnswer,
-  EntryAnswer,
-  GetAnswer,
-  HintTargetAnswer,
+  EntryResult,
+  GetResult,
+  HintTargetResult,
   ImportedEntry,
-  KeyAnswer,
-  LocateAnswer,
-  RingPlanAnswer,
+  KeyCallResult,
+  LocateResult,
+  RingPlanResult,
   WriteOutcome,
   Written,
 } from './responses.ts';
 import {
-  entryAnswer,
-  getAnswer,
-  hintTargetAnswer,
   importedEntry,
-  outcomeAnswer,
-  sumAnswer,
-  writeAnswer,
+  toEntryResult,
+  toGetResult,
+  toHintTargetResult,
+  toIncrementResult,
+  toWriteOutcome,
+  toWritten,
 } from './responses.ts';
 
 /** Credentials and call defaults of a `NodeClient`. */
@@ -132,7 +132,7 @@ export class NodeClient {
   }
 
   /** Reads a key. @throws QuorateError */
-  get(key: WireKeySpelling, options?: NodeCallOptions): Promise<GetAnswer> {
+  get(key: WireKeySpelling, options?: NodeCallOptions): Promise<GetResult> {
     return this.#callForKey('get', key, undefined, options);
   }
 
@@ -174,20 +174,20 @@ export class NodeClient {
   }
 
   /** Adds to a number. @returns the sum. @throws QuorateError as {@link put}, and NOT_A_NUMBER */
-  increment(key: WireKeySpelling, by: bigint, options?: NodeCallOptions): Promise<GetAnswer> {
+  increment(key: WireKeySpelling, by: bigint, options?: NodeCallOptions): Promise<GetResult> {
     return this.#callForKey('increment', key, undefined, options, { by });
   }
 
   /** Sends an already validated request. @throws QuorateError */
-  async call(request: OutgoingRequest, timeoutMs?: number): Promise<KeyAnswer> {
+  async call(request: OutgoingRequest, timeoutMs?: number): Promise<KeyCallResult> {
     const { kind, conditional } = request;
-    if (kind === 'get') return getAnswer(await this.#call(methods.get, request, timeoutMs));
+    if (kind === 'get') return toGetResult(await this.#call(methods.get, request, timeoutMs));
     if (kind === 'increment') {
-      return sumAnswer(await this.#call(methods.increment, request, timeoutMs));
+      return toIncrementResult(await this.#call(methods.increment, request, timeoutMs));
     }
     const method: Method<OutgoingRequest, PutResponse> = methods[kind];
     const response = await this.#call(method, request, timeoutMs);
-    return conditional === undefined ? writeAnswer(response) : outcomeAnswer(response);
+    return conditional === undefined ? toWritten(response) : toWriteOutcome(response);
   }
 
   /** Opens a Pipeline stream. The caller encodes and decodes its messages. */
@@ -206,7 +206,7 @@ export class NodeClient {
   }
 
   /** Returns a key's token and preference list. @throws QuorateError */
-  async locate(key: WireKeySpelling): Promise<LocateAnswer> {
+  async locate(key: WireKeySpelling): Promise<LocateResult> {
     const response = await this.#call(methods.locateKey, { keyForm: spellingToWire(key) });
     return { ...response, token: response.token ?? 0 };
   }
@@ -217,9 +217,9 @@ export class NodeClient {
   }
 
   /** Summarizes the hints stored on this node, by target. @throws QuorateError */
-  async listHints(): Promise<readonly HintTargetAnswer[]> {
+  async listHints(): Promise<readonly HintTargetResult[]> {
     const { targets } = await this.#call(methods.listHints, {});
-    return targets.map(hintTargetAnswer);
+    return targets.map(toHintTargetResult);
   }
 
   /**
@@ -238,20 +238,23 @@ export class NodeClient {
    * @param change the action's arguments. Include `planId` to execute the plan.
    * @throws QuorateError
    */
-  changeRing(action: RingAction, change: Partial<RingWish> = {}): Promise<RingPlanAnswer> {
+  changeRing(
+    action: RingAction,
+    change: Partial<RingChangeParameters> = {},
+  ): Promise<RingPlanResult> {
     const defaults = { node: '', replaced: '', first: 0, last: 0, planId: '', without: '' };
     return this.#call(methods.changeRing, { ...defaults, ...change, action: ringActions[action] });
   }
 
   /** Lists this node's local records in key order, including tombstones. @throws QuorateError */
-  async *listEntries(options: ListEntriesOptions = {}): AsyncIterable<EntryAnswer> {
+  async *listEntries(options: ListEntriesOptions = {}): AsyncIterable<EntryResult> {
     const { timeoutMs = listTimeoutMsDefault } = options;
     let remaining = options.limit || Number.POSITIVE_INFINITY;
     let pageToken: Buffer = Buffer.alloc(0);
     do {
       const request = { limit: Math.min(remaining, pageSize), pageToken };
       for await (const page of this.#channel.stream(methods.listEntries, request, { timeoutMs })) {
-        yield* page.entries.map(entryAnswer);
+        yield* page.entries.map(toEntryResult);
         remaining -= page.entries.length;
         pageToken = page.nextPageToken;
       }
@@ -275,10 +278,10 @@ export class NodeClient {
    * @param after the key to resume after.
    * @throws QuorateError such as NOT_ENOUGH_REPLICAS. Records already yielded remain valid.
    */
-  async *exportEntries(after?: WireKeySpelling): AsyncIterable<readonly EntryAnswer[]> {
+  async *exportEntries(after?: WireKeySpelling): AsyncIterable<readonly EntryResult[]> {
     const keyForm = after === undefined ? undefined : spellingToWire(after);
     const responses = this.#channel.stream(methods.exportEntries, { keyForm });
-    for await (const { entries } of responses) yield entries.map(entryAnswer);
+    for await (const { entries } of responses) yield entries.map(toEntryResult);
   }
 
   /**
@@ -301,7 +304,7 @@ export class NodeClient {
     this.#channel.close();
   }
 
-  async #callForKey<Result extends KeyAnswer>(
+  async #callForKey<Result extends KeyCallResult>(
     kind: OutgoingRequest['kind'],
     key: WireKeySpelling,
     value: OutgoingValue | undefined,

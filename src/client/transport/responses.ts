@@ -43,7 +43,7 @@ export interface KeyEntry<T> {
 }
 
 /** The result of a get, before a codec decodes the value. */
-export type GetAnswer = KeyEntry<PlainValue>;
+export type GetResult = KeyEntry<PlainValue>;
 
 /** The version and time of a successful put or delete. */
 export type Written = Omit<KeyEntry<never>, 'value' | 'expireTimeMs'>;
@@ -56,15 +56,15 @@ export type WriteOutcome<T> =
   | (Written & { readonly applied: true; readonly current?: undefined })
   | { readonly applied: false; readonly current: KeyEntry<T>; readonly version?: undefined };
 
-export function getAnswer(response: GetResponse): GetAnswer {
+export function toGetResult(response: GetResponse): GetResult {
   return {
     value: plainFromResponse(response),
     expireTimeMs: timestampToMs(response.expireTime),
-    ...writeAnswer(response),
+    ...toWritten(response),
   };
 }
 
-export function writeAnswer(
+export function toWritten(
   response: Pick<PutResponse, 'version' | 'writeTime' | 'explanation'>,
 ): Written {
   return {
@@ -80,7 +80,7 @@ export interface Sum extends Omit<KeyEntry<number>, 'value' | 'writeTimeMs'> {
 }
 
 /** The result of any single-key request. */
-export type KeyAnswer = GetAnswer | Written | WriteOutcome<PlainValue>;
+export type KeyCallResult = GetResult | Written | WriteOutcome<PlainValue>;
 
 /**
  * Converts the response to a conditional write.
@@ -88,39 +88,43 @@ export type KeyAnswer = GetAnswer | Written | WriteOutcome<PlainValue>;
  * @throws QuorateError UNIMPLEMENTED if the node predates conditional writes and ignored the
  * condition.
  */
-export function outcomeAnswer(response: PutResponse): WriteOutcome<PlainValue> {
+export function toWriteOutcome(response: PutResponse): WriteOutcome<PlainValue> {
   const { applied, current } = response;
-  if (applied) return { applied, ...writeAnswer(response) };
-  if (current !== undefined) return { applied: false, current: getAnswer(current) };
+  if (applied) return { applied, ...toWritten(response) };
+  if (current !== undefined) return { applied: false, current: toGetResult(current) };
   const message =
     'the node does not support conditional writes and applied this one unconditionally: upgrade the node';
   throw new QuorateError('UNIMPLEMENTED', { mayHaveApplied: true }, message);
 }
 
 /** Converts the response to an increment into the entry that a get would return. */
-export function sumAnswer({ value = 0n, expireTime, ...rest }: IncrementResponse): GetAnswer {
+export function toIncrementResult({
+  value = 0n,
+  expireTime,
+  ...rest
+}: IncrementResponse): GetResult {
   return {
     value: { kind: 'text', text: String(value) },
     expireTimeMs: timestampToMs(expireTime),
-    ...writeAnswer({ ...rest, writeTime: undefined }),
+    ...toWritten({ ...rest, writeTime: undefined }),
   };
 }
 
 /** A key's placement on the ring. */
-export interface LocateAnswer {
+export interface LocateResult {
   readonly token: number;
   readonly preferenceList: readonly string[];
   readonly ringEpoch: number;
 }
 
 /** An entry in a list or watch. */
-export interface ListedAnswer extends Omit<GetAnswer, 'explanation'> {
+export interface ListedResult extends Omit<GetResult, 'explanation'> {
   readonly key: PlainKey;
 }
 
-export function listedAnswer(
+export function toListedResult(
   entry: Omit<KeyValue, 'found' | 'keyForm' | 'valueForm'> & Pick<Entry, 'keyForm' | 'valueForm'>,
-): ListedAnswer {
+): ListedResult {
   return {
     key: plainKeyFromWire(entry.keyForm),
     value: plainFromResponse(entry),
@@ -131,17 +135,17 @@ export function listedAnswer(
 }
 
 /** A stored record and its key. A tombstone has no value. */
-export interface EntryAnswer extends ListedAnswer {
+export interface EntryResult extends ListedResult {
   readonly token: number;
 }
 
-export function entryAnswer(entry: Entry): EntryAnswer {
-  return { ...listedAnswer(entry), token: entry.token ?? 0 };
+export function toEntryResult(entry: Entry): EntryResult {
+  return { ...toListedResult(entry), token: entry.token ?? 0 };
 }
 
 /** A record to import. A tombstone has no value. */
 export type ImportedEntry = Pick<
-  EntryAnswer,
+  EntryResult,
   'key' | 'value' | 'version' | 'writeTimeMs' | 'expireTimeMs'
 >;
 
@@ -164,7 +168,7 @@ function exactValueForm(value: PlainValue): ExactValueForm {
 }
 
 /** A summary of the hints that one node stores for another. */
-export interface HintTargetAnswer {
+export interface HintTargetResult {
   readonly node: string;
   readonly count: number;
   readonly bytes: number;
@@ -173,7 +177,7 @@ export interface HintTargetAnswer {
   readonly dropped: number;
 }
 
-export function hintTargetAnswer(target: HintTarget): HintTargetAnswer {
+export function toHintTargetResult(target: HintTarget): HintTargetResult {
   const { count, bytes, dropped, oldestAge, ...same } = target;
   return {
     ...same,
@@ -185,4 +189,4 @@ export function hintTargetAnswer(target: HintTarget): HintTargetAnswer {
 }
 
 /** A planned or started ring change. */
-export type RingPlanAnswer = ChangeRingResponse;
+export type RingPlanResult = ChangeRingResponse;

@@ -7,7 +7,7 @@ import { memoryBudget } from '../../runtime/resource-limits.ts';
 import { readTextFile } from '../../runtime/text-file.ts';
 import { renewalDueOf } from '../../tls/expiry.ts';
 import type { Proof } from '../../tls/proof.ts';
-import { endOf } from '../../tls/tls-identity.ts';
+import { chainExpiryMs } from '../../tls/tls-identity.ts';
 import { parseUsers } from '../config/users-file.ts';
 import { openFilesMax } from '../process/open-files.ts';
 import { Audit } from './auth/audit.ts';
@@ -64,14 +64,14 @@ export class ApiServer {
       unreadBytes: responseQuota.bytes,
       refused: responseQuota.refused,
       certificateRenewalMs: tls && renewalDueOf(tls.identity.current),
-      certificateEndMs: tls && endOf(tls.identity.current),
+      certificateExpiryMs: tls && chainExpiryMs(tls.identity.current),
     }));
     const components = { ...given, engine: metrics.engine, metrics, responseQuota };
     this.#metrics = metrics;
     this.#grpc = new GrpcServer(components);
     const { server, direct } = this.#grpc;
     const onTunnel: WorkerPoolComponents['onTunnel'] = (socket, client) =>
-      this.#listener.takePassed(socket, client);
+      this.#listener.acceptTunnel(socket, client);
     const parts = { clock, logger, random, tls, methods: direct.methods, onTunnel };
     const workers = processes === 0 ? undefined : new WorkerPool(parts, processes);
     this.#workers = workers;
@@ -93,7 +93,7 @@ export class ApiServer {
       requestQuota,
       connectionsMax,
       tls,
-      ...(workers && { handOn: (socket) => workers.take(socket) }),
+      ...(workers && { passToWorker: (socket) => workers.take(socket) }),
     });
   }
 

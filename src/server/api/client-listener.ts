@@ -8,14 +8,14 @@ import { detectProtocol, type Protocol } from './detect-protocol.ts';
 import { type Http2RouterComponents, routeHttp2Streams } from './http2-router.ts';
 import { ListeningSockets } from './listening-sockets.ts';
 import { peerOf } from './request/peer-of.ts';
-import { answerWithoutTls, TlsSockets } from './request/tls-sockets.ts';
+import { redirectToHttps, TlsSockets } from './request/tls-sockets.ts';
 import type { Tunnels } from './workers/tunnels.ts';
-import type { PassingClient } from './workers/worker-pool.ts';
+import type { TunnelClient } from './workers/worker-pool.ts';
 
 /** Dependencies and limits of a listener. */
 export interface ClientListenerComponents extends Http2RouterComponents {
   /** Passes a new connection to a worker process. Returns false if none is available. */
-  readonly handOn?: (socket: Socket) => boolean;
+  readonly passToWorker?: (socket: Socket) => boolean;
   readonly logger: Logger;
   /** Limit on concurrent connections; unlimited by default. */
   readonly connectionsMax?: number;
@@ -62,9 +62,9 @@ export class ClientListener {
       clock,
       logger,
       onRequest,
-      pauseOnConnect: given.handOn !== undefined,
+      pauseOnConnect: given.passToWorker !== undefined,
       onConnection: (socket) => {
-        if (given.handOn?.(socket) !== true) this.take(socket);
+        if (given.passToWorker?.(socket) !== true) this.take(socket);
       },
     });
     this.#injector = server.createConnectionInjector(ServerCredentials.createInsecure());
@@ -111,7 +111,7 @@ export class ClientListener {
   }
 
   /** Serves a worker's tunnel as if the client had connected directly. */
-  takePassed(socket: Socket, client: PassingClient): void {
+  acceptTunnel(socket: Socket, client: TunnelClient): void {
     if (!this.#admit(socket)) return;
     this.#tunneled.add(socket);
     socket.once('close', () => this.#tunneled.delete(socket));
@@ -170,7 +170,7 @@ export class ClientListener {
 
   #serve(protocol: Protocol, socket: Socket): void {
     if (protocol !== 'http2') {
-      return this.#tunnels ? this.#tunnels.takeSocket(socket) : this.#listening.serveHttp1(socket);
+      return this.#tunnels ? this.#tunnels.proxySocket(socket) : this.#listening.serveHttp1(socket);
     }
     // The HTTP server allows half-open sockets, which would outlive a disconnected HTTP/2 client.
     socket.allowHalfOpen = false;
@@ -192,6 +192,6 @@ function secureOnly({ onRequest, tls }: ClientListenerComponents): RequestListen
   if (tls?.isRequired !== true) return onRequest;
   return (request, response) => {
     if ('encrypted' in request.socket && request.socket.encrypted) onRequest(request, response);
-    else answerWithoutTls(request, response);
+    else redirectToHttps(request, response);
   };
 }

@@ -63,7 +63,7 @@ export function routeHttp2Streams(components: Http2RouterComponents): void {
   const [serveGrpc, servePlain] = server?.listeners('stream') ?? [];
   server?.removeAllListeners('stream');
   const serveOther: StreamListener = (stream, headers, ...rest) => {
-    if (tunnels !== undefined) return tunnels.takeStream(stream, headers);
+    if (tunnels !== undefined) return tunnels.proxyStream(stream, headers);
     if (!isGrpc(headers)) return void servePlain?.call(server, stream, headers, ...rest);
     serveGrpc?.call(server, stream, headers, ...rest);
     const isStreamed = requestStreamPaths.includes(headers[':path'] ?? '');

@@ -16,7 +16,7 @@ import { FrameSocket, frameKinds } from './workers/frame-socket.ts';
 import { Tunnels } from './workers/tunnels.ts';
 import {
   type FromWorker,
-  frameFile,
+  frameDescriptor,
   type ToWorker,
   type WorkerStartup,
 } from './workers/worker-messages.ts';
@@ -33,7 +33,7 @@ const logger: Logger = { ...silentLogger, warn, error: warn };
 const connectionIds = new Map<string, number>();
 const sockets = new Map<number, Socket>();
 
-const engine = new Socket({ fd: frameFile });
+const engine = new Socket({ fd: frameDescriptor });
 const frames = new FrameSocket(engine, clock, (kind, number, body) => {
   if (kind === frameKinds.answer) calls.answer(number, body);
   else if (kind === frameKinds.failure) calls.fail(number, body);

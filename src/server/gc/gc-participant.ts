@@ -16,7 +16,7 @@ import {
   type ReplicaStatus,
   refused,
 } from '../protocol/replica-messages.ts';
-import { notedAtOnce, type RangeStreamer } from '../repair/range-streamer.ts';
+import { type RangeStreamer, trackedKeysPageSize } from '../repair/range-streamer.ts';
 import type { Storage } from '../storage/records/storage.ts';
 import { castVote, isDecisiveCommit } from './gc-consensus.ts';
 import { GcRecovery, type GcRecoveryContext } from './gc-recovery.ts';
@@ -26,8 +26,8 @@ export interface GcParticipantContext extends GcRecoveryContext {
   readonly storage: Pick<Storage, 'versionOf' | 'doubtedKeys'>;
   /** The node's replica. */
   readonly replica: { readonly standing: ReplicaStatus };
-  readonly copier: Pick<RangeStreamer, 'copyNoted'>;
-  readonly ledger: Pick<RepairBacklog, 'isClear'>;
+  readonly streamer: Pick<RangeStreamer, 'copyTrackedKeys'>;
+  readonly backlog: Pick<RepairBacklog, 'isClear'>;
   /** Called after GC thresholds were raised. */
   readonly onRaised: () => void;
   /** Compares the local GC thresholds with those of all reachable peers. */
@@ -106,7 +106,7 @@ export class GcParticipant {
   }
 
   /** The clock below which writes to a token must be tracked; 0 if no round is open. */
-  watchedBelow(token: Token): bigint {
+  trackedBelow(token: Token): bigint {
     let clock = 0n;
     for (const round of this.#rounds.values()) {
       if (round.state === 'open' && round.tokens.has(token)) clock = laterClock(clock, round.clock);
@@ -114,8 +114,8 @@ export class GcParticipant {
     return clock;
   }
 
-  /** Tracks a key that is being written below {@link watchedBelow}. */
-  noteStored(token: Token, key: Uint8Array): void {
+  /** Tracks a key that is being written below {@link trackedBelow}. */
+  trackWrite(token: Token, key: Uint8Array): void {
     for (const round of this.#rounds.values()) {
       if (round.state !== 'open' || !round.tokens.has(token)) continue;
       round.trackedKeys.push(bytesToMapKey(key));
@@ -185,7 +185,7 @@ export class GcParticipant {
   }
 
   #join(id: bigint, tokens: TokenSet, clock: bigint): boolean {
-    const { clock: time, ledger, node, replica, ring } = this.#context;
+    const { clock: time, backlog, node, replica, ring } = this.#context;
     if (this.recovery.isVoting(tokens)) return false;
     for (const round of this.#rounds.values()) {
       if (!round.tokens.common(tokens).isEmpty) this.#forget(round);
@@ -201,7 +201,7 @@ export class GcParticipant {
       canStore(standing, true) &&
       hasNoKeysInDoubt;
     if (ring.current.change !== undefined) return false;
-    if ((isReplica && !canParticipate) || !ledger.isClear(tokens, clock)) return false;
+    if ((isReplica && !canParticipate) || !backlog.isClear(tokens, clock)) return false;
     this.#rounds.set(id, {
       id,
       tokens,
@@ -260,7 +260,7 @@ export class GcParticipant {
     await floors.flushBarrier();
     const keys: KeyedVersion[] = [];
     const damaged: Uint8Array[] = [];
-    for (; cursor < end && keys.length < notedAtOnce; cursor++) {
+    for (; cursor < end && keys.length < trackedKeysPageSize; cursor++) {
       const key = mapKeyToBytes(round.trackedKeys[cursor] ?? '');
       try {
         const version = storage.versionOf(key);
@@ -279,7 +279,7 @@ export class GcParticipant {
     const areCopied = await Promise.all(
       sources.map(async (source) => {
         const from = round.cursors.get(source) ?? new Uint8Array();
-        const next = await this.#context.copier.copyNoted(source, round.id, from);
+        const next = await this.#context.streamer.copyTrackedKeys(source, round.id, from);
         if (next !== undefined) round.cursors.set(source, next);
         return next !== undefined;
       }),

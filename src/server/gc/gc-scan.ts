@@ -144,7 +144,7 @@ function isShortLived({ value, origin }: VersionedValue): boolean {
 /** Values that expired before this time can be dropped; none if this node's clock may be wrong. */
 function droppedUntil({ clock, clockMonitor }: GcScanContext): number {
   const now = readClock(clock);
-  if (!clockMonitor.mayJudgeTimes(now)) return Number.NEGATIVE_INFINITY;
+  if (!clockMonitor.isConfirmedByMajority(now)) return Number.NEGATIVE_INFINITY;
   return (
     now.realtimeMs - clockMonitor.forwardSteps(now).totalMs - requestLifeMsMax - clockDriftMsMax
   );

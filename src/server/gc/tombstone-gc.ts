@@ -220,7 +220,7 @@ export class TombstoneGc {
   async #raise(tokens: TokenSet, ageMs: number): Promise<boolean> {
     const { clock, clockMonitor, logger } = this.#context;
     for (let attempt = 0; attempt < attemptsMax && !this.#pause.isEnded; attempt++) {
-      if (!clockMonitor.mayJudgeTimes(readClock(clock))) return false;
+      if (!clockMonitor.isConfirmedByMajority(readClock(clock))) return false;
       // Leases outlive their stored expiry times by the size of a forward clock step.
       const steppedMs = clockMonitor.forwardSteps(readClock(clock)).totalMs;
       const threshold = thresholdClock(clock.realtimeMs(), Math.max(ageMs, steppedMs));

@@ -5,7 +5,7 @@ import type { LinkSet } from '../peers/link-set.ts';
 import type { ReplicaBacklog } from '../protocol/heartbeat-stats.ts';
 
 interface BacklogComponents {
-  readonly ledger: Pick<RepairBacklog, 'backlogOf'>;
+  readonly backlog: Pick<RepairBacklog, 'backlogOf'>;
   readonly links: Pick<LinkSet, 'linkTo'>;
   readonly ring: RingView;
 }
@@ -26,11 +26,11 @@ export interface KnownBacklog {
  * @param entries the target's key count. Every key of a dirty token counts as possibly missing.
  */
 export function knownBacklog(
-  { ledger, links, ring }: BacklogComponents,
+  { backlog, links, ring }: BacklogComponents,
   target: string,
   entries: number,
 ): KnownBacklog {
-  const debts: ReplicaBacklog[] = [ledger.backlogOf(target) ?? []].flat();
+  const debts: ReplicaBacklog[] = [backlog.backlogOf(target) ?? []].flat();
   for (const node of ring.current.nodes) {
     const link = links.linkTo(node);
     if (link?.isLive() === true) debts.push(...(link.news?.debts ?? []));

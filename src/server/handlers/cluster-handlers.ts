@@ -34,7 +34,7 @@ import type { ClockMonitor } from '../protocol/clock-monitor.ts';
 import type { AntiEntropy } from '../repair/anti-entropy.ts';
 import type { Rebuild } from '../repair/rebuild.ts';
 import type { Scrubber } from '../repair/scrubber.ts';
-import { isTurnedBack, tokensLeft, tokensMoving } from '../ring/ring-change.ts';
+import { isRollback, tokensLeft, tokensMoving } from '../ring/ring-change.ts';
 import type { Storage } from '../storage/records/storage.ts';
 import type { Watches } from '../watch/watches.ts';
 import type { AddressBook } from './address-book.ts';
@@ -42,7 +42,7 @@ import { knownBacklog } from './backlogs.ts';
 import { exportEntries } from './export-handler.ts';
 import type { HealthMonitor } from './health-monitor.ts';
 import { type ImportComponents, importEntries } from './import-handler.ts';
-import { obstaclesOf, type RingComponents, ringHandlers } from './ring-handlers.ts';
+import { blockingNodes, type RingComponents, ringHandlers } from './ring-handlers.ts';
 import { type SnapshotWriter, snapshot } from './snapshot-handler.ts';
 
 /** The components that ClusterService uses. */
@@ -52,7 +52,7 @@ export interface ClusterComponents extends RingComponents {
   readonly coordinator: Coordinator;
   readonly healthMonitor: HealthMonitor;
   readonly hybridClock: ImportComponents['hybridClock'];
-  readonly ledger: RepairBacklog;
+  readonly backlog: RepairBacklog;
   readonly membership: Membership;
   readonly rebuild: Pick<Rebuild, 'status'> | undefined;
   readonly scrubber: Pick<Scrubber, 'lastPassMs'>;
@@ -154,8 +154,8 @@ function ringChangeToWire(components: ClusterComponents): RingChange | undefined
     tokensTotal: tokensMoving(current),
     tokensJoint: current.jointTokens.tokens().length,
     isPaused: change.isPaused,
-    isAborted: isTurnedBack(current),
-    ...obstaclesOf(components, current),
+    isAborted: isRollback(current),
+    ...blockingNodes(components, current),
     leaver: change.without.includes(leaver) ? '' : leaver,
   };
 }
@@ -168,14 +168,14 @@ function rebuildToWire(rebuild: ClusterComponents['rebuild']): RebuildProgress |
 }
 
 function describeNode(
-  { node, ring, links, ledger, clockMonitor, healthMonitor, storage }: ClusterComponents,
+  { node, ring, links, backlog, clockMonitor, healthMonitor, storage }: ClusterComponents,
   { name, host, port }: NodeAddress,
   view: MembershipView,
 ): NodeDescription {
   const link = links.linkTo(name);
   const entries = name === node ? storage.entryCount() : link?.news?.entries;
   const incarnation = view.incarnations.get(name);
-  const backlog = knownBacklog({ ledger, links, ring }, name, entries ?? storage.entryCount());
+  const known = knownBacklog({ backlog, links, ring }, name, entries ?? storage.entryCount());
   return {
     name,
     host,
@@ -185,17 +185,17 @@ function describeNode(
     zone: ring.current.targetZones.get(name),
     liveness: livenessOf(links, name),
     tokensOwned: ring.current.tokensOwned(name),
-    hintsWaiting: BigInt(ledger.hintCount(name)),
-    dirtyTokens: ledger.dirtyTokens(name).tokens().length,
+    hintsWaiting: BigInt(backlog.hintCount(name)),
+    dirtyTokens: backlog.dirtyTokens(name).tokens().length,
     roundTripMilliseconds: roundMs(link?.roundTripMs),
     clockAheadMilliseconds: roundMs(clockMonitor.aheadMs(name)),
     problem: link?.problem ?? '',
     registered: view.registered?.has(name),
     ...links.replicaStatusOf(name),
     entries: entries === undefined ? undefined : BigInt(entries),
-    missedWrites: BigInt(backlog.missedWrites),
-    mayLack: BigInt(backlog.mayLack),
-    mayLackSince: timestampToWire(backlog.sinceMs),
+    missedWrites: BigInt(known.missedWrites),
+    mayLack: BigInt(known.mayLack),
+    mayLackSince: timestampToWire(known.sinceMs),
     health: healthMonitor.healthOf(name),
     downForMs: healthMonitor.downForMs(name),
   };
@@ -237,26 +237,26 @@ function firstKeyFrom(storage: Storage, start: Uint8Array): Uint8Array | undefin
 }
 
 function listHints(components: ClusterComponents): ListHintsResponse {
-  const { node, ledger, ring } = components;
-  const isShown = (name: string) => name !== node || !ledger.dirtyTokens(name).isEmpty;
+  const { node, backlog, ring } = components;
+  const isShown = (name: string) => name !== node || !backlog.dirtyTokens(name).isEmpty;
   const shown = ring.current.nodes.filter(isShown);
   return { targets: shown.map((name) => hintTarget(components, name)) };
 }
 
-function hintTarget({ ledger }: ClusterComponents, node: string): HintTarget {
-  const { count, bytes, oldestAgeMs, dropped } = ledger.hintSummary(node);
+function hintTarget({ backlog }: ClusterComponents, node: string): HintTarget {
+  const { count, bytes, oldestAgeMs, dropped } = backlog.hintSummary(node);
   return {
     node,
     count: BigInt(count),
     bytes: BigInt(bytes),
     oldestAge: durationToWire(oldestAgeMs),
-    dirtyTokens: [...ledger.dirtyTokens(node).tokens()],
+    dirtyTokens: [...backlog.dirtyTokens(node).tokens()],
     dropped: BigInt(dropped),
   };
 }
 
 async function dropHints(
-  { ledger, logger, ring }: ClusterComponents,
+  { backlog, logger, ring }: ClusterComponents,
   { node }: DropHintsRequest,
 ): Promise<DropHintsResponse> {
   const { nodes } = ring.current;
@@ -264,8 +264,8 @@ async function dropHints(
     const message = `The ring has no node "${node}": use one of ${nodes.join(', ')}`;
     throw QuorateError.invalid('node', message);
   }
-  const dropped = ledger.dropHints(node);
+  const dropped = backlog.dropHints(node);
   logger.warn('hints dropped by an operator', { target: node, dropped });
-  await ledger.settled();
+  await backlog.settled();
   return { dropped: BigInt(dropped) };
 }

@@ -14,7 +14,7 @@ import {
   areTokensSettled,
   beginChange,
   canDoWithout,
-  isTurnedBack,
+  isRollback,
   pauseChange,
   resumeChange,
 } from '../ring/ring-change.ts';
@@ -118,7 +118,7 @@ async function change(
 }
 
 /** The unreachable nodes that block a change, and the subset that it can proceed without. */
-export function obstaclesOf({ links }: Pick<RingComponents, 'links'>, ring: Ring) {
+export function blockingNodes({ links }: Pick<RingComponents, 'links'>, ring: Ring) {
   const without = ring.change?.without ?? [];
   const waitsFor = ring.nodes.filter((node) => !links.isLive(node) && !without.includes(node));
   return { waitsFor, dispensable: waitsFor.filter((node) => canDoWithout(ring, node)) };
@@ -126,7 +126,7 @@ export function obstaclesOf({ links }: Pick<RingComponents, 'links'>, ring: Ring
 
 /** A change streams from every old replica, so an unreachable node would block it. */
 function requireAllReachable(components: RingComponents, ring: Ring): void {
-  const { waitsFor, dispensable } = obstaclesOf(components, ring);
+  const { waitsFor, dispensable } = blockingNodes(components, ring);
   if (waitsFor.length === 0) return;
   const [gone] = dispensable;
   const all = [...(ring.change?.without ?? []), gone].join();
@@ -163,7 +163,7 @@ async function controlChange(
 }
 
 function abort(ring: Ring): Ring | undefined {
-  if (isTurnedBack(ring)) return undefined;
+  if (isRollback(ring)) return undefined;
   if (!areTokensSettled(ring)) return abortChange(ring);
   const message = `all tokens have moved: ${ring.change?.leaver} is only handing off its remaining writes`;
   throw QuorateError.invalid('action', message);

@@ -7,7 +7,7 @@ import type { Hint } from './hint-store.ts';
 import type { RepairBacklog } from './repair-backlog.ts';
 
 interface HintDispatcherContext extends NodeContext {
-  readonly ledger: Pick<RepairBacklog, 'hints'>;
+  readonly backlog: Pick<RepairBacklog, 'hints'>;
   readonly replicas: ReplicaDirectory;
 }
 
@@ -43,18 +43,18 @@ export class HintDispatcher {
 
   /** Redirects hints for tokens that the target no longer replicates to their new replicas. */
   async reassign(): Promise<void> {
-    const { ledger, ring } = this.#context;
+    const { backlog, ring } = this.#context;
     const { lastMove, partitioner } = ring.current;
     if (lastMove === this.#reassignedAtEpoch) return;
     const target = this.#target;
-    const hints = ledger.hints.hintsFor(target);
+    const hints = backlog.hints.hintsFor(target);
     for (let batch = take(hints, batchMax); batch.length > 0; batch = take(hints, batchMax)) {
       for (const { key, record } of batch) {
         const token = partitioner.tokenOf(key);
         if (ring.current.holds(target, token)) continue;
         const { enteredAt } = ring.current.placeOf(token);
-        for (const replica of Object.keys(enteredAt)) ledger.hints.keep(replica, key, record);
-        ledger.hints.removeHint(target, key, record.version);
+        for (const replica of Object.keys(enteredAt)) backlog.hints.keep(replica, key, record);
+        backlog.hints.removeHint(target, key, record.version);
       }
       await this.#pause.rest(pauseMsMin);
       if (this.#pause.isEnded) return;
@@ -64,18 +64,18 @@ export class HintDispatcher {
 
   /** Sends the target's hints while it accepts writes. */
   async replay(): Promise<void> {
-    const { ledger, logger } = this.#context;
+    const { backlog, logger } = this.#context;
     const target = this.#target;
-    if (ledger.hints.hintCount(target) === 0 || !this.#canSend()) return;
+    if (backlog.hints.hintCount(target) === 0 || !this.#canSend()) return;
     logger.info('replaying hints', { target });
     let delivered = 0;
     // Repeat, because a newer version may have replaced a hint that the iterator had passed.
     for (let mayHaveMore = true; mayHaveMore; ) {
-      const pass = await this.#sendBatches(ledger.hints.hintsFor(target));
+      const pass = await this.#sendBatches(backlog.hints.hintsFor(target));
       delivered += pass.settled;
       mayHaveMore = pass.settled > 0 && pass.failed === 0;
     }
-    logger.info('hints replayed', { target, delivered, left: ledger.hints.hintCount(target) });
+    logger.info('hints replayed', { target, delivered, left: backlog.hints.hintCount(target) });
   }
 
   /** Sends batches until the hints run out or a whole batch fails. */
@@ -102,17 +102,17 @@ export class HintDispatcher {
 
   /** @returns whether the hint was delivered or discarded. */
   async #deliver({ key, record }: Hint): Promise<boolean> {
-    const { ledger } = this.#context;
+    const { backlog } = this.#context;
     const request = { operation: 'spread', key, record } as const;
     const reply = await askReplica(this.#context, this.#target, request);
     const refusal = reply.outcome === 'refused' ? reply.reason : undefined;
     // `below-floor`: the hint is older than the token's GC threshold, so no replica may store it.
     if (reply.outcome === 'ok' || refusal === 'below-floor') {
-      ledger.hints.removeHint(this.#target, key, record.version);
+      backlog.hints.removeHint(this.#target, key, record.version);
       return true;
     }
     if (refusal !== 'not-a-replica') return false;
-    ledger.hints.abandonHint(this.#target, key, record.version);
+    backlog.hints.abandonHint(this.#target, key, record.version);
     return true;
   }
 

@@ -89,7 +89,7 @@ export class HintStore {
     index.bytes += addedBytes;
     const hint: IndexedHint = {
       sequence: current?.sequence ?? this.#nextSequence++,
-      keptAtMs: current?.keptAtMs ?? this.#context.clock.realtimeMs(),
+      storedAtMs: current?.storedAtMs ?? this.#context.clock.realtimeMs(),
       version: record.version,
       madeAtClock: madeAt(record),
       bytes,
@@ -158,7 +158,7 @@ export class HintStore {
   /** When the target's oldest hint was stored, in Unix milliseconds. */
   oldestHintMs(target: string): number | undefined {
     const [oldest] = this.#indexOf(target).hints.values();
-    return oldest?.keptAtMs;
+    return oldest?.storedAtMs;
   }
 
   /** Whether the tokens certainly have no hint older than `clock`. */
@@ -180,7 +180,7 @@ export class HintStore {
   }
 
   #ageMs(hint: IndexedHint): number {
-    return Math.max(0, this.#context.clock.realtimeMs() - hint.keptAtMs);
+    return Math.max(0, this.#context.clock.realtimeMs() - hint.storedAtMs);
   }
 
   async #flush(
@@ -190,7 +190,7 @@ export class HintStore {
     record: VersionedValue,
   ): Promise<void> {
     const rowKey = hintRowKey(target, hint.sequence);
-    const value = encodeHint(rowKey, mapKeyToBytes(mapKey), hint.keptAtMs, record);
+    const value = encodeHint(rowKey, mapKeyToBytes(mapKey), hint.storedAtMs, record);
     try {
       await this.#context.tables.write([{ table: 'hints', key: rowKey, value }]);
       hint.unflushed = undefined;
@@ -292,7 +292,7 @@ export class HintStore {
    */
   #indexRow(row: HintRow, record: VersionedValue): readonly Uint8Array[] {
     const { version } = record;
-    const { target, sequence, key, keptAtMs } = row;
+    const { target, sequence, key, storedAtMs } = row;
     this.#nextSequence = Math.max(this.#nextSequence, sequence + 1);
     const mapKey = bytesToMapKey(key);
     const index = this.#indexOf(target);
@@ -303,7 +303,7 @@ export class HintStore {
     const madeAtClock = madeAt(record);
     index.hints.set(mapKey, {
       sequence,
-      keptAtMs,
+      storedAtMs,
       version,
       madeAtClock,
       bytes,
@@ -336,7 +336,7 @@ interface IndexedHint {
   /** Identifies the hint's row. */
   readonly sequence: number;
   /** Wall-clock time, because it must survive a restart. */
-  readonly keptAtMs: number;
+  readonly storedAtMs: number;
   readonly version: Version;
   /** Hybrid clock at which the record was written. */
   readonly madeAtClock: bigint;

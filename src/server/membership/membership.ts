@@ -56,10 +56,10 @@ export class Incarnations {
     const isInRing = this.#ring.current.nodes.includes(node);
     if (!isInRing || this.#known.get(node) === incarnation) return;
     this.#known.set(node, incarnation);
-    this.tellRecovered(node);
+    this.notifyRecovered(node);
   }
 
-  tellRecovered(node: string): void {
+  notifyRecovered(node: string): void {
     for (const listener of this.#listeners) listener(node);
   }
 }

@@ -240,7 +240,7 @@ export class ZookeeperMembership implements Membership {
       const before = this.#incarnations.snapshot().get(node);
       this.#incarnations.report(node, incarnation);
       // The same process has registered again, because it was paused or cut off from ZooKeeper.
-      if (before === incarnation) this.#incarnations.tellRecovered(node);
+      if (before === incarnation) this.#incarnations.notifyRecovered(node);
     }
   }
 

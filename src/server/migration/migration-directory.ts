@@ -20,8 +20,8 @@ import {
   makeFolder,
   stateFileName,
 } from '../storage/directory/files.ts';
-import { type Finding, probe } from '../storage/directory/probe.ts';
-import { isAlive } from '../storage/directory/process-life.ts';
+import { type ProbeResult, probe } from '../storage/directory/probe.ts';
+import { isAlive } from '../storage/directory/process-identity.ts';
 import { later, stagingFolderName } from '../storage/directory/refusal.ts';
 import { migrationError, untrustedSource } from './migration-error.ts';
 
@@ -41,7 +41,7 @@ export class MigrationDirectory {
   readonly #originalsPath: string;
   readonly #lock: DirectoryLock;
   /** By file, because each probe starts a process. */
-  readonly #findings = new Map<string, Finding>();
+  readonly #findings = new Map<string, ProbeResult>();
 
   private constructor(path: string, lock: DirectoryLock) {
     this.path = path;

@@ -68,7 +68,7 @@ export class StagedCluster {
         const isSnapshot = identity.snapshotMs !== undefined;
         const provenance = isSnapshot ? noProvenance : { ...noProvenance, clusterId };
         await directory.stateFile.write({ ...initialNodeState, ceiling, provenance });
-        await directory.tables.moveAll();
+        await directory.tables.checkpointAll();
       }
     });
   }
@@ -84,7 +84,7 @@ export class StagedCluster {
         if (identity.snapshotMs === undefined) continue;
         const value = encodeIdentity({ ...directory.identity, snapshotMs: identity.snapshotMs });
         await directory.tables.write(metaChanges(metaKeys.identity, value));
-        await directory.tables.moveAll();
+        await directory.tables.checkpointAll();
       }
     });
   }
@@ -112,7 +112,7 @@ export class StagedCluster {
           directory,
           storage: new DurableStorage(directory.tables),
         });
-        await directory.belongTo(this.#ring.origin);
+        await directory.bindToRing(this.#ring.origin);
       }
       await work(nodes);
     } finally {

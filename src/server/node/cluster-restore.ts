@@ -14,8 +14,8 @@ import type { NodeContext } from '../protocol/node-context.ts';
 import { nextEpoch } from '../ring/ring-change.ts';
 import type { RestoreMarker } from '../storage/state/restore-marker.ts';
 import type { Engine } from './engine.ts';
-import { type JoinWish, joinCluster } from './joining.ts';
-import type { HomeOptions } from './open-node-storage.ts';
+import { type JoinParams, joinCluster } from './joining.ts';
+import type { NodeStorageOptions } from './open-node-storage.ts';
 import type { PeerIdentity } from './peer-identity.ts';
 
 interface RestoreContext extends NodeContext {
@@ -41,7 +41,7 @@ export class ClusterRestore {
    *
    * @throws QuorateError CONNECTION_FAILED or CONFIGURATION.
    */
-  async announce(options: HomeOptions, clusterName: string): Promise<void> {
+  async announce(options: NodeStorageOptions, clusterName: string): Promise<void> {
     const { addresses, marker, node, ring } = this.#context;
     if (!marker.isSet || addresses.inFile(node) !== undefined) return;
     const old = addresses.of(node);
@@ -79,7 +79,7 @@ export class ClusterRestore {
     }
   }
 
-  async #announceTo(params: JoinWish, attempt = 1): Promise<void> {
+  async #announceTo(params: JoinParams, attempt = 1): Promise<void> {
     const { addresses, clock, identity, logger } = this.#context;
     try {
       const { ring } = await joinCluster(this.#context, params, identity?.credentialsFor());

@@ -2,7 +2,7 @@ import type { Ring } from '../../model/ring.ts';
 import { clockAtMs } from '../../model/version.ts';
 import type { HintLimits } from '../hinted-handoff/hint-store.ts';
 import { RepairBacklog } from '../hinted-handoff/repair-backlog.ts';
-import type { OwnData, PeerDataBook } from '../peers/data-history.ts';
+import type { OwnData, PeerDataStore } from '../peers/data-history.ts';
 import { DurableOwnData } from '../peers/durable-own-data.ts';
 import { DurablePeerData } from '../peers/durable-peer-data.ts';
 import type { DiskStats } from '../protocol/disk-stats.ts';
@@ -12,8 +12,8 @@ import type { WriteGuard } from '../protocol/ports.ts';
 import { RebuildProgress } from '../repair/rebuild-progress.ts';
 import { type SnapshotState, snapshotBytes } from '../storage/directory/snapshot.ts';
 import { DurableStorage } from '../storage/records/durable-storage.ts';
-import { Outcomes } from '../storage/records/outcomes.ts';
-import { Promises } from '../storage/records/promises.ts';
+import { OutcomeCache } from '../storage/records/outcome-cache.ts';
+import { PromisedBallots } from '../storage/records/promised-ballots.ts';
 import { SharedDigests } from '../storage/records/shared-digests.ts';
 import type { Storage } from '../storage/records/storage.ts';
 import { DurableRing } from '../storage/state/durable-ring.ts';
@@ -40,18 +40,18 @@ export interface Disk {
   /** Upper bound on the clocks of versions issued by earlier runs; `undefined` if unknown. */
   readonly clockCeiling: bigint | undefined;
   readonly storage: Storage;
-  readonly ledger: RepairBacklog;
+  readonly backlog: RepairBacklog;
   readonly floors: GcThresholdStore;
   readonly gcVotes: GcVotes;
   readonly sharedDigests: SharedDigests;
   readonly bootstrapStates: BootstrapStates;
-  readonly promises: Promises;
-  readonly outcomes: Outcomes;
+  readonly promises: PromisedBallots;
+  readonly outcomes: OutcomeCache;
   /** When anti-entropy last completed. */
   readonly comparedAt: StoredTimestamps;
   readonly restoreMarker: RestoreMarker;
   readonly ownData: OwnData;
-  readonly peerData: PeerDataBook;
+  readonly peerData: PeerDataStore;
   readonly writeGuard: WriteGuard;
   /** Set if a rebuild was in progress when the disk was opened. */
   readonly rebuild?: RebuildProgress;
@@ -116,14 +116,14 @@ export async function openDisk(
   const ring = new DurableRing(directory.ringFile, firstRing, onFailure);
   const context = { ...runtime, ring };
   const state = new DurableState(directory.stateFile, onFailure);
-  const ledger = new RepairBacklog({ ...context, state, tables, limits });
-  await ledger.markUncleanStop();
+  const backlog = new RepairBacklog({ ...context, state, tables, limits });
+  await backlog.markUncleanStop();
   const storage = new DurableStorage(tables);
   const floors = new GcThresholdStore(tables);
   const bootstrapStates = new BootstrapStates(runtime.node, tables, firstRing);
   const writeGuard = new DurableWriteGuard(context.clock, state);
   const latestMs = context.clock.realtimeMs() + clockDriftMsMax;
-  const promises = new Promises(tables, clockAtMs(latestMs));
+  const promises = new PromisedBallots(tables, clockAtMs(latestMs));
   tables.onState((tablesState, error) => {
     if (tablesState === 'failed') onFailure(error);
   });
@@ -134,13 +134,13 @@ export async function openDisk(
     // Without a stored ceiling, an unknown earlier run may have issued versions.
     clockCeiling: state.durable.ceiling === 0n ? undefined : state.durable.ceiling,
     storage,
-    ledger,
+    backlog,
     floors,
     gcVotes: new GcVotes(tables),
     sharedDigests: new SharedDigests({ ring, storage, floors }),
     bootstrapStates,
     promises,
-    outcomes: new Outcomes(promises.all),
+    outcomes: new OutcomeCache(promises.all),
     comparedAt: new StoredTimestamps(tables, 'compared-at'),
     restoreMarker: new RestoreMarker(tables),
     ownData: new DurableOwnData(
@@ -162,7 +162,7 @@ export async function openDisk(
     onSpace: (listener) => watchSpace(tables, listener),
     close: async (isClean) => {
       await storage.close();
-      await ledger.settled();
+      await backlog.settled();
       await writeGuard.stop(isClean);
       await state.stop();
       await ring.stop();

@@ -106,7 +106,7 @@ export function createEngineParts(wiring: Wiring): EngineParts {
 }
 
 function createReplicaParts({ context, disk, options }: Wiring, lazy: LazyParts): ReplicaParts {
-  const { ring, storage, floors, promises, outcomes, bootstrapStates, ledger } = disk;
+  const { ring, storage, floors, promises, outcomes, bootstrapStates, backlog } = disk;
   const { incarnation } = options;
   const clocks = new ClockSupervisor(context, disk);
   const changes = new RecentChanges({ clock: context.clock, storage, incarnation });
@@ -118,7 +118,7 @@ function createReplicaParts({ context, disk, options }: Wiring, lazy: LazyParts)
     promises,
     outcomes,
     bootstrapStates,
-    ledger,
+    backlog,
   });
   const replica = new Replica({
     ...context,
@@ -139,8 +139,8 @@ function createReplicaParts({ context, disk, options }: Wiring, lazy: LazyParts)
     },
     reclaim: {
       answer: (request) => lazy().gcParticipant.answer(request),
-      watchedBelow: (token) => lazy().gcParticipant.watchedBelow(token),
-      noteStored: (token, key) => lazy().gcParticipant.noteStored(token, key),
+      trackedBelow: (token) => lazy().gcParticipant.trackedBelow(token),
+      trackWrite: (token, key) => lazy().gcParticipant.trackWrite(token, key),
       untilReopened: (token) => lazy().gcParticipant.untilReopened(token),
       raiseTo: (token, floor) => lazy().gcParticipant.raiseTo(token, floor),
     },
@@ -187,7 +187,7 @@ function createStreamingParts(
   { links, replicas }: ClusterParts,
   lazy: LazyParts,
 ): StreamingParts {
-  const { ring, storage, floors, ledger, gcVotes, comparedAt, sharedDigests } = disk;
+  const { ring, storage, floors, backlog, gcVotes, comparedAt, sharedDigests } = disk;
   const { tombstoneAgeMs = tombstoneAgeMsDefault } = options;
   const thresholdExchange = new ThresholdExchange({
     ...context,
@@ -204,7 +204,7 @@ function createStreamingParts(
     floors,
     comparedAt,
     sharedDigests,
-    floorsOf: thresholdExchange,
+    thresholdExchange,
     own: replica,
   });
   const gcParticipant = new GcParticipant({
@@ -212,13 +212,13 @@ function createStreamingParts(
     ring,
     storage,
     floors,
-    ledger,
+    backlog,
     gcVotes,
     replica,
     replicas,
     tombstoneAgeMs,
     arrivals: bootstrap,
-    copier: streamer,
+    streamer,
     isDurable: disk.kind === 'durable',
     onRaised: () => lazy().tombstoneGc.lookSoon(),
     compareFloors: () => thresholdExchange.verify(),
@@ -243,7 +243,7 @@ function createRepairParts(
   { links, replicas }: ClusterParts,
   { streamer }: StreamingParts,
 ): RepairParts {
-  const { ring, storage, floors, ledger, promises, outcomes, comparedAt } = disk;
+  const { ring, storage, floors, backlog, promises, outcomes, comparedAt } = disk;
   const { acceptsLoss = false, scrubPassMs } = options;
   const rebuild =
     disk.rebuild &&
@@ -251,21 +251,21 @@ function createRepairParts(
       ...context,
       ring,
       storage,
-      ledger,
+      backlog,
       promises,
       outcomes,
       replica,
-      copier: streamer,
+      streamer,
       clockMonitor: clocks.monitor,
       hybridClock: clocks.hybridClock,
       progress: disk.rebuild,
-      hasShownRing: (peer) => links.hasShownRing(peer),
+      hasSyncedRing: (peer) => links.hasSyncedRing(peer),
     });
   const corruptionRepair = new CorruptionRepair({
     ...context,
     storage,
     replicas,
-    ledger,
+    backlog,
     changes,
     acceptsLoss,
   });
@@ -275,7 +275,7 @@ function createRepairParts(
     replicas,
     splits,
     comparedAt,
-    copier: streamer,
+    streamer,
   });
   const scrubber = new Scrubber({
     ...context,
@@ -290,7 +290,7 @@ function createRequestParts(
   { clocks, changes, bootstrap }: ReplicaParts,
   { links, replicas }: ClusterParts,
 ): RequestParts {
-  const { ring, storage, floors, ledger, writeGuard } = disk;
+  const { ring, storage, floors, backlog, writeGuard } = disk;
   const { monitor: clockMonitor, hybridClock } = clocks;
   const readRepair = new ReadRepair(context.clock, replicas);
   const coordinator = new Coordinator({
@@ -302,15 +302,15 @@ function createRequestParts(
     readRepair,
     mode: options.mode,
     capabilities: links.capabilities,
-    hints: ledger,
+    hints: backlog,
   });
   const decommission = new Decommission(
-    { ...context, ring, ledger, coordinator, arrivals: bootstrap },
+    { ...context, ring, backlog, coordinator, arrivals: bootstrap },
     onDeparting,
   );
   const watches = new Watches({ ...context, ring, clockMonitor, replicas, coordinator });
   const loadMeter = new LoadMeter({ ...context, storage, coordinator });
   const finish = (key: Uint8Array) => coordinator.completePaxosRound(key);
-  const paxosRepair = new PaxosRepair({ ...context, storage, floors, ledger, changes, finish });
+  const paxosRepair = new PaxosRepair({ ...context, storage, floors, backlog, changes, finish });
   return { readRepair, coordinator, decommission, watches, loadMeter, paxosRepair };
 }

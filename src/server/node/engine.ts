@@ -4,8 +4,8 @@ import type { EngineStats, PeerActivity } from '../api/request/engine.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';
 import type { TombstoneGc } from '../gc/tombstone-gc.ts';
 import type { HealthMonitor } from '../handlers/health-monitor.ts';
-import { Healer } from '../hinted-handoff/healer.ts';
 import type { RepairBacklog } from '../hinted-handoff/repair-backlog.ts';
+import { RepairScheduler } from '../hinted-handoff/repair-scheduler.ts';
 import type { Membership } from '../membership/membership.ts';
 import type { LinkSet } from '../peers/link-set.ts';
 import type { Activity } from '../protocol/activity.ts';
@@ -42,13 +42,13 @@ export class Engine {
   readonly healthMonitor: HealthMonitor;
   readonly coordinator: Coordinator;
   readonly floors: GcThresholdStore;
-  readonly ledger: RepairBacklog;
+  readonly backlog: RepairBacklog;
   readonly links: LinkSet;
   readonly membership: Membership;
   readonly ring: RingKeeper;
   readonly storage: Storage;
   readonly context: NodeContext;
-  readonly copier: RangeStreamer;
+  readonly streamer: RangeStreamer;
   /** Set if the node started with a rebuild, and remains set after the rebuild completes. */
   readonly rebuild: Rebuild | undefined;
   readonly corruptionRepair: CorruptionRepair;
@@ -64,7 +64,7 @@ export class Engine {
   readonly #options: EngineOptions;
   readonly #disk: Disk;
   /** One per node, including this one: the local replica misses writes while its disk is full. */
-  readonly #repairSchedulers = new Map<string, Healer>();
+  readonly #repairSchedulers = new Map<string, RepairScheduler>();
   #activity: readonly Activity[] = [];
   #isOutdated = false;
   #markTimer: Timer | undefined;
@@ -86,7 +86,7 @@ export class Engine {
     });
     this.#parts = parts;
     this.floors = disk.floors;
-    this.ledger = disk.ledger;
+    this.backlog = disk.backlog;
     this.ring = disk.ring;
     this.storage = disk.storage;
     this.membership = membership;
@@ -103,7 +103,7 @@ export class Engine {
     this.ringChanges = parts.ringChanges;
     this.scrubber = parts.scrubber;
     this.splits = parts.splits;
-    this.copier = parts.streamer;
+    this.streamer = parts.streamer;
     this.reclaim = parts.tombstoneGc;
     this.watches = parts.watches;
     disk.onSpace((space) => this.#onSpace(space));
@@ -124,7 +124,7 @@ export class Engine {
       void this.#parts.thresholdExchange.ask(node);
     });
     this.#onRingMembers(this.ring.current.nodes);
-    this.#parts.bootstrap.start({ replicas: this.#parts.replicas, copier: this.copier });
+    this.#parts.bootstrap.start({ replicas: this.#parts.replicas, streamer: this.streamer });
     this.ringChanges.start();
     this.baseline.start();
     this.#parts.decommission.start();
@@ -220,7 +220,7 @@ export class Engine {
     this.scrubber.stop();
     await Promise.all([
       ...schedulersStopped,
-      this.copier.stop(),
+      this.streamer.stop(),
       this.#parts.bootstrap.stop(),
       this.ringChanges.stop(),
       this.baseline.stop(),
@@ -237,7 +237,7 @@ export class Engine {
   #heartbeatStats(): HeartbeatStats {
     return {
       entries: this.storage.entryCount(),
-      debts: this.context.ring.current.nodes.flatMap((node) => this.ledger.backlogOf(node) ?? []),
+      debts: this.context.ring.current.nodes.flatMap((node) => this.backlog.backlogOf(node) ?? []),
       activity: this.#activity,
       loads: this.loadMeter.packed,
       versionTimeMsMin: this.#parts.clocks.versionTimeMsMin,
@@ -265,7 +265,10 @@ export class Engine {
     for (const target of nodes) {
       if (this.#repairSchedulers.has(target)) continue;
       const { replicas } = this.#parts;
-      const scheduler = new Healer({ ...this.context, ledger: this.ledger, replicas }, target);
+      const scheduler = new RepairScheduler(
+        { ...this.context, backlog: this.backlog, replicas },
+        target,
+      );
       this.#repairSchedulers.set(target, scheduler);
       scheduler.start();
     }

@@ -6,12 +6,12 @@ import { isIP } from 'node:net';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { sleep } from '../../runtime/clock.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
-import type { JoinWish } from './joining.ts';
+import type { JoinParams } from './joining.ts';
 
 const waitMsMax = 120_000;
 const retryMs = 1_000;
 
-type JoinAddresses = Pick<JoinWish, 'through' | 'host'>;
+type JoinAddresses = Pick<JoinParams, 'through' | 'host'>;
 
 /**
  * @param isMember a member does not wait for an unreachable seed: it can start from its stored ring.

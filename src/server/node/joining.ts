@@ -17,10 +17,10 @@ import type { SecureCredentials } from '../../tls/secure-credentials.ts';
 import { connectionProblem } from '../../wire/transport-failure.ts';
 import { protocolVersion } from '../peers/handshake.ts';
 import { parseRing } from '../ring/ring-text.ts';
-import { askToJoin } from './peer-stream.ts';
+import { requestJoin } from './peer-stream.ts';
 
 /** Parameters for joining a running cluster through a seed node. */
-export interface JoinWish
+export interface JoinParams
   extends Pick<JoinRequest, 'clusterName' | 'clusterId' | 'isRebuilding' | 'zone'> {
   readonly node: string;
   /** The seed node's client address, as `host:port`. */
@@ -50,7 +50,7 @@ const responseMsMax = 15_000;
  */
 export async function joinCluster(
   { clock, random }: { readonly clock: Clock; readonly random: Random },
-  params: JoinWish,
+  params: JoinParams,
   credentials: SecureCredentials | undefined,
 ): Promise<JoinedCluster> {
   const target = splitAddress(params.through);
@@ -80,7 +80,7 @@ export async function joinCluster(
       clock.realtimeMs() +
       responseMsMax +
       (isIP(target.host) === 0 || isIP(host) === 0 ? lookupMsMax : 0);
-    const response = await askToJoin(formatHostPort(peer), { request, deadline }, credentials);
+    const response = await requestJoin(formatHostPort(peer), { request, deadline }, credentials);
     const ring = parseRing(response.ring);
     if (response.refusal !== '' || ring === undefined) throw refused(response.refusal);
     return { ring, clusterId: response.clusterId };

@@ -3,10 +3,10 @@ import type { Clock } from '../../runtime/clock.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import type { IdentityFiles } from '../../tls/identity-files.ts';
 import type { OpenDirectory } from './disk.ts';
-import type { HomeOptions } from './open-node-storage.ts';
+import type { NodeStorageOptions } from './open-node-storage.ts';
 
 /** The configuration of a node. Defaults match those of the command line. */
-export interface QuorateNodeOptions extends HomeOptions {
+export interface QuorateNodeOptions extends NodeStorageOptions {
   /** The peer port; defaults to the one in the replicas file. 0 picks a free port. */
   readonly peerPort?: number;
   /** Host names that browsers may use, in addition to the hosts of all nodes. */

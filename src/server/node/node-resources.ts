@@ -12,7 +12,7 @@ import {
   type QuorateNodeOptions,
   type TlsOptions,
 } from './node-options.ts';
-import { openHome } from './open-node-storage.ts';
+import { openNodeStorage } from './open-node-storage.ts';
 import { PeerIdentity } from './peer-identity.ts';
 import { zoneWarnings } from './zone-warnings.ts';
 
@@ -36,7 +36,7 @@ export async function openNodeResources(
   const clock = components.clock ?? new SystemClock();
   const runtime = { node, logger, clock, random: new SystemRandom() };
   const identity = peerIdentity(runtime, clusterName, options.tls);
-  const disk = await openHome(
+  const disk = await openNodeStorage(
     { ...runtime, directory: components.directory, identity, onFailure },
     { ...options, clusterName },
   );

@@ -16,7 +16,7 @@ import type { PeerIdentity } from './peer-identity.ts';
 import { type ZookeeperRoot, zookeeperPartitioner } from './zookeeper-partitioner.ts';
 
 /** The settings that locate a node's data and its cluster. */
-export interface HomeOptions extends NodeRingOptions {
+export interface NodeStorageOptions extends NodeRingOptions {
   readonly node: string;
   /** The client port; defaults to the one in the replicas file. 0 picks a free port. */
   readonly port?: number;
@@ -45,7 +45,7 @@ interface StorageComponents extends Omit<NodeContext, 'ring'> {
   readonly onFailure: (reason: unknown) => void;
 }
 
-type NamedOptions = HomeOptions & { readonly clusterName: string };
+type NamedOptions = NodeStorageOptions & { readonly clusterName: string };
 
 /**
  * Opens a node's storage, joining a cluster first if requested. The cluster's initial ring comes
@@ -53,7 +53,7 @@ type NamedOptions = HomeOptions & { readonly clusterName: string };
  *
  * @throws QuorateError if the join fails or the directory is unusable.
  */
-export async function openHome(
+export async function openNodeStorage(
   components: StorageComponents,
   options: NamedOptions,
 ): Promise<Disk> {
@@ -83,7 +83,7 @@ export async function openHome(
     await opened.close();
     throw error;
   }
-  await opened.belongTo(firstRing.origin);
+  await opened.bindToRing(firstRing.origin);
   const disk = await openDisk(components, opened, { limits, firstRing, onFailure });
   if (joined !== undefined) await adoptCluster(disk, joined);
   const known = [...options.replicas, ...disk.ring.current.addresses];
@@ -140,7 +140,7 @@ async function join(
 
 async function firstRingOf(
   components: StorageComponents,
-  options: HomeOptions,
+  options: NodeStorageOptions,
   opened: DataDirectory,
 ): Promise<Ring> {
   const { node, replicas } = options;
@@ -161,7 +161,12 @@ async function firstRingOf(
 }
 
 /** @throws QuorateError CONFIGURATION if no seed, replicas file or data identifies the cluster. */
-function requireCluster({ dataDirectory, join: through, node, replicas }: HomeOptions): void {
+function requireCluster({
+  dataDirectory,
+  join: through,
+  node,
+  replicas,
+}: NodeStorageOptions): void {
   if (through !== undefined) {
     if (dataDirectory !== undefined) return;
     const message = `${node} has to keep its data on disk to join a cluster: it would forget the ring`;
@@ -173,7 +178,10 @@ function requireCluster({ dataDirectory, join: through, node, replicas }: HomeOp
   if (!replicas.some(({ name }) => name === node)) throw notListedError({ node, replicas });
 }
 
-function notListedError({ node, replicas }: Pick<HomeOptions, 'node' | 'replicas'>): QuorateError {
+function notListedError({
+  node,
+  replicas,
+}: Pick<NodeStorageOptions, 'node' | 'replicas'>): QuorateError {
   if (replicas.length === 0) {
     const message = `${node} is no longer a member of its cluster: to rejoin, delete its data directory and pass --join host:port`;
     return new QuorateError('CONFIGURATION', { node }, message);

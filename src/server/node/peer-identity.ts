@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import { connect } from 'node:net';
 import { formatCertificateName } from '../../model/certificate-name.ts';
-import { NoTls, type Proof, secured } from '../../tls/proof.ts';
+import { connectWithTls, NoTls, type Proof } from '../../tls/proof.ts';
 import { SecureCredentials } from '../../tls/secure-credentials.ts';
 import type { PortTls } from '../api/request/tls-sockets.ts';
 
@@ -36,7 +36,7 @@ export class PeerIdentity {
       const { remoteAddress: host = '', remotePort: port = 0 } = socket;
       try {
         const verify = (proof: Proof) => this.#verifyPeer(proof, node);
-        const secure = await secured(socket, this.tls.identity.current, verify, serverName);
+        const secure = await connectWithTls(socket, this.tls.identity.current, verify, serverName);
         return { socket: secure, secure: true };
       } catch (error: unknown) {
         // During a rolling migration to TLS, some peers still use plaintext.

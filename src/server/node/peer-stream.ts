@@ -108,7 +108,7 @@ export function peerHandlers(components: {
 }
 
 /** Sends a join request. @throws QuorateError CONNECTION_FAILED if the call fails. */
-export function askToJoin(
+export function requestJoin(
   address: string,
   { request, deadline }: { readonly request: JoinRequest; readonly deadline: number },
   credentials = ChannelCredentials.createInsecure(),

@@ -163,7 +163,7 @@ export class QuorateNode {
     const { links } = this.#engine;
     const untilMs = clock.monotonicMs() + 2 * liveSilenceMsMax;
     while (this.#status !== 'draining') {
-      const [refusal, ...others] = links.outcastFor();
+      const [refusal, ...others] = links.peerRefusals();
       const isDuplicate = [refusal, ...others].some((one) => one?.reason === 'duplicate-node');
       const isTransient = isDuplicate && clock.monotonicMs() < untilMs;
       if (refusal !== undefined && !isTransient) return refusal;

@@ -30,7 +30,7 @@ export interface KnownData {
 }
 
 /** Stores the identity of each peer's data alongside this node's data. */
-export interface PeerDataBook {
+export interface PeerDataStore {
   knownOf(node: string): KnownData | undefined;
   /** Persists the entry synchronously. */
   remember(node: string, known: KnownData): void;
@@ -65,7 +65,10 @@ export function nextMark(last: bigint, entropy: bigint): bigint {
 }
 
 /** Checks a peer's data against its stored identity; `undefined` if the data is acceptable. */
-export function judgeData(data: DataOrigin, known: KnownData | undefined): DataFault | undefined {
+export function validatePeerData(
+  data: DataOrigin,
+  known: KnownData | undefined,
+): DataFault | undefined {
   if (known === undefined) return undefined;
   if (data.id === known.id) return isMissingMark(data.marks, known.mark) ? 'old-copy' : undefined;
   if (data.id === '') return 'in-memory';

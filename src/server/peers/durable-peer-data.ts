@@ -3,13 +3,13 @@ import { metaKeys } from '../storage/directory/directory-identity.ts';
 import { metaChanges, readMeta } from '../storage/tables/meta-rows.ts';
 import { StorageError } from '../storage/tables/storage-error.ts';
 import type { Tables } from '../storage/tables/tables.ts';
-import type { KnownData, PeerDataBook } from './data-history.ts';
+import type { KnownData, PeerDataStore } from './data-history.ts';
 
 /**
  * Stores the identities of peers' data in the `meta` table. While the disk is full, updates are
  * buffered in memory, so a full disk never causes a peer to be refused.
  */
-export class DurablePeerData implements PeerDataBook {
+export class DurablePeerData implements PeerDataStore {
   readonly #tables: Tables;
   /** Buffered updates. `undefined` is a pending deletion. */
   readonly #unwritten = new Map<string, KnownData | undefined>();

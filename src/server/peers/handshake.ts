@@ -28,7 +28,7 @@ export const ownRelease: Release = { version: programVersion(), capabilities };
  * Checks a peer's hello or welcome. Quorums from unrelated rings might not intersect, so any
  * mismatch is refused, with a message that shows both sides.
  */
-export function judgeHello(
+export function validateHello(
   other: Hello,
   own: Hello,
   nodes: readonly string[],

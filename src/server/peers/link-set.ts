@@ -9,19 +9,19 @@ import { ClusterJoining, type ClusterRegister } from './cluster-joining.ts';
 import type { FrameChannel, FrameDialer, Hello, Refusal, ResponseFrame } from './codecs/frames.ts';
 import {
   formerIds,
-  judgeData,
   learnData,
   type OwnData,
-  type PeerDataBook,
+  type PeerDataStore,
+  validatePeerData,
 } from './data-history.ts';
 import {
-  judgeHello,
   ownRelease,
   protocolVersion,
   refuseData,
   refuseImpostor,
   refuseUnconfirmed,
   refuseWithoutZones,
+  validateHello,
 } from './handshake.ts';
 import { PeerLink, type PeerLinkContext } from './peer-link.ts';
 import { PeerSession, type ReplicaService } from './peer-session.ts';
@@ -39,7 +39,7 @@ export interface LinkSetContext extends PeerLinkContext {
   /** Called with each heartbeat of a live peer. */
   readonly onNews?: (news: HeartbeatStats) => void;
   readonly ownData: OwnData;
-  readonly peerData: PeerDataBook;
+  readonly peerData: PeerDataStore;
   /** Assigns the ID of a new cluster. Without it, the first node of the ring does. */
   readonly register?: ClusterRegister | undefined;
   readonly dialerOf: (node: string) => FrameDialer;
@@ -158,7 +158,7 @@ export class LinkSet {
   /**
    * Whether the peer completed its handshake and the local ring is at least as new as it announced.
    */
-  hasShownRing(node: string): boolean {
+  hasSyncedRing(node: string): boolean {
     const welcome = this.#links.get(node)?.welcome;
     return welcome !== undefined && welcome.epoch <= this.#context.ring.current.epoch;
   }
@@ -186,7 +186,7 @@ export class LinkSet {
   }
 
   /** The refusals received from peers; empty if any peer accepts this node. */
-  outcastFor(): readonly Refusal[] {
+  peerRefusals(): readonly Refusal[] {
     const links = [...this.#links.values()];
     if (links.some((link) => link.welcome !== undefined)) return [];
     // A peer that cannot call this node back yet may still accept it.
@@ -228,7 +228,7 @@ export class LinkSet {
       pingPhase: nodes.indexOf(this.#context.node) / nodes.length,
       hello: () => this.#hello(),
       judge: (welcome) => this.#validatePeer(welcome),
-      isTogether: ({ clusterId }) => clusterId !== '' && clusterId === this.#clusterId,
+      isSameCluster: ({ clusterId }) => clusterId !== '' && clusterId === this.#clusterId,
       listener: {
         onWelcome: (welcome, replaced) => this.#onWelcome(welcome, replaced),
         onMark: (node, mark) => this.#onMark(node, mark),
@@ -252,8 +252,8 @@ export class LinkSet {
 
   /** Must run synchronously, so that the ring precedes every request planned under it. */
   #broadcastRing(): void {
-    for (const link of this.#links.values()) link.tellRing();
-    for (const session of this.#sessions) session.tellRing();
+    for (const link of this.#links.values()) link.sendRingIfNewer();
+    for (const session of this.#sessions) session.sendRingIfNewer();
   }
 
   get #clusterId(): string {
@@ -280,19 +280,19 @@ export class LinkSet {
   #validatePeer(other: Hello): Refusal | undefined {
     const ring = this.#context.ring.current;
     const refusal =
-      judgeHello(other, this.#hello(), ring.nodes) ??
+      validateHello(other, this.#hello(), ring.nodes) ??
       refuseWithoutZones(ring, other.node, other.release?.capabilities);
     if (refusal !== undefined) return refusal;
     // Check the data once per incarnation: a hello that predates the latest mark would look stale.
     if (this.#accepted.get(other.node) === other.incarnation) return undefined;
-    const fault = judgeData(other.data, this.#context.peerData.knownOf(other.node));
+    const fault = validatePeerData(other.data, this.#context.peerData.knownOf(other.node));
     return fault && refuseData(other.node, this.#context.node, fault);
   }
 
   /** Verifies the caller by asking the node at its address to confirm the stream. */
   #onHello(hello: Hello, stream: bigint, session: PeerSession): void {
     const { node } = this.#context;
-    const refusal = judgeHello(hello, this.#hello(), this.#context.ring.current.nodes);
+    const refusal = validateHello(hello, this.#hello(), this.#context.ring.current.nodes);
     if (refusal !== undefined) return this.#refuse(session, hello.node, refusal);
     const link = this.#links.get(hello.node);
     assert(link !== undefined, 'each other node of the ring has a link');

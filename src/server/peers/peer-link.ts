@@ -54,7 +54,7 @@ export interface PeerLinkOptions {
   /** Validates the peer's welcome; `undefined` if it is acceptable. */
   readonly judge: (welcome: Hello) => Refusal | undefined;
   /** Whether both nodes have the same, non-empty cluster ID. */
-  readonly isTogether: (welcome: Hello) => boolean;
+  readonly isSameCluster: (welcome: Hello) => boolean;
   readonly listener: PeerLinkListener;
 }
 
@@ -171,7 +171,7 @@ export class PeerLink {
     if (this.#state !== 'met' || welcome === undefined) return;
     const refusal = this.#options.judge(welcome);
     if (refusal !== undefined) return this.#refuse(refusal);
-    if (!this.#options.isTogether(welcome)) return;
+    if (!this.#options.isSameCluster(welcome)) return;
     this.#state = 'up';
     this.#reportLiveness();
   }
@@ -234,7 +234,7 @@ export class PeerLink {
   }
 
   /** Sends the current ring if the peer's ring is older. */
-  tellRing(): void {
+  sendRingIfNewer(): void {
     const ring = this.#context.ring.current;
     const hasMet = this.#state === 'met' || this.#state === 'up';
     if (!hasMet || ring.epoch <= this.#peerEpoch) return;
@@ -365,7 +365,7 @@ export class PeerLink {
     this.#mark = welcome.data.marks.at(-1) ?? 0n;
     this.#replicaStatus = welcome.standing;
     this.#peerEpoch = welcome.epoch;
-    this.tellRing();
+    this.sendRingIfNewer();
     this.#refusal = undefined;
     this.#connectFailures.connected();
     this.#backoffMs = backoffMsMin;

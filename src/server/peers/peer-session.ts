@@ -84,11 +84,11 @@ export class PeerSession implements FrameHandlers<RequestFrame> {
     if (this.#isEnded) return;
     this.#state = own.clusterId === '' ? 'welcomed' : 'serving';
     this.#channel.send({ kind: 'welcome', hello: own, replaced });
-    this.tellRing();
+    this.sendRingIfNewer();
   }
 
   /** Sends the current ring if the peer's ring is older. */
-  tellRing(): void {
+  sendRingIfNewer(): void {
     const ring = this.#options.ring.current;
     if (this.#isEnded || this.#state === 'handshaking' || ring.epoch <= this.#peerEpoch) return;
     this.#peerEpoch = ring.epoch;

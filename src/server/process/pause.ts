@@ -11,7 +11,7 @@ const lagMsMax = 25;
  * step that started at `beganMs`. If the timer fires late, the CPU is contended, and the sleep is
  * extended by a multiple of the lag. Urgent work (`times` of 1) skips the extension.
  */
-export async function restAfter(clock: Clock, beganMs: number, times = 1): Promise<void> {
+export async function throttleAfter(clock: Clock, beganMs: number, times = 1): Promise<void> {
   const sleepStartMs = clock.monotonicMs();
   const sleepMs = Math.min(stepMsMax, sleepStartMs - beganMs) * times;
   await sleep(clock, sleepMs);

@@ -11,7 +11,7 @@ import { ForwardClockSteps } from './forward-clock-steps.ts';
  */
 
 /** Maximum tolerated clock skew. */
-export const clockApartMsMax = 250;
+export const clockSkewMsMax = 250;
 /** A slower sample can prove that clocks disagree, but not that they agree. */
 const sampleRoundTripMsMax = 600;
 /** A change of this size between wall and monotonic time is a step rather than a slew. */
@@ -126,7 +126,7 @@ export class ClockMonitor {
   }
 
   /** Whether a majority of all nodes confirms the clock, as garbage collection requires. */
-  mayJudgeTimes(now: ClockReading): boolean {
+  isConfirmedByMajority(now: ClockReading): boolean {
     const { isApart, hasMajority } = this.#assess(now);
     return hasMajority && !isApart;
   }
@@ -145,7 +145,7 @@ export class ClockMonitor {
   mayBeFarAhead(now: ClockReading): boolean {
     if (this.isTrusted(now)) return false;
     const isResampling = this.#hasStepped && now.monotonicMs - this.#samplingSinceMs < samplingMs;
-    return isResampling || this.aheadOfOthersMs() > 2 * clockApartMsMax;
+    return isResampling || this.aheadOfOthersMs() > 2 * clockSkewMsMax;
   }
 
   /** The forward steps of the cluster's time that this node has observed up to `now`. */
@@ -162,7 +162,7 @@ export class ClockMonitor {
   /** Whether the clock leads every live peer by more than the limit, which blocks quorum writes. */
   isAheadOfAll(): boolean {
     const live = [...this.#samples.values()].filter(({ isLive }) => isLive);
-    return live.length > 0 && live.every((sample) => provenAheadMs(sample) < -clockApartMsMax);
+    return live.length > 0 && live.every((sample) => provenAheadMs(sample) < -clockSkewMsMax);
   }
 
   /** Whether the only live peer disagrees, so that either clock may be the wrong one. */
@@ -197,7 +197,7 @@ export class ClockMonitor {
     const medianMs = voters.length >= clocksForMedianMin ? median(voters.map(provenAheadMs)) : 0;
     const isMajorityNear = (aheadMs: number) => countNear(all, aheadMs) > this.#nodeCount / 2;
     this.#assessment = {
-      isApart: Math.abs(medianMs) > clockApartMsMax,
+      isApart: Math.abs(medianMs) > clockSkewMsMax,
       hasMajority: isMajorityNear(0) || isMajorityNear(medianMs),
       hasReplicaQuorum: countNear(live, 0) > Math.max(this.#replicaCount, live.length) / 2,
       majorityAheadMs: isMajorityNear(medianMs) ? medianMs : undefined,
@@ -218,7 +218,7 @@ function provenAheadMs({ aheadMs, uncertaintyMs }: Sample): number {
 }
 
 function isNear(sample: Sample, aheadMs: number): boolean {
-  return Math.abs(sample.aheadMs - aheadMs) - sample.uncertaintyMs <= clockApartMsMax;
+  return Math.abs(sample.aheadMs - aheadMs) - sample.uncertaintyMs <= clockSkewMsMax;
 }
 
 function countNear(samples: readonly Sample[], aheadMs: number): number {

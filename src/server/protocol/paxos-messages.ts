@@ -19,7 +19,7 @@ export type VoteRequest =
       /** Whether the reply must include the value regardless of its size. */
       readonly isValueWanted: boolean;
       /** An earlier attempt of this request, whose outcome the replica reports. */
-      readonly attempt: EarlierTry | undefined;
+      readonly attempt: EarlierAttempt | undefined;
     }
   | {
       /** Proposes the key's next record, which is invisible to reads until it is stored. */
@@ -43,7 +43,7 @@ export type VoteRequest =
     };
 
 /** A conditional write that may have been accepted before. */
-export interface EarlierTry {
+export interface EarlierAttempt {
   /** The version that the attempt proposed. */
   readonly version: Version;
   readonly requestId: string;
@@ -60,7 +60,7 @@ export interface EarlierTry {
  * - `never`: this replica certainly never accepted it.
  * - `forgotten`: the attempt predates the replica's history.
  */
-export type TryKnowledge =
+export type AttemptKnowledge =
   | 'chosen'
   | 'other'
   | 'accepted'
@@ -105,7 +105,7 @@ export type PaxosReply =
       /** The accepted proposal, which may already be chosen. */
       readonly proposal: Proposal | undefined;
       /** Set if the request named an earlier attempt. */
-      readonly known: TryKnowledge | undefined;
+      readonly known: AttemptKnowledge | undefined;
     }
   | {
       /** Preempted: the replica has promised a greater ballot, and did not vote. */

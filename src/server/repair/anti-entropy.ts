@@ -10,7 +10,7 @@ import type { SplitDetector } from './split-detector.ts';
 export interface AntiEntropyContext extends NodeContext {
   readonly replicas: ReplicaDirectory;
   readonly splits: Pick<SplitDetector, 'scan'>;
-  readonly copier: Pick<RangeStreamer, 'copyFrom' | 'sourcesOf'>;
+  readonly streamer: Pick<RangeStreamer, 'copyFrom' | 'sourcesOf'>;
   /** The start time of the last completed comparison with each peer. */
   readonly comparedAt: StoredTimestamps;
 }
@@ -56,8 +56,8 @@ export class AntiEntropy {
   }
 
   #peers(): readonly string[] {
-    const { copier, node, ring } = this.#context;
-    return [...copier.sourcesOf(ring.current.tokensHeld(node)).keys()];
+    const { streamer, node, ring } = this.#context;
+    return [...streamer.sourcesOf(ring.current.tokensHeld(node)).keys()];
   }
 
   async #run(): Promise<void> {
@@ -91,13 +91,13 @@ export class AntiEntropy {
 
   /** The tokens shared with another node, if both nodes serve reads. */
   #comparableTokens(source: string): TokenSet | undefined {
-    const { copier, node, replicas, ring } = this.#context;
+    const { streamer, node, replicas, ring } = this.#context;
     if (!replicas.servesReads(node) || !replicas.servesReads(source)) return undefined;
-    return copier.sourcesOf(ring.current.tokensHeld(node)).get(source);
+    return streamer.sourcesOf(ring.current.tokensHeld(node)).get(source);
   }
 
   async #compare(source: string): Promise<void> {
-    const { clock, comparedAt, copier, logger } = this.#context;
+    const { clock, comparedAt, streamer, logger } = this.#context;
     const ring = this.#context.ring.current;
     const tokens = this.#comparableTokens(source);
     if (tokens === undefined) return;
@@ -107,7 +107,7 @@ export class AntiEntropy {
       total.copied += copied;
       total.damaged += damaged.length;
     };
-    const isComplete = await copier.copyFrom(source, tokens, { onProgress, isPatient: true });
+    const isComplete = await streamer.copyFrom(source, tokens, { onProgress, isPatient: true });
     if (total.copied > 0) {
       logger.info('anti-entropy repaired missing or stale keys', {
         source,

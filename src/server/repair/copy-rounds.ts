@@ -2,7 +2,7 @@ import { assert } from '../../base/assert.ts';
 import { compareBytes } from '../../base/bytes.ts';
 import type { Ring } from '../../model/ring.ts';
 import { allTokens, noTokens, type TokenSet } from '../../model/token-set.ts';
-import { restAfter } from '../process/pause.ts';
+import { throttleAfter } from '../process/pause.ts';
 import type { StoredTimestamps } from '../storage/state/stored-timestamps.ts';
 import {
   GroupComparison,
@@ -100,7 +100,7 @@ export class CopyRounds {
         else if (isRoundOver(round, slice)) this.#complete(id, round);
       }
       start = slice?.end ?? new Uint8Array();
-      await restAfter(this.#context.clock, beganMs);
+      await throttleAfter(this.#context.clock, beganMs);
     }
     this.#scan = undefined;
   }

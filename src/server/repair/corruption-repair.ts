@@ -17,7 +17,7 @@ import type { CorruptionRegistry } from '../storage/records/storage.ts';
 export interface CorruptionRepairContext extends NodeContext {
   readonly storage: CorruptionRegistry;
   readonly replicas: ReplicaDirectory;
-  readonly ledger: Pick<RepairBacklog, 'mark'>;
+  readonly backlog: Pick<RepairBacklog, 'mark'>;
   /** Notifies watches of repaired records. */
   readonly changes: { note(key: Uint8Array, version: Version): void };
   /** Whether to treat a peer's corrupt record as absent (`--accept-lost-records`). */
@@ -163,9 +163,9 @@ export class CorruptionRepair {
   }
 
   async #markOwnTokens(): Promise<void> {
-    const { ledger, logger, node, ring } = this.#context;
+    const { backlog, logger, node, ring } = this.#context;
     logger.error('corrupt key: an unknown key is missing, so all local tokens will be repaired');
-    await ledger.mark(node, ring.current.tokensHeld(node));
+    await backlog.mark(node, ring.current.tokensHeld(node));
   }
 
   /** Logs repeatedly, because only an operator can resolve the condition. */

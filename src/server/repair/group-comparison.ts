@@ -2,9 +2,9 @@ import { earlierEnd, isSameEnd, type KeyRange } from '../../model/key-range.ts';
 import type { TokenSet } from '../../model/token-set.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
 import type { RangeDigest } from '../protocol/repair-messages.ts';
-import { digestedAtOnce } from '../storage/records/range-digests.ts';
+import { digestKeysMax } from '../storage/records/range-digests.ts';
 import {
-  madeNow,
+  freshDigestOnly,
   type NumberedDigest,
   type SharedDigests,
 } from '../storage/records/shared-digests.ts';
@@ -106,7 +106,7 @@ export class GroupComparison {
       key,
       end,
       tokens: shared.toBytes(),
-      partKeys: digestedAtOnce,
+      partKeys: digestKeysMax,
       round: this.#round,
       firstNumber: this.#firstNumberOf(source),
     } as const;
@@ -118,7 +118,7 @@ export class GroupComparison {
   }
 
   #firstNumberOf(node: string): number {
-    return this.#firstNumbers.get(node) ?? madeNow;
+    return this.#firstNumbers.get(node) ?? freshDigestOnly;
   }
 
   #recordFirstNumber(node: string, { number }: { readonly number: number }): void {

@@ -13,7 +13,7 @@ import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
 export interface PaxosRepairContext extends NodeContext {
   readonly storage: ProposalStore & RecordStore;
   readonly floors: GcThresholdStore;
-  readonly ledger: Pick<RepairBacklog, 'mark'>;
+  readonly backlog: Pick<RepairBacklog, 'mark'>;
   /** Notifies watches. */
   readonly changes: { note(key: Uint8Array, version: Version): void };
   /** Completes any unfinished Paxos round for a key. @returns the resulting version. */
@@ -104,14 +104,14 @@ export class PaxosRepair {
   }
 
   async #finish(key: Uint8Array): Promise<boolean> {
-    const { changes, finish, floors, ledger, node, ring, storage } = this.#context;
+    const { changes, finish, floors, backlog, node, ring, storage } = this.#context;
     const token = ring.current.partitioner.tokenOf(key);
     try {
       const newest = await finish(key);
       const held = visibleVersion(storage, key, floors.gcThresholdOf(token));
       // No coordinator stores a hint for a write that this replica acknowledged before it crashed.
       const isBehind = storage.isDoubted(key) && compareVersions(held, newest) < 0;
-      if (isBehind) await ledger.mark(node, TokenSet.of([token]));
+      if (isBehind) await backlog.mark(node, TokenSet.of([token]));
       storage.trust(key);
       // The record was withheld from watches while it was in doubt.
       const stored = storage.versionOf(key);

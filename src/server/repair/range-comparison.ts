@@ -5,7 +5,7 @@ import type { NodeContext } from '../protocol/node-context.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
 import type { RangeDigest } from '../protocol/repair-messages.ts';
 import {
-  digestedAtOnce,
+  digestKeysMax,
   RangeDigests,
   type RangeDigestsContext,
 } from '../storage/records/range-digests.ts';
@@ -36,7 +36,7 @@ export interface ComparedSlice {
 /** The number of keys per second-level digest. */
 const leafKeys = 128;
 /** Bounds the local scan. A range with more local keys than this certainly differs. */
-const ownKeysMax = 4 * digestedAtOnce;
+const ownKeysMax = 4 * digestKeysMax;
 
 /**
  * Finds the key ranges in which this node and a peer hold different versions, like a two-level
@@ -60,7 +60,7 @@ export class RangeComparison {
 
   /** Compares the first slice of a range; `undefined` if the source does not respond. */
   async next(range: KeyRange): Promise<ComparedSlice | undefined> {
-    const [digest] = await this.#requestDigests(range, digestedAtOnce);
+    const [digest] = await this.#requestDigests(range, digestKeysMax);
     if (digest === undefined) return undefined;
     const part = { start: range.start, end: digest.end };
     const differing = this.#isSame(part, digest) ? [] : await this.#partsThatDiffer(part);
@@ -69,7 +69,7 @@ export class RangeComparison {
 
   /** Whether the source and this node hold identical versions in a range. */
   async holdsSame(range: KeyRange): Promise<boolean> {
-    const [digest] = await this.#requestDigests(range, digestedAtOnce);
+    const [digest] = await this.#requestDigests(range, digestKeysMax);
     return digest !== undefined && this.#isSame(range, digest);
   }
 
@@ -113,6 +113,9 @@ export class RangeComparison {
 }
 
 /** Whether the entire slice that starts at `key` differs. */
-export function isAllOf({ end, differing: [first] }: ComparedSlice, key: Uint8Array): boolean {
+export function differsEntirely(
+  { end, differing: [first] }: ComparedSlice,
+  key: Uint8Array,
+): boolean {
   return first !== undefined && isSameEnd(first.start, key) && isSameEnd(first.end, end);
 }

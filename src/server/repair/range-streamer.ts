@@ -6,7 +6,7 @@ import type { TokenSet } from '../../model/token-set.ts';
 import { compareVersions } from '../../model/version.ts';
 import type { VersionedValue } from '../../model/versioned-value.ts';
 import { isSucceededBy } from '../paxos/acceptor.ts';
-import { restAfter } from '../process/pause.ts';
+import { throttleAfter } from '../process/pause.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
 import type { KeyedVersion } from '../protocol/data-messages.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
@@ -19,7 +19,7 @@ import type { StoredTimestamps } from '../storage/state/stored-timestamps.ts';
 import { CopyRounds } from './copy-rounds.ts';
 import {
   type ComparedSlice,
-  isAllOf,
+  differsEntirely,
   RangeComparison,
   type RangeComparisonInit,
 } from './range-comparison.ts';
@@ -30,7 +30,7 @@ export interface RangeStreamerContext extends NodeContext {
   readonly storage: ProposalStore & RecordStore;
   readonly replicas: ReplicaDirectory;
   readonly floors: GcThresholdStore;
-  readonly floorsOf: Pick<ThresholdExchange, 'ask'>;
+  readonly thresholdExchange: Pick<ThresholdExchange, 'ask'>;
   readonly own: RecordSink;
   /** Shared with anti-entropy: the start time of the last full comparison with each peer. */
   readonly comparedAt: Pick<StoredTimestamps, 'set'>;
@@ -39,7 +39,7 @@ export interface RangeStreamerContext extends NodeContext {
 
 /** The local replica, which stores streamed records. */
 interface RecordSink {
-  keepCopy(key: Uint8Array, record: VersionedValue, isTrusted: boolean): Promise<boolean>;
+  storeStreamed(key: Uint8Array, record: VersionedValue, isTrusted: boolean): Promise<boolean>;
 }
 
 /** The progress of a stream from one source. */
@@ -90,7 +90,7 @@ const storeBatchSize = 64;
 const storeThrottleFactor = 3;
 const throttleFactor = 9;
 /** Page size of the list of keys tracked in a GC round. A shorter page is the last. */
-export const notedAtOnce = 512;
+export const trackedKeysPageSize = 512;
 
 /**
  * Streams missing and newer records from other replicas, for repair, rebuild and bootstrap.
@@ -145,8 +145,8 @@ export class RangeStreamer {
     tokens: TokenSet,
     { start = new Uint8Array(), end, onProgress, epoch, isPatient = false }: CopyOptions = {},
   ): Promise<boolean> {
-    const { clock, floors, floorsOf, ring } = this.#context;
-    const theirs = await floorsOf.ask(source);
+    const { clock, floors, thresholdExchange, ring } = this.#context;
+    const theirs = await thresholdExchange.ask(source);
     if (theirs === undefined) return false;
     const isTrusted = (other: Uint8Array) => {
       const token = ring.current.partitioner.tokenOf(other);
@@ -158,7 +158,7 @@ export class RangeStreamer {
       const beganMs = clock.monotonicMs();
       const slice = await comparison.next({ start: key, end });
       if (slice === undefined || !(await this.#throttle(beganMs, isPatient))) return false;
-      const isAllDifferent = isAllOf(slice, key);
+      const isAllDifferent = differsEntirely(slice, key);
       const done: Cursor | undefined =
         (isAllDifferent && (await this.#copyInBulk(copy, key))) ||
         (await this.#repairSlice(copy, slice));
@@ -243,14 +243,14 @@ export class RangeStreamer {
         const key = Uint8Array.from(entry.key);
         stored.push(this.#store(key, entry.record, isTrusted(key)));
       }
-      await restAfter(clock, beganMs, storeThrottleFactor);
+      await throttleAfter(clock, beganMs, storeThrottleFactor);
     }
     return (await Promise.all(stored)).includes(false) ? undefined : stored.length;
   }
 
   /** Sleeps in proportion to the last step. @returns whether to continue. */
   async #throttle(beganMs: number, isPatient = false): Promise<boolean> {
-    await restAfter(this.#context.clock, beganMs, isPatient ? throttleFactor : 1);
+    await throttleAfter(this.#context.clock, beganMs, isPatient ? throttleFactor : 1);
     return !this.#isStopped;
   }
 
@@ -261,7 +261,7 @@ export class RangeStreamer {
    * @param from the cursor returned by the previous call; empty at first.
    * @returns the new cursor, or `undefined` on failure.
    */
-  async copyNoted(
+  async copyTrackedKeys(
     source: string,
     round: bigint,
     from: Uint8Array,
@@ -274,7 +274,7 @@ export class RangeStreamer {
       if (!(await this.#fetch(source, newer, () => true))) return undefined;
       const { keys, next = key } = listed;
       // Keys tracked later, while the round is open, are left to the next call.
-      if (keys.length < notedAtOnce) return next;
+      if (keys.length < trackedKeysPageSize) return next;
       key = next;
     }
     return undefined;
@@ -381,6 +381,6 @@ export class RangeStreamer {
   #store(key: Uint8Array, record: VersionedValue, isTrusted: boolean): Promise<boolean> {
     const { node, own, ring } = this.#context;
     const isHeld = ring.current.holds(node, ring.current.partitioner.tokenOf(key));
-    return isHeld ? own.keepCopy(key, record, isTrusted) : Promise.resolve(true);
+    return isHeld ? own.storeStreamed(key, record, isTrusted) : Promise.resolve(true);
   }
 }

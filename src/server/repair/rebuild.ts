@@ -12,24 +12,24 @@ import type { ClockMonitor } from '../protocol/clock-monitor.ts';
 import { clockDriftMsMax, type HybridClock } from '../protocol/hybrid-clock.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { ReplicaStatus } from '../protocol/replica-messages.ts';
-import type { Outcomes } from '../storage/records/outcomes.ts';
-import type { Promises } from '../storage/records/promises.ts';
+import type { OutcomeCache } from '../storage/records/outcome-cache.ts';
+import type { PromisedBallots } from '../storage/records/promised-ballots.ts';
 import type { Storage } from '../storage/records/storage.ts';
 import type { CopyProgress, RangeStreamer } from './range-streamer.ts';
 import type { RebuildProgress, SourceProgress } from './rebuild-progress.ts';
 
 /** Dependencies of {@link Rebuild}. */
 export interface RebuildContext extends NodeContext {
-  readonly copier: Pick<RangeStreamer, 'copyFrom' | 'copyProposals' | 'sourcesOf'>;
-  readonly promises: Pick<Promises, 'raiseAll'>;
-  readonly outcomes: Pick<Outcomes, 'forget'>;
+  readonly streamer: Pick<RangeStreamer, 'copyFrom' | 'copyProposals' | 'sourcesOf'>;
+  readonly promises: Pick<PromisedBallots, 'raiseAll'>;
+  readonly outcomes: Pick<OutcomeCache, 'forget'>;
   readonly replica: { setStatus(change: Partial<ReplicaStatus>): void };
   readonly storage: Pick<Storage, 'markCorrupt'>;
   readonly progress: RebuildProgress;
-  readonly ledger: Pick<RepairBacklog, 'mark'>;
+  readonly backlog: Pick<RepairBacklog, 'mark'>;
   readonly ring: RingKeeper & { readonly isUncertain: boolean; confirm(): Promise<void> };
   /** Whether a peer has reported its ring and the local ring is at least as new. */
-  readonly hasShownRing: (node: string) => boolean;
+  readonly hasSyncedRing: (node: string) => boolean;
   /** A skewed clock would make the node promise ballots in the future. */
   readonly clockMonitor: Pick<ClockMonitor, 'verdict'>;
   readonly hybridClock: Pick<HybridClock, 'timeAt'>;
@@ -98,14 +98,14 @@ export class Rebuild {
   }
 
   #findSources(): void {
-    const { copier, node, progress } = this.#context;
+    const { streamer, node, progress } = this.#context;
     const ring = this.#context.ring.current;
     const saved = progress.read();
     // In a different ring the sources share different tokens, so the saved cursors are invalid.
     const known = saved?.ringDigest === ring.digest() ? saved : undefined;
     this.#arePeersMarkedDirty = known !== undefined;
     this.#keysCopied = known?.keysCopied ?? 0;
-    this.#tokens = copier.sourcesOf(ring.tokensHeld(node));
+    this.#tokens = streamer.sourcesOf(ring.tokensHeld(node));
     this.#sources = new Map(
       [...this.#tokens.keys()].map((source) => [source, known?.sources.get(source) ?? notStarted]),
     );
@@ -158,23 +158,23 @@ export class Rebuild {
 
   /** Confirms the ring once the reporting peers intersect every quorum that includes this node. */
   async #tryConfirmRing(): Promise<void> {
-    const { hasShownRing, node, ring } = this.#context;
+    const { hasSyncedRing, node, ring } = this.#context;
     const { owners, places } = ring.current;
     const lists = places.flatMap(({ replicas, next = [] }) => [replicas, next]);
     const isKnown = [[...new Set(owners)], ...lists].every((nodes) => {
       if (!nodes.includes(node)) return true;
       const others = nodes.filter((other) => other !== node);
       const required = nodes.length - requiredAcks('QUORUM', nodes.length) + 1;
-      return others.filter(hasShownRing).length >= Math.min(others.length, required);
+      return others.filter(hasSyncedRing).length >= Math.min(others.length, required);
     });
     if (isKnown) await ring.confirm();
   }
 
   async #markPeersDirty(): Promise<void> {
-    const { ledger, node } = this.#context;
+    const { backlog, node } = this.#context;
     const ring = this.#context.ring.current;
     for (const target of ring.nodes) {
-      if (target !== node) await ledger.mark(target, ring.tokensHeld(target));
+      if (target !== node) await backlog.mark(target, ring.tokensHeld(target));
     }
     // After a restart, the presence of saved progress shows that this step is complete.
     await this.#save();
@@ -184,12 +184,12 @@ export class Rebuild {
   /** Resumes the stream from each source. @returns whether the rebuild is complete. */
   async #copyAll(): Promise<boolean> {
     assert(!this.#isComplete, 'a rebuild completes only once');
-    const { copier, logger, progress, replica, storage } = this.#context;
+    const { streamer, logger, progress, replica, storage } = this.#context;
     for (const source of this.#pendingSources()) {
       const ring = this.#context.ring.current;
       const tokens = this.#tokens.get(source) ?? noTokens;
       const next = this.#sources.get(source)?.next;
-      const promised = await copier.copyProposals(source, tokens);
+      const promised = await streamer.copyProposals(source, tokens);
       if (promised === undefined || ring !== this.#context.ring.current) continue;
       this.#promised = laterClock(this.#promised, promised);
       const onProgress = async (report: CopyProgress) => {
@@ -197,7 +197,7 @@ export class Rebuild {
         // A ring change restarts the stream, so progress under the old ring is discarded.
         if (ring === this.#context.ring.current) await this.#onProgress(source, report);
       };
-      await copier.copyFrom(source, tokens, { start: next, onProgress });
+      await streamer.copyFrom(source, tokens, { start: next, onProgress });
       if (this.#pause.isEnded) return false;
     }
     if (this.#pendingSources().length > 0) return false;

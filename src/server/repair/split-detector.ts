@@ -5,7 +5,7 @@ import type { TokenSet } from '../../model/token-set.ts';
 import { compareVersions, formatVersion, type Version } from '../../model/version.ts';
 import type { KeyedRecord, VersionedValue } from '../../model/versioned-value.ts';
 import { formatKey } from '../config/key-spelling.ts';
-import { restAfter } from '../process/pause.ts';
+import { throttleAfter } from '../process/pause.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
 import { isSameValue } from '../protocol/import-decision.ts';
 import type { RecordStore } from '../storage/records/storage.ts';
@@ -63,7 +63,7 @@ export class SplitDetector {
       const beganMs = clock.monotonicMs();
       const slice = await comparison.next({ start, end: undefined });
       if (slice === undefined) return false;
-      await restAfter(clock, beganMs, throttleFactor);
+      await throttleAfter(clock, beganMs, throttleFactor);
       for (const range of slice.differing) if (!(await this.#compare(scan, range))) return false;
       start = slice.end;
     }
@@ -84,7 +84,7 @@ export class SplitDetector {
       });
       if (reply.outcome !== 'slice' || scan.isStopped()) return false;
       for (const entry of reply.records.entries) this.#check(scan.source, entry);
-      await restAfter(clock, beganMs, throttleFactor);
+      await throttleAfter(clock, beganMs, throttleFactor);
       from = reply.last && keyAfter(reply.last);
     }
     return true;

@@ -15,16 +15,16 @@ import { isSucceededBy, mayAccept, mayPromise } from '../paxos/acceptor.ts';
 import { type HybridClock, isTooFarAhead } from '../protocol/hybrid-clock.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import {
+  type AttemptKnowledge,
   byVersion,
-  type EarlierTry,
+  type EarlierAttempt,
   type KeyedProposal,
   type Proposal,
-  type TryKnowledge,
   type VoteRequest,
 } from '../protocol/paxos-messages.ts';
 import { type ReplicaReply, type ReplicaRequest, refused } from '../protocol/replica-messages.ts';
-import type { Outcomes } from '../storage/records/outcomes.ts';
-import type { Promises } from '../storage/records/promises.ts';
+import type { OutcomeCache } from '../storage/records/outcome-cache.ts';
+import type { PromisedBallots } from '../storage/records/promised-ballots.ts';
 import type { Storage } from '../storage/records/storage.ts';
 import { visibleVersion } from '../storage/records/visible-version.ts';
 import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
@@ -36,8 +36,8 @@ import type { WriteAdmission } from './write-admission.ts';
 export interface KeyAcceptorContext extends NodeContext {
   readonly storage: Storage;
   readonly floors: GcThresholdStore;
-  readonly promises: Promises;
-  readonly outcomes: Outcomes;
+  readonly promises: PromisedBallots;
+  readonly outcomes: OutcomeCache;
   readonly hybridClock: HybridClock;
   readonly arrivals: { isWhole(token: Token): boolean };
 }
@@ -204,10 +204,10 @@ export class KeyAcceptor {
 
   #knowledgeOf(
     key: Uint8Array,
-    attempt: EarlierTry,
+    attempt: EarlierAttempt,
     held: VersionedValue | undefined,
     proposer: string,
-  ): TryKnowledge {
+  ): AttemptKnowledge {
     if (held !== undefined && compareVersions(held.version, attempt.version) === 0) {
       return held.origin?.requestId === attempt.requestId ? 'chosen' : 'other';
     }
@@ -220,7 +220,7 @@ export class KeyAcceptor {
  * uncommitted, no replica has stored it and none will: before a threshold rises, each replica
  * receives every record that the others hold below it.
  */
-function isOfAttempt(proposal: Proposal | undefined, attempt: EarlierTry | undefined): boolean {
+function isOfAttempt(proposal: Proposal | undefined, attempt: EarlierAttempt | undefined): boolean {
   const { version, origin } = proposal?.record ?? {};
   if (version === undefined || compareVersions(version, attempt?.version) !== 0) return false;
   return origin?.requestId === attempt?.requestId;

@@ -44,7 +44,7 @@ export interface GcRounds extends WatchedRounds {
 
 /** The bootstrap state of this node's tokens. A token is "whole" once it is fully streamed. */
 export interface BootstrapProgress {
-  readonly areOpening: boolean;
+  readonly hasBlockedTokens: boolean;
   opening(tokens: readonly Token[]): Promise<void> | undefined;
   isWhole(token: Token): boolean;
   whole(): TokenSet;

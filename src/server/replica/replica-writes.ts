@@ -61,8 +61,8 @@ export class ReplicaWrites {
     return isSuspect ? this.#fetchInstead(request) : this.#refusal(request);
   }
 
-  /** Stores a streamed record; see Replica.keepCopy. */
-  keepCopy(key: Uint8Array, record: VersionedValue, isTrusted: boolean): Promise<boolean> {
+  /** Stores a streamed record; see Replica.storeStreamed. */
+  storeStreamed(key: Uint8Array, record: VersionedValue, isTrusted: boolean): Promise<boolean> {
     const token = this.#context.ring.current.partitioner.tokenOf(key);
     if (!this.#admission.admits(token, key, record, isTrusted)) return Promise.resolve(true);
     if (this.#status().takesOnlyDeletes && record.value) return Promise.resolve(false);

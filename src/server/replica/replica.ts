@@ -129,7 +129,7 @@ export class Replica {
     const { operation } = request;
     const isList = operation === 'list' || operation === 'digest' || operation === 'list-proposals';
     if (isList && this.#flushBarrier !== undefined) return this.#flushBarrier;
-    if (!this.#context.arrivals.areOpening) return undefined;
+    if (!this.#context.arrivals.hasBlockedTokens) return undefined;
     return this.#context.arrivals.opening(tokensOf(this.#context.ring.current, request));
   }
 
@@ -154,8 +154,8 @@ export class Replica {
    * that an older record must be one that this node has lost.
    * @returns whether the record is stored, or is so old that no replica may hold it.
    */
-  keepCopy(key: Uint8Array, record: VersionedValue, isTrusted: boolean): Promise<boolean> {
-    return this.#writes.keepCopy(key, record, isTrusted);
+  storeStreamed(key: Uint8Array, record: VersionedValue, isTrusted: boolean): Promise<boolean> {
+    return this.#writes.storeStreamed(key, record, isTrusted);
   }
 }
 

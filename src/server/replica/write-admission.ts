@@ -1,7 +1,7 @@
 import type { Token } from '../../model/partitioner.ts';
 import { compareVersions, haveSameRoot, laterClock } from '../../model/version.ts';
 import { isAbsentBefore, madeAt, type VersionedValue } from '../../model/versioned-value.ts';
-import type { Outcomes } from '../storage/records/outcomes.ts';
+import type { OutcomeCache } from '../storage/records/outcome-cache.ts';
 import type { RecordStore } from '../storage/records/storage.ts';
 import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
 import { isCorruptionError } from './replica-reads.ts';
@@ -10,15 +10,15 @@ import { isCorruptionError } from './replica-reads.ts';
 export interface AdmissionContext {
   readonly storage: RecordStore;
   readonly floors: GcThresholdStore;
-  readonly outcomes: Outcomes;
+  readonly outcomes: OutcomeCache;
   readonly reclaim: WatchedRounds;
 }
 
 /** The tombstone GC rounds in progress. */
 export interface WatchedRounds {
   /** New writes to a token below this clock have to be reported; 0 if there is no such clock. */
-  watchedBelow(token: Token): bigint;
-  noteStored(token: Token, key: Uint8Array): void;
+  trackedBelow(token: Token): bigint;
+  trackWrite(token: Token, key: Uint8Array): void;
 }
 
 /**
@@ -45,7 +45,7 @@ export class WriteAdmission {
   admits(token: Token, key: Uint8Array, record: VersionedValue, isTrusted: boolean): boolean {
     const { floors, reclaim } = this.#context;
     const closedTimestamp = floors.closedTimestampOf(token);
-    const watched = reclaim.watchedBelow(token);
+    const watched = reclaim.trackedBelow(token);
     const restsOn = record.origin?.restsOn;
     const reliesOnClosedAbsence = restsOn !== undefined && restsOn < closedTimestamp;
     if (record.version.clock >= laterClock(closedTimestamp, watched) && !reliesOnClosedAbsence)
@@ -54,7 +54,7 @@ export class WriteAdmission {
     // A record that this replica already has does no harm.
     if (held === undefined || isOlder(held, record)) {
       if (!isTrusted && isFrozen(record, held, closedTimestamp)) return false;
-      if (isFrozen(record, held, watched)) reclaim.noteStored(token, key);
+      if (isFrozen(record, held, watched)) reclaim.trackWrite(token, key);
     }
     return isTrusted || !reliesOnClosedAbsence || this.#wasSeenBeforeGc(key, record, held);
   }

@@ -60,7 +60,7 @@ const recipientsMax = 4;
 const countMin = 10_000;
 
 /** Whether the sample is large enough to balance by load. */
-export function isTelling(loads: readonly TokenLoad[]): boolean {
+export function hasEnoughLoadData(loads: readonly TokenLoad[]): boolean {
   return weightsOf(loads) !== undefined;
 }
 

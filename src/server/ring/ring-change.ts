@@ -28,7 +28,7 @@ export function beginChange(ring: Ring, change: RingChange): Ring {
  * @param isCopied whether all new replicas of a joint token have finished bootstrapping it.
  * @returns `undefined` if no step is possible until more data is streamed.
  */
-export function moveOn(
+export function advanceChange(
   ring: Ring,
   jointMax: number,
   isCopied: (token: Token) => boolean,
@@ -167,7 +167,7 @@ export function tokensMoving({
 }
 
 /** Whether the current change is a rollback. */
-export function isTurnedBack({ change, owners }: Ring): boolean {
+export function isRollback({ change, owners }: Ring): boolean {
   if (change?.zones !== undefined) return false;
   return change !== undefined && change.leaver === undefined && isSame(change.owners, owners);
 }

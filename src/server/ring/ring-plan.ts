@@ -5,7 +5,7 @@ import { type Token, tokenCount } from '../../model/partitioner.ts';
 import { preferenceLists } from '../../model/placement.ts';
 import type { Ring } from '../../model/ring.ts';
 import type { Zones } from '../../model/zones.ts';
-import { carriedLoads, isTelling, type NodeLoad, ownersByLoad } from './even-load.ts';
+import { carriedLoads, hasEnoughLoadData, type NodeLoad, ownersByLoad } from './even-load.ts';
 import { balancedOwners, evenOwnersWith, spreadWithinZones } from './even-ring.ts';
 import type { TokenLoad } from './token-loads.ts';
 
@@ -132,7 +132,7 @@ export function planReplace(ring: Ring, replaced: string, node: string): RingPla
  * @throws QuorateError INVALID_ARGUMENT if there is nothing to do.
  */
 export function planBalance(ring: Ring, loads: readonly TokenLoad[], planId = ''): RingPlan {
-  const isByLoad = isTelling(loads);
+  const isByLoad = hasEnoughLoadData(loads);
   const planned = parseMoves(planId, ring);
   const owners =
     planned ??

@@ -1,5 +1,5 @@
 /** The progress of a ring change, as shown to operators. */
-export interface ChangeSight {
+export interface ChangeProgress {
   readonly command: string;
   readonly tokensLeft: number;
   /** 0 during a rollback. */
@@ -15,7 +15,7 @@ export interface ChangeSight {
 }
 
 /** Describes a change and its progress, for the command line and the dashboard. */
-export function changeSummary(change: ChangeSight): string {
+export function changeSummary(change: ChangeProgress): string {
   const { command, isAborted, leaver, tokensLeft, tokensTotal } = change;
   if (isAborted) return `aborting ${command}: ${tokensLeft} tokens left to move back`;
   if (tokensLeft > 0) {
@@ -26,7 +26,7 @@ export function changeSummary(change: ChangeSight): string {
 }
 
 /** Describes what blocks a change and how to resolve it; `undefined` if it is not blocked. */
-export function changeObstacle(change: ChangeSight): string | undefined {
+export function changeObstacle(change: ChangeProgress): string | undefined {
   const { dispensable, isPaused, waitsFor } = change;
   if (isPaused) return 'paused; to continue: quorate ring resume';
   if (waitsFor.length === 0) return undefined;

@@ -2,17 +2,17 @@ import { requiredAcks } from '../../model/consistency-level.ts';
 import { tokenCount } from '../../model/partitioner.ts';
 import type { HeldRange } from '../../model/ring.ts';
 import { zoneTolerance } from '../../model/zone-tolerance.ts';
-import { clockApartMsMax } from '../protocol/clock-monitor.ts';
-import type { ClusterSight, Headline, NodeSight } from './cluster-sight.ts';
-import { failureHeadline } from './request-failures.ts';
+import { clockSkewMsMax } from '../protocol/clock-monitor.ts';
+import type { HealthSummary, ObservedCluster, ObservedNode } from './observed-cluster.ts';
+import { failureSummary } from './request-failures.ts';
 
 /** Summarizes cluster health from one node's view, reporting the most urgent condition. */
-export function headlineOf(sight: ClusterSight): Headline {
+export function summarizeHealth(sight: ObservedCluster): HealthSummary {
   return (
     notReady(sight) ??
     outage(sight) ??
     clockSkew(sight) ??
-    failureHeadline(sight) ??
+    failureSummary(sight) ??
     degraded(sight) ??
     healing(sight) ??
     allWell(sight)
@@ -20,7 +20,7 @@ export function headlineOf(sight: ClusterSight): Headline {
 }
 
 /** This node is starting or draining, which takes priority over its view of its peers. */
-function notReady({ node, status, nodes }: ClusterSight): Headline | undefined {
+function notReady({ node, status, nodes }: ObservedCluster): HealthSummary | undefined {
   if (status === 'ready') return undefined;
   if (status === 'draining') {
     return { tone: 'warning', state: `${node} is stopping`, effect: 'it takes no new requests' };
@@ -33,7 +33,7 @@ function notReady({ node, status, nodes }: ClusterSight): Headline | undefined {
 }
 
 /** Some keys have too few replicas for QUORUM. */
-function outage(sight: ClusterSight): Headline | undefined {
+function outage(sight: ObservedCluster): HealthSummary | undefined {
   const lost = { reads: 0, writes: 0 };
   const areas: { readonly first: number; last: number }[] = [];
   for (const range of sight.tokenRanges) {
@@ -62,7 +62,7 @@ function outage(sight: ClusterSight): Headline | undefined {
 export type QuorumReach = 'all' | 'reads' | 'none';
 
 /** The requests that a token range can serve. */
-export function quorumReach(range: HeldRange, nodes: readonly NodeSight[]): QuorumReach {
+export function quorumReach(range: HeldRange, nodes: readonly ObservedNode[]): QuorumReach {
   const { readers, writers } = sparesOfRange(range, nodes);
   // A QUORUM write first reads versions from a quorum, so an unreadable range is also unwritable.
   if (readers < 0) return 'none';
@@ -70,14 +70,14 @@ export function quorumReach(range: HeldRange, nodes: readonly NodeSight[]): Quor
 }
 
 /** A joint range needs a quorum of both its old and its new replicas. */
-function sparesOfRange({ preferenceList, next }: HeldRange, nodes: readonly NodeSight[]) {
+function sparesOfRange({ preferenceList, next }: HeldRange, nodes: readonly ObservedNode[]) {
   const old = sparesOf(preferenceList, nodes);
   const { readers, writers } = next.length === 0 ? old : sparesOf(next, nodes);
   return { readers: Math.min(old.readers, readers), writers: Math.min(old.writers, writers) };
 }
 
 /** The number of readable and of writable replicas in excess of a quorum. */
-function sparesOf(holders: readonly string[], nodes: readonly NodeSight[]) {
+function sparesOf(holders: readonly string[], nodes: readonly ObservedNode[]) {
   const up = nodes.filter(({ name, liveness }) => holders.includes(name) && liveness === 'up');
   const required = requiredAcks('QUORUM', holders.length);
   return {
@@ -103,7 +103,7 @@ const portions: readonly (readonly [number, string])[] = [
 ];
 
 /** Unreachable peers, ignoring nodes that hold no tokens and have never connected. */
-function absentNodes({ node, nodes, tokenRanges }: ClusterSight): readonly NodeSight[] {
+function absentNodes({ node, nodes, tokenRanges }: ObservedCluster): readonly ObservedNode[] {
   const holds = (name: string) =>
     tokenRanges.some(({ preferenceList, next }) => [...preferenceList, ...next].includes(name));
   return nodes.filter(
@@ -113,13 +113,13 @@ function absentNodes({ node, nodes, tokenRanges }: ClusterSight): readonly NodeS
 }
 
 /** A node that reaches no peer is more likely partitioned than the sole survivor. */
-function isIsolated({ node, nodes }: ClusterSight): boolean {
+function isIsolated({ node, nodes }: ObservedCluster): boolean {
   const others = nodes.filter(({ name }) => name !== node);
   return others.length > 1 && others.every(({ liveness }) => liveness !== 'up');
 }
 
 /** Lists the nodes that are down, rebuilding or out of disk space. */
-function causes(sight: ClusterSight): string {
+function causes(sight: ObservedCluster): string {
   const { node, nodes } = sight;
   const down = absentNodes(sight);
   if (isIsolated(sight)) return `${node} reaches no other node`;
@@ -135,7 +135,7 @@ function causes(sight: ClusterSight): string {
 }
 
 /** Clock skew is rare and harmful enough to take priority over a node being down. */
-function clockSkew({ node, nodes, clock }: ClusterSight): Headline | undefined {
+function clockSkew({ node, nodes, clock }: ObservedCluster): HealthSummary | undefined {
   const aheadMs = nodes.map((each) => (each.name === node ? 0 : each.clockAheadMs));
   const known = aheadMs.filter((ms) => ms !== undefined).sort((left, right) => left - right);
   const medianMs = known[Math.floor(known.length / 2)] ?? 0;
@@ -146,12 +146,12 @@ function clockSkew({ node, nodes, clock }: ClusterSight): Headline | undefined {
     // Offsets are imprecise on slow links, so the node's own report takes precedence.
     if (health?.failing.every(({ code }) => code !== 'CLOCK_SKEW')) return false;
     const ms = aheadMs[index];
-    return ms !== undefined && Math.abs(ms - medianMs) > clockApartMsMax;
+    return ms !== undefined && Math.abs(ms - medianMs) > clockSkewMsMax;
   });
   return wrong && clockHeadline(wrong.name, (wrong.clockAheadMs ?? 0) - medianMs);
 }
 
-function clockHeadline(node: string, aheadMs: number): Headline {
+function clockHeadline(node: string, aheadMs: number): HealthSummary {
   const distance = `${formatSpan(Math.abs(aheadMs))} ${aheadMs > 0 ? 'ahead' : 'behind'}`;
   const state =
     aheadMs === 0 ? `The clock of ${node} is wrong` : `The clock of ${node} is ${distance}`;
@@ -165,7 +165,7 @@ function formatSpan(ms: number): string {
 }
 
 /** Some nodes are unavailable, but every range has a quorum. */
-function degraded(sight: ClusterSight): Headline | undefined {
+function degraded(sight: ObservedCluster): HealthSummary | undefined {
   const rebuild = ownRebuild(sight);
   if (rebuild !== undefined) return rebuild;
   const state = causes(sight);
@@ -176,7 +176,7 @@ function degraded(sight: ClusterSight): Headline | undefined {
 }
 
 /** What to do about nodes that are down or have a full disk; `undefined` if none is. */
-function remedy(sight: ClusterSight): string | undefined {
+function remedy(sight: ObservedCluster): string | undefined {
   const { node, nodes } = sight;
   const down = absentNodes(sight);
   const full = nodes.filter(({ liveness, takesWrites }) => liveness === 'up' && !takesWrites);
@@ -195,12 +195,12 @@ function remedy(sight: ClusterSight): string | undefined {
 }
 
 /** How many more node failures every range can tolerate at QUORUM. */
-function spareNodes({ tokenRanges, nodes }: ClusterSight): number {
+function spareNodes({ tokenRanges, nodes }: ObservedCluster): number {
   const spares = tokenRanges.map((range) => sparesOfRange(range, nodes));
   return Math.min(...spares.flatMap(({ readers, writers }) => [readers, writers]));
 }
 
-function ownRebuild({ node, rebuild, nodes }: ClusterSight): Headline | undefined {
+function ownRebuild({ node, rebuild, nodes }: ObservedCluster): HealthSummary | undefined {
   if (rebuild === undefined || nodes.some(({ liveness }) => liveness !== 'up')) return undefined;
   const { sources, sourcesDone, keysCopied } = rebuild;
   const effect = `${count(keysCopied, 'key')} copied, ${sourcesDone} of ${sources} nodes done`;
@@ -208,7 +208,7 @@ function ownRebuild({ node, rebuild, nodes }: ClusterSight): Headline | undefine
 }
 
 /** All nodes are up, but some are catching up or repairing corrupt keys. */
-function healing({ node, nodes, damagedKeys }: ClusterSight): Headline | undefined {
+function healing({ node, nodes, damagedKeys }: ObservedCluster): HealthSummary | undefined {
   const tone = 'healing';
   const behind = nodes.filter((each) => each.missedWrites > 0 || each.dirtyTokens > 0);
   if (behind.length > 0) {
@@ -224,7 +224,7 @@ function healing({ node, nodes, damagedKeys }: ClusterSight): Headline | undefin
   return { tone, state, effect: 'the other copies are good, and heal it' };
 }
 
-function allWell(sight: ClusterSight): Headline {
+function allWell(sight: ObservedCluster): HealthSummary {
   const spare = spareNodes(sight);
   const state = 'All is well';
   if (sight.nodes.length === 1)
@@ -236,7 +236,7 @@ function allWell(sight: ClusterSight): Headline {
   return { tone: 'good', state, effect };
 }
 
-function list(nodes: readonly NodeSight[]): string {
+function list(nodes: readonly ObservedNode[]): string {
   const names = nodes.map(({ name }) => name);
   if (names.length > 3) return `${names.length} nodes`;
   return [names.slice(0, -1).join(', '), names.at(-1)].filter(Boolean).join(' and ');

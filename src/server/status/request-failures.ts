@@ -1,5 +1,5 @@
 import type { FailingRequests, RequestKind } from '../../model/node-health.ts';
-import type { ClusterSight, Headline } from './cluster-sight.ts';
+import type { HealthSummary, ObservedCluster } from './observed-cluster.ts';
 
 const labels: ReadonlyMap<string, string> = new Map<RequestKind, string>([
   ['cas', 'CAS'],
@@ -7,7 +7,7 @@ const labels: ReadonlyMap<string, string> = new Map<RequestKind, string>([
 ]);
 
 /** Describes the requests that fail through reachable nodes, one line per distinct failure. */
-export function failureLines(sight: ClusterSight): readonly string[] {
+export function failureLines(sight: ObservedCluster): readonly string[] {
   const nodesByFailure = new Map<string, readonly string[]>();
   for (const { name, failing } of failingNodes(sight)) {
     for (const code of new Set(failing.map((each) => each.code))) {
@@ -19,7 +19,7 @@ export function failureLines(sight: ClusterSight): readonly string[] {
 }
 
 /** The health summary if any kind of request is failing. */
-export function failureHeadline(sight: ClusterSight): Headline | undefined {
+export function failureSummary(sight: ObservedCluster): HealthSummary | undefined {
   const failing = failingNodes(sight).flatMap((node) => node.failing);
   if (failing.length === 0) return undefined;
   const advice = failing.some(({ code }) => code === 'CLOCK_SKEW')
@@ -28,7 +28,7 @@ export function failureHeadline(sight: ClusterSight): Headline | undefined {
   return { tone: 'bad', state: 'Requests are failing', effect: kindsOf(failing), advice };
 }
 
-function failingNodes({ node, nodes, clock }: ClusterSight) {
+function failingNodes({ node, nodes, clock }: ObservedCluster) {
   // An older release reports no health, but its clock verdict implies this failure.
   const implied = clock === 'agrees' ? [] : [{ kind: 'ttl', code: 'CLOCK_SKEW' }];
   return nodes.map(({ name, health }) => ({

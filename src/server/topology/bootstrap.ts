@@ -12,13 +12,13 @@ import { GcThresholds, noThresholds } from '../protocol/gc-thresholds.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
 import type { RangeStreamer } from '../repair/range-streamer.ts';
-import type { Outcomes } from '../storage/records/outcomes.ts';
-import type { Promises } from '../storage/records/promises.ts';
+import type { OutcomeCache } from '../storage/records/outcome-cache.ts';
+import type { PromisedBallots } from '../storage/records/promised-ballots.ts';
 import type { Storage } from '../storage/records/storage.ts';
 import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
 import { type BootstrapStates, enteredAt } from './bootstrap-states.ts';
 import {
-  forgetDamage,
+  abandonCorruptKeys,
   keySlices,
   RangeHandoff,
   removeKeys,
@@ -30,16 +30,16 @@ export interface BootstrapContext extends NodeContext {
   readonly ring: RingKeeper;
   readonly storage: Storage;
   readonly floors: GcThresholdStore;
-  readonly promises: Promises;
-  readonly outcomes: Outcomes;
+  readonly promises: PromisedBallots;
+  readonly outcomes: OutcomeCache;
   readonly bootstrapStates: BootstrapStates;
-  readonly ledger: Pick<RepairBacklog, 'mark'>;
+  readonly backlog: Pick<RepairBacklog, 'mark'>;
 }
 
 /** Passed to `start` rather than the constructor, because they depend on the bootstrap state. */
 interface LateDependencies {
   readonly replicas: ReplicaDirectory;
-  readonly copier: Pick<RangeStreamer, 'copyFrom' | 'copyProposals'>;
+  readonly streamer: Pick<RangeStreamer, 'copyFrom' | 'copyProposals'>;
 }
 
 const retryEveryMs = 500;
@@ -96,7 +96,7 @@ export class Bootstrap {
   }
 
   /** Whether requests for any token are blocked. */
-  get areOpening(): boolean {
+  get hasBlockedTokens(): boolean {
     return this.#blocked !== noTokens;
   }
 
@@ -210,7 +210,7 @@ export class Bootstrap {
     const { storage } = this.#context;
     const { partitioner } = this.#context.ring.current;
     const isCleared = (key: Uint8Array) => tokens.has(partitioner.tokenOf(key));
-    await forgetDamage(storage, isCleared);
+    await abandonCorruptKeys(storage, isCleared);
     // Minimal throttling, because requests for these tokens are waiting.
     for await (const { keys } of keySlices({ ...this.#context, pause: this.#pause }, 1)) {
       await removeKeys(storage, keys.filter(isCleared));
@@ -280,8 +280,8 @@ export class Bootstrap {
     return sources;
   }
 
-  async #copy({ copier, replicas }: LateDependencies, tokens: readonly Token[]): Promise<void> {
-    const { floors, ledger, logger, node, outcomes, promises, bootstrapStates } = this.#context;
+  async #copy({ streamer, replicas }: LateDependencies, tokens: readonly Token[]): Promise<void> {
+    const { floors, backlog, logger, node, outcomes, promises, bootstrapStates } = this.#context;
     const ring = this.#context.ring.current;
     if (this.#blocked !== noTokens || tokens.length === 0) return;
     const without = ring.change?.without ?? [];
@@ -292,8 +292,8 @@ export class Bootstrap {
       if (without.includes(source)) continue;
       const sourceTokens = TokenSet.of(shared);
       // Copy proposals before records, or a proposal applied between the two steps would be missed.
-      const bound = await copier.copyProposals(source, sourceTokens, ring.epoch);
-      const isCopied = await copier.copyFrom(source, sourceTokens, { epoch: ring.epoch });
+      const bound = await streamer.copyProposals(source, sourceTokens, ring.epoch);
+      const isCopied = await streamer.copyFrom(source, sourceTokens, { epoch: ring.epoch });
       const context = { ...this.#context, replicas };
       const reply = await askReplica(context, source, { operation: 'read-floors' });
       if (bound === undefined || !isCopied || reply.outcome !== 'floors') return;
@@ -311,7 +311,7 @@ export class Bootstrap {
     const done = tokens.filter(isSame);
     const hasLostSource = (token: Token) =>
       ring.placeOf(token).replicas.some((source) => without.includes(source));
-    await ledger.mark(node, TokenSet.of(done.filter(hasLostSource)));
+    await backlog.mark(node, TokenSet.of(done.filter(hasLostSource)));
     await floors.raise(done, (token) => highest.of(token));
     await bootstrapStates.set(done, (token) => {
       return { enteredAt: enteredAt(ring, node, token), isWhole: true };

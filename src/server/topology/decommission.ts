@@ -8,7 +8,7 @@ import type { Bootstrap } from './bootstrap.ts';
 export interface DecommissionContext extends NodeContext {
   readonly arrivals: Pick<Bootstrap, 'isEmpty'>;
   readonly coordinator: { readonly isIdle: boolean };
-  readonly ledger: RepairBacklog;
+  readonly backlog: RepairBacklog;
   readonly ring: RingKeeper;
 }
 
@@ -57,11 +57,11 @@ export class Decommission {
 
   /** Whether hints or dirty tokens remain for any peer that the operator has not declared lost. */
   #hasRepairBacklog(): boolean {
-    const { ledger, node, ring } = this.#context;
+    const { backlog, node, ring } = this.#context;
     const { change, nodes } = ring.current;
     return nodes.some((other) => {
       if (other === node || change?.without.includes(other)) return false;
-      return ledger.hintCount(other) > 0 || !ledger.dirtyTokens(other).isEmpty;
+      return backlog.hintCount(other) > 0 || !backlog.dirtyTokens(other).isEmpty;
     });
   }
 }

@@ -1,6 +1,6 @@
 import { keyAfter } from '../../base/bytes.ts';
 import { tokenCount } from '../../model/partitioner.ts';
-import { Pause, restAfter } from '../process/pause.ts';
+import { Pause, throttleAfter } from '../process/pause.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import { packLoads, type TokenLoad } from '../ring/token-loads.ts';
 import type { Storage } from '../storage/records/storage.ts';
@@ -99,7 +99,7 @@ export class LoadMeter {
         return false;
       });
       start = next;
-      await restAfter(clock, beganMs, throttleFactor);
+      await throttleAfter(clock, beganMs, throttleFactor);
     }
     this.#sizes = sizes;
     this.#countedAtMs = clock.monotonicMs();

@@ -4,7 +4,7 @@ import type { KeyRange } from '../../model/key-range.ts';
 import type { Token } from '../../model/partitioner.ts';
 import { TokenSet } from '../../model/token-set.ts';
 import { compareVersions } from '../../model/version.ts';
-import { type Pause, restAfter } from '../process/pause.ts';
+import { type Pause, throttleAfter } from '../process/pause.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
 import type { KeyedVersion } from '../protocol/data-messages.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
@@ -67,7 +67,7 @@ export class RangeHandoff {
     const isReleased = (key: Uint8Array) => released.has(ring.partitioner.tokenOf(key));
     await removeProposals(storage, isReleased);
     if (!areTokensSettled(ring)) return;
-    await forgetDamage(storage, isReleased);
+    await abandonCorruptKeys(storage, isReleased);
     const comparisons = this.#comparisons(released);
     let deleted = 0;
     const times = isDeparting(ring, node) ? 1 : throttleFactor;
@@ -177,7 +177,7 @@ export async function* keySlices(
     if (last === undefined) return;
     const end = keyAfter(last);
     yield { keys, range: { start, end } };
-    await restAfter(clock, beganMs, times);
+    await throttleAfter(clock, beganMs, times);
     start = end;
   }
 }
@@ -186,7 +186,7 @@ export async function* keySlices(
  * Abandons the repair of corrupt keys. A record written over a corrupt one is kept and becomes
  * readable, so that it can be compared and deleted.
  */
-export async function forgetDamage(
+export async function abandonCorruptKeys(
   storage: Pick<Storage, 'damagedKeys' | 'heal'>,
   isAbandoned: (key: Uint8Array) => boolean,
 ): Promise<void> {

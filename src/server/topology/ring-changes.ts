@@ -9,7 +9,7 @@ import { Pause } from '../process/pause.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
-import { areTokensSettled, endChange, moveOn, nextEpoch } from '../ring/ring-change.ts';
+import { advanceChange, areTokensSettled, endChange, nextEpoch } from '../ring/ring-change.ts';
 import { RingProposer } from './ring-proposer.ts';
 
 /** Dependencies of {@link RingChanges}. */
@@ -111,7 +111,7 @@ export class RingChanges {
       const copied = await this.#copied(current);
       const next = (await this.#canRemoveLeaver(current))
         ? endChange(current)
-        : moveOn(current, jointMax, (token) => copied.has(token));
+        : advanceChange(current, jointMax, (token) => copied.has(token));
       if (next === undefined || ring.current !== current) continue;
       assert(next.epoch === current.epoch + 1, 'a step advances the ring by one epoch');
       if (await this.#proposer.propose(next)) {

@@ -33,7 +33,7 @@ export class FeedCore {
    * The pending keys of each replica or watcher, oldest first. A replica's entries carry the
    * position of the poll that reported them.
    */
-  readonly #pendingBy = new Map<Asker, Map<string, ChangePosition | undefined>>();
+  readonly #pendingBy = new Map<Requester, Map<string, ChangePosition | undefined>>();
   #generation = 0;
 
   /** @param quorumsOf returns the majority quorums of a key. */
@@ -51,7 +51,7 @@ export class FeedCore {
   }
 
   /** Records a version that a replica reported to a poll sent in `generation`. */
-  hear(node: string, name: Name, generation: number, nowMs: number): void {
+  hear(node: string, name: VersionReport, generation: number, nowMs: number): void {
     const { mapKey, version } = name;
     if (compareVersions(this.#knownOf(mapKey)?.version, version) >= 0) return;
     const open = this.#ensurePending(mapKey, nowMs);
@@ -73,7 +73,7 @@ export class FeedCore {
    * Records a version from a replica's full listing. If the feed knows a newer one, that may have
    * been deleted and garbage-collected since, so the key is read again.
    */
-  hearListed(node: string, name: Name, generation: number, nowMs: number): void {
+  reportListed(node: string, name: VersionReport, generation: number, nowMs: number): void {
     const known = this.#present.get(name.mapKey);
     if (known !== undefined && compareVersions(known.version, name.version) > 0) {
       this.want(node, name.mapKey, nowMs);
@@ -81,7 +81,7 @@ export class FeedCore {
   }
 
   /** After a full listing, rereads the live keys that the replica omitted: they may be deleted. */
-  hearMissing(node: string, listed: ReadonlySet<string>, nowMs: number): void {
+  reportMissing(node: string, listed: ReadonlySet<string>, nowMs: number): void {
     for (const mapKey of this.#present.keys()) {
       if (listed.has(mapKey)) continue;
       const isHolder = this.#quorumsOf(mapKey).some(({ nodes }) => nodes.includes(node));
@@ -104,7 +104,7 @@ export class FeedCore {
   }
 
   /** Forces a QUORUM read of a key on behalf of a replica or watcher. */
-  want(by: Asker, mapKey: string, nowMs: number): void {
+  want(by: Requester, mapKey: string, nowMs: number): void {
     this.#ensurePending(mapKey, nowMs).isWanted = true;
     this.#ready.add(mapKey);
     this.#track(by, mapKey);
@@ -115,7 +115,7 @@ export class FeedCore {
   }
 
   /** Whether a replica or watcher has no pending keys. */
-  isSettled(by: Asker): boolean {
+  isSettled(by: Requester): boolean {
     return !this.#pendingBy.has(by);
   }
 
@@ -242,7 +242,7 @@ export class FeedCore {
     return open;
   }
 
-  #track(by: Asker, mapKey: string, since?: ChangePosition): void {
+  #track(by: Requester, mapKey: string, since?: ChangePosition): void {
     const asked = this.#pendingBy.get(by) ?? new Map<string, ChangePosition | undefined>();
     this.#pendingBy.set(by, asked);
     // A watch that resumes from the latest report still sees the key, so earlier ones are dropped.
@@ -264,10 +264,10 @@ const retryMs = 100;
 const deletedKeysMax = 32 * 1024;
 
 /** A replica by its name, or a watcher by its generation. */
-export type Asker = string | number;
+export type Requester = string | number;
 
 /** A key with a version that some replica holds. */
-export interface Name {
+export interface VersionReport {
   readonly mapKey: string;
   readonly version: Version;
   /** The record without its value bytes, if the replica sent it. */

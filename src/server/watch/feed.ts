@@ -138,7 +138,7 @@ export class Feed {
   }
 
   /** The replicas whose corrupt records prevent the feed from starting. */
-  get heldUpBy(): readonly string[] {
+  get blockingReplicas(): readonly string[] {
     const isBlocked = (node: string) => this.#followers.get(node)?.isBlocked === true;
     if (this.isFollowing || this.hasMajorities((node) => !isBlocked(node))) return [];
     return [...this.#followers.keys()].filter(isBlocked);
@@ -205,7 +205,7 @@ export class Feed {
    * @param watcher the watcher's generation, which started before the listing.
    * @returns the records to send to this watcher only.
    */
-  hearListed(watcher: number, listed: readonly PackedRecord[]): readonly KeyedResult[] {
+  reportListed(watcher: number, listed: readonly PackedRecord[]): readonly KeyedResult[] {
     const nowMs = this.#context.clock.monotonicMs();
     const changes = listed.map(({ key, record, expireTimeMs }) => ({ key, record, expireTimeMs }));
     const unchanged = changes.filter((change) => {

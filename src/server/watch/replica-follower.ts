@@ -144,13 +144,13 @@ export class ReplicaFollower {
       for (const { key, record: outline } of reply.records.entries) {
         const name = { mapKey: bytesToMapKey(key), version: outline.version, outline };
         listed.add(name.mapKey);
-        core.hearListed(this.node, name, generation, clock.monotonicMs());
+        core.reportListed(this.node, name, generation, clock.monotonicMs());
       }
       onProgress();
       remaining = reply.last && rangeBehind(remaining, reply.last, false);
     }
     // An unlisted key may have been deleted and its tombstone collected.
-    core.hearMissing(this.node, listed, clock.monotonicMs());
+    core.reportMissing(this.node, listed, clock.monotonicMs());
     return true;
   }
 

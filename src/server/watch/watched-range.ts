@@ -133,7 +133,7 @@ export class WatchedRange {
     const lists = this.#context.coordinator.list({ ...query, isKeysOnly: false, isReverse: false });
     for await (const listed of lists) {
       if (watcher.generation !== generation || watcher.isOver) return;
-      const changes = this.#feed.hearListed(generation, listed);
+      const changes = this.#feed.reportListed(generation, listed);
       // Flush earlier changes first, to keep each key's events in order.
       this.#flush();
       if (changes.length > 0) watcher.tell(events({ changes }));
@@ -187,13 +187,14 @@ export class WatchedRange {
     const nowMs = this.#clock.monotonicMs();
     const { replicas } = this.#context;
     const isReached = this.#feed.hasMajorities((node) => replicas.servesReads(node));
-    const { heldUpBy } = this.#feed;
-    if (isReached && !this.#feed.isStalled && heldUpBy.length === 0) this.#reachedAtMs = nowMs;
+    const { blockingReplicas } = this.#feed;
+    if (isReached && !this.#feed.isStalled && blockingReplicas.length === 0)
+      this.#reachedAtMs = nowMs;
     if (nowMs > this.#reachedAtMs + unreachableMsMax) {
       const message =
-        heldUpBy.length === 0
+        blockingReplicas.length === 0
           ? `${this.#context.node} cannot read the watched keys: resume the watch at another node`
-          : `corrupt records on ${heldUpBy.join(' and ')} block this watch until they are repaired: see quorate status`;
+          : `corrupt records on ${blockingReplicas.join(' and ')} block this watch until they are repaired: see quorate status`;
       const error = new QuorateError('NOT_ENOUGH_REPLICAS', { mayHaveApplied: false }, message);
       for (const watcher of this.#watchers) watcher.end(error);
     }

@@ -15,11 +15,11 @@ import { ImportReport } from '../../../src/cli/backup/import-report.ts';
 import { ImportSource, type SourceOptions } from '../../../src/cli/backup/import-source.ts';
 import { Importer } from '../../../src/cli/backup/importer.ts';
 import type { ImportMode, ImportOutcome } from '../../../src/client/transport/node-client.ts';
-import type { EntryAnswer, ImportedEntry } from '../../../src/client/transport/responses.ts';
+import type { EntryResult, ImportedEntry } from '../../../src/client/transport/responses.ts';
 import { temporaryFolder } from '../../support/processes.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
-const entryOf = (key: string): EntryAnswer => ({
+const entryOf = (key: string): EntryResult => ({
   key,
   value: { kind: 'text', text: `value of ${key}` },
   version: '0000019b00000000-replica0',

@@ -10,13 +10,13 @@ import { ConsoleSession } from '../../../src/cli/console/console-session.ts';
 import { CoordinatorSelector } from '../../../src/cli/framework/coordinator-selector.ts';
 import { commandLineSession } from '../../../src/cli/framework/session.ts';
 import type { NodeClient } from '../../../src/client/transport/node-client.ts';
-import type { GetAnswer, Written } from '../../../src/client/transport/responses.ts';
+import type { GetResult, Written } from '../../../src/client/transport/responses.ts';
 import { clusterAnswer, nodeAnswer } from '../../support/cluster-answer.ts';
 import { temporaryFolder } from '../../support/processes.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
 const answers = { writeTimeMs: 0, explanation: undefined };
-const absent: GetAnswer = { ...answers, value: undefined, version: '', expireTimeMs: undefined };
+const absent: GetResult = { ...answers, value: undefined, version: '', expireTimeMs: undefined };
 const stored: Written = { ...answers, version: 'v1' };
 
 const node = (name: string, port: number) => nodeAnswer({ name, host: '127.0.0.1', port });

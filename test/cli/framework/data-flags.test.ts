@@ -1,6 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { dataFlagsOf, describePlace, directoryOf } from '../../../src/cli/framework/data-flags.ts';
+import {
+  dataFlagsOf,
+  describeStorageArgs,
+  directoryOf,
+} from '../../../src/cli/framework/data-flags.ts';
 
 const unnamed = { dataDir: undefined, inMemory: false };
 const named = { dataDir: 'data', inMemory: false };
@@ -21,15 +25,15 @@ describe('the storage flags', () => {
   });
 
   it('describe their durability', () => {
-    assert.match(describePlace(unnamed), /durable, in \.quorate;/);
-    assert.match(describePlace(memory), /in memory; a restarted node has lost its copy/);
+    assert.match(describeStorageArgs(unnamed), /durable, in \.quorate;/);
+    assert.match(describeStorageArgs(memory), /in memory; a restarted node has lost its copy/);
   });
 
   it('may not contradict each other', () => {
     const both = { dataDir: 'data', inMemory: true };
     const refusal = { code: 'CONFIGURATION', message: /give one of them/ };
     assert.throws(() => directoryOf(both, 'replica1'), refusal);
-    assert.throws(() => describePlace(both), refusal);
+    assert.throws(() => describeStorageArgs(both), refusal);
     const rebuild = true;
     const restore = true;
     const onMemory = (begin: object) => () => directoryOf(memory, 'replica1', begin);

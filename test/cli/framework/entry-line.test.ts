@@ -6,7 +6,7 @@ import { Entry } from '../../../generated/quorate/v1/cluster.ts';
 import { encodeText } from '../../../src/base/bytes.ts';
 import { parseRecord } from '../../../src/cli/backup/formats/json-record.ts';
 import { entryFromFields, formatEntryLine } from '../../../src/cli/framework/entry-line.ts';
-import { entryAnswer, importedEntry } from '../../../src/client/transport/responses.ts';
+import { importedEntry, toEntryResult } from '../../../src/client/transport/responses.ts';
 import { byteOrderedPartitioner } from '../../../src/model/partitioner.ts';
 import { evenOwners, Ring } from '../../../src/model/ring.ts';
 import { expiringValue, type Value } from '../../../src/model/versioned-value.ts';
@@ -68,7 +68,7 @@ const values: fc.Arbitrary<Value> = fc
 /** Round-trips a record through the wire format and an export line. */
 function afterTheWay(key: Uint8Array, record: Parameters<typeof entryToWire>[0]['record']) {
   const out = Entry.decode(Entry.encode(entryToWire({ key, record }, ring)).finish());
-  const line = formatEntryLine(entryAnswer(out));
+  const line = formatEntryLine(toEntryResult(out));
   assert.ok(!line.includes('\n'));
   const parsed = parseEntryLine(line);
   assert.ok(typeof parsed !== 'string', `${parsed}: ${line}`);

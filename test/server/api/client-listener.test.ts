@@ -37,7 +37,7 @@ describe('a listener with no available workers', () => {
     const listener = new ClientListener({
       ...{ clock: new SystemClock(), server: createServer({}), logger: silentLogger },
       onRequest: (_request, response) => void response.end('served'),
-      handOn: () => false,
+      passToWorker: () => false,
     });
     const port = await listener.listen('127.0.0.1', 0, '');
     const answer = await fetch(`http://127.0.0.1:${port}`, { headers: { connection: 'close' } });

@@ -47,8 +47,8 @@ describe('GcParticipant', () => {
       arrivals: noArrivals,
       floors,
       storage: { versionOf: ([key = 0]) => versions.get(key), doubtedKeys: () => doubted },
-      copier: {
-        copyNoted: async (source, round, from) => {
+      streamer: {
+        copyTrackedKeys: async (source, round, from) => {
           copies.push(`${source} ${round} ${formatHex(from)}`);
           return source === 'replica2' && !isClear ? undefined : Uint8Array.of(copies.length);
         },
@@ -71,7 +71,7 @@ describe('GcParticipant', () => {
           return standing;
         },
       },
-      ledger: { isClear: () => isClear },
+      backlog: { isClear: () => isClear },
       onRaised: () => raised++,
       compareFloors: async () => void compared++,
     });
@@ -175,22 +175,22 @@ describe('GcParticipant', () => {
   it('lists the keys of its tokens written below the new threshold during an open round', async () => {
     const list = (key: Uint8Array) => ask({ operation: 'list-reclaim', round: 1n, key });
     await join(1n);
-    member.noteStored(7, Uint8Array.of(1));
+    member.trackWrite(7, Uint8Array.of(1));
     assert.deepEqual(await list(none), notNow);
     await open(1n);
-    assert.equal(member.watchedBelow(7), at(-60_000));
-    assert.equal(member.watchedBelow(8), 0n);
-    member.noteStored(8, Uint8Array.of(2));
-    for (const key of [3, 4]) member.noteStored(7, Uint8Array.of(key));
+    assert.equal(member.trackedBelow(7), at(-60_000));
+    assert.equal(member.trackedBelow(8), 0n);
+    member.trackWrite(8, Uint8Array.of(2));
+    for (const key of [3, 4]) member.trackWrite(7, Uint8Array.of(key));
     versions.set(3, versionAt(3));
     const first = await list(none);
     assert.ok(first.outcome === 'listed' && first.next !== undefined);
     assert.deepEqual(first.keys, [{ key: Buffer.of(3), version: versionAt(3) }]);
-    member.noteStored(7, Uint8Array.of(5));
+    member.trackWrite(7, Uint8Array.of(5));
     versions.set(5, versionAt(5));
     await seal(1n);
-    assert.equal(member.watchedBelow(7), 0n);
-    member.noteStored(7, Uint8Array.of(6));
+    assert.equal(member.trackedBelow(7), 0n);
+    member.trackWrite(7, Uint8Array.of(6));
     const second = await list(first.next);
     assert.ok(second.outcome === 'listed' && second.next !== undefined);
     assert.deepEqual(second.keys, [{ key: Buffer.of(5), version: versionAt(5) }]);
@@ -213,7 +213,7 @@ describe('GcParticipant', () => {
   it('refuses to close after too many tracked writes', async () => {
     await join(1n);
     await open(1n);
-    for (let count = 0; count <= 250_000; count++) member.noteStored(7, Uint8Array.of(1));
+    for (let count = 0; count <= 250_000; count++) member.trackWrite(7, Uint8Array.of(1));
     assert.deepEqual(await seal(1n), notNow);
     assert.equal(floors.closedTimestampOf(7), 0n);
   });

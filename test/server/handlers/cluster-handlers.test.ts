@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { TokenSet } from '../../../src/model/token-set.ts';
-import { headlineOf } from '../../../src/server/status/health-summary.ts';
+import { summarizeHealth } from '../../../src/server/status/health-summary.ts';
 import { clusterAnswer } from '../../../src/wire/cluster-proto.ts';
 import { handlersOf } from '../../support/cluster-handlers.ts';
 import { SimulatedCluster } from '../../support/simulated-cluster.ts';
@@ -65,13 +65,13 @@ describe('DescribeCluster', () => {
       },
     );
     assert.equal(seen.nodes[1]?.entries, 3);
-    assert.equal(headlineOf(seen).state, 'replica2 is down');
+    assert.equal(summarizeHealth(seen).state, 'replica2 is down');
 
     await cluster.time.settle(cluster.boot('replica2'));
     await cluster.time.advance(10_000);
     for (const node of cluster.names) {
       const later = await describeCluster(cluster, node);
-      assert.deepEqual(headlineOf(later), allIsWell, `as ${node} sees it`);
+      assert.deepEqual(summarizeHealth(later), allIsWell, `as ${node} sees it`);
     }
   });
 
@@ -88,10 +88,10 @@ describe('DescribeCluster', () => {
     const markedMs = Math.floor(cluster.host('replica0').realtimeMs());
     cluster.kill('replica1');
     // Half of its tokens are dirty, so the estimate is half of its four keys.
-    const { ledger, ring } = cluster.engine('replica0');
+    const { backlog, ring } = cluster.engine('replica0');
     const held = ring.current.tokensHeld('replica1').tokens();
     await cluster.time.settle(
-      ledger.mark('replica1', TokenSet.of(held.filter((_, index) => index % 2 === 0))),
+      backlog.mark('replica1', TokenSet.of(held.filter((_, index) => index % 2 === 0))),
     );
     await cluster.time.advance(3_000);
     assert.deepEqual(await backlogOf('replica1'), { mayLack: 2, mayLackSinceMs: markedMs });

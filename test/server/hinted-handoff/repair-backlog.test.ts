@@ -58,11 +58,11 @@ for (const { name, open } of kinds) {
   describe(`a RepairBacklog on ${name}`, () => {
     let time: SimulatedTime;
     let tables: Tables;
-    let ledger: RepairBacklog;
+    let backlog: RepairBacklog;
 
     /** Opens node a's backlog over the existing tables. */
     const reopen = (limits: Partial<HintLimits> = {}) => {
-      ledger = new RepairBacklog({
+      backlog = new RepairBacklog({
         ...contextOf(new SimulatedHost(time), ring),
         state: newState(),
         tables,
@@ -79,24 +79,24 @@ for (const { name, open } of kinds) {
     afterEach(() => tables.close());
 
     const keep = (key: number, record: VersionedValue, target = 'b') =>
-      ledger.keep(target, numberKey(key), record);
+      backlog.keep(target, numberKey(key), record);
     const kept = (target = 'b') =>
-      [...ledger.hints.hintsFor(target)].map(({ key, record }) => [key[0], record.version]);
-    const dirtyOf = (target = 'b') => ledger.dirtyTokens(target).tokens();
+      [...backlog.hints.hintsFor(target)].map(({ key, record }) => [key[0], record.version]);
+    const dirtyOf = (target = 'b') => backlog.dirtyTokens(target).tokens();
 
     it('reports whether any replica may be missing older writes in a set of tokens', async () => {
       keep(7, textRecord(v2));
       const isClear = (token: number, { clock } = v3) =>
-        ledger.isClear(TokenSet.of([token, 9]), clock);
+        backlog.isClear(TokenSet.of([token, 9]), clock);
       assert.deepEqual([isClear(7), isClear(8), isClear(7, v2)], [false, true, true]);
-      ledger.hints.removeHint('b', numberKey(7), v2);
+      backlog.hints.removeHint('b', numberKey(7), v2);
       assert.equal(isClear(7), true);
-      await ledger.mark('c', TokenSet.of([7]));
+      await backlog.mark('c', TokenSet.of([7]));
       assert.deepEqual([isClear(7, v1), isClear(8, v1)], [false, true]);
-      ledger.dirty.unmark('c', TokenSet.of([7]));
+      backlog.dirty.unmark('c', TokenSet.of([7]));
       // Above the scan limit, the result is conservatively false.
       for (let index = 0; index <= 10_000; index++) {
-        ledger.keep('b', Uint8Array.of(70, index >> 8, index), textRecord(v2));
+        backlog.keep('b', Uint8Array.of(70, index >> 8, index), textRecord(v2));
       }
       assert.equal(isClear(7), false);
     });
@@ -108,7 +108,7 @@ for (const { name, open } of kinds) {
         [3, v1],
         [1, v2],
       ]);
-      const [first, second] = ledger.hints.hintsFor('b');
+      const [first, second] = backlog.hints.hintsFor('b');
       assert.deepEqual(first?.record, textRecord(v1, 'one'));
       assert.equal(second?.record.value, undefined);
     });
@@ -116,10 +116,10 @@ for (const { name, open } of kinds) {
     it('stores hints separately per target', () => {
       keep(1, textRecord(v1), 'b');
       keep(1, textRecord(v2), 'c');
-      ledger.hints.removeHint('b', numberKey(1), v1);
+      backlog.hints.removeHint('b', numberKey(1), v1);
       assert.deepEqual(kept('b'), []);
       assert.deepEqual(kept('c'), [[1, v2]]);
-      assert.equal(ledger.hintSummary('d').count, 0);
+      assert.equal(backlog.hintSummary('d').count, 0);
     });
 
     it('replaces a hint with a newer version in the same position', () => {
@@ -131,25 +131,25 @@ for (const { name, open } of kinds) {
         [1, v3],
         [2, v1],
       ]);
-      assert.equal(ledger.hintSummary('b').count, 2);
+      assert.equal(backlog.hintSummary('b').count, 2);
     });
 
     it('shares no memory with the key it was given', () => {
       const key = numberKey(1);
-      ledger.keep('b', key, textRecord(v1));
+      backlog.keep('b', key, textRecord(v1));
       key.fill(9);
       assert.deepEqual(kept(), [[1, v1]]);
     });
 
     it('deletes a delivered hint only if its version matches', () => {
       keep(1, textRecord(v2));
-      ledger.hints.removeHint('b', numberKey(1), v1);
-      ledger.hints.removeHint('b', numberKey(1), v3);
-      ledger.hints.removeHint('b', numberKey(2), v2);
+      backlog.hints.removeHint('b', numberKey(1), v1);
+      backlog.hints.removeHint('b', numberKey(1), v3);
+      backlog.hints.removeHint('b', numberKey(2), v2);
       assert.deepEqual(kept(), [[1, v2]]);
-      ledger.hints.removeHint('b', numberKey(1), v2);
+      backlog.hints.removeHint('b', numberKey(1), v2);
       assert.deepEqual(kept(), []);
-      assert.deepEqual(ledger.hintSummary('b'), {
+      assert.deepEqual(backlog.hintSummary('b'), {
         count: 0,
         bytes: 0,
         oldestAgeMs: undefined,
@@ -166,7 +166,7 @@ for (const { name, open } of kinds) {
         [9, v1],
       ]);
       assert.deepEqual(dirtyOf(), [100, 200]);
-      assert.equal(ledger.hintSummary('b').dropped, 2);
+      assert.equal(backlog.hintSummary('b').dropped, 2);
       assert.deepEqual(dirtyOf('c'), []);
     });
 
@@ -174,12 +174,12 @@ for (const { name, open } of kinds) {
       const record = textRecord(v1, 'x'.repeat(100));
       reopen({ hintBytesPerTargetMax: 2 * recordBytes(numberKey(1), record) });
       for (const key of [1, 2, 3]) keep(key, record);
-      assert.equal(ledger.hintSummary('b').count, 2);
+      assert.equal(backlog.hintSummary('b').count, 2);
       assert.deepEqual(dirtyOf(), [3]);
-      ledger.hints.removeHint('b', numberKey(1), v1);
+      backlog.hints.removeHint('b', numberKey(1), v1);
       keep(4, record);
-      assert.equal(ledger.hintSummary('b').count, 2);
-      assert.equal(ledger.hintSummary('b').dropped, 1);
+      assert.equal(backlog.hintSummary('b').count, 2);
+      assert.equal(backlog.hintSummary('b').dropped, 1);
     });
 
     it('drops the older hint when its replacement does not fit', () => {
@@ -189,20 +189,20 @@ for (const { name, open } of kinds) {
       keep(1, textRecord(v2, 'x'.repeat(1_000)));
       assert.deepEqual(kept(), []);
       assert.deepEqual(dirtyOf(), [1]);
-      assert.equal(ledger.hintSummary('b').bytes, 0);
+      assert.equal(backlog.hintSummary('b').bytes, 0);
     });
 
     it('drops an undeliverable hint and marks its token dirty', () => {
       keep(1, textRecord(v1));
-      ledger.hints.abandonHint('b', numberKey(1), v1);
+      backlog.hints.abandonHint('b', numberKey(1), v1);
       assert.deepEqual(kept(), []);
       assert.deepEqual(dirtyOf(), [1]);
-      assert.equal(ledger.hintSummary('b').dropped, 1);
+      assert.equal(backlog.hintSummary('b').dropped, 1);
     });
 
     it('keeps a hint that is newer than the abandoned one', () => {
       keep(1, textRecord(v2));
-      ledger.hints.abandonHint('b', numberKey(1), v1);
+      backlog.hints.abandonHint('b', numberKey(1), v1);
       assert.deepEqual(kept(), [[1, v2]]);
     });
 
@@ -214,14 +214,14 @@ for (const { name, open } of kinds) {
       keep(1, textRecord(v2));
       keep(3, textRecord(v1));
       await time.advance(399);
-      ledger.hints.expireHints('b');
-      assert.equal(ledger.hintSummary('b').count, 3);
-      assert.equal(ledger.hintSummary('b').oldestAgeMs, 999);
+      backlog.hints.expireHints('b');
+      assert.equal(backlog.hintSummary('b').count, 3);
+      assert.equal(backlog.hintSummary('b').oldestAgeMs, 999);
       await time.advance(1);
-      ledger.hints.expireHints('b');
+      backlog.hints.expireHints('b');
       assert.deepEqual(kept(), [[3, v1]]);
       assert.deepEqual(dirtyOf(), [1, 2]);
-      assert.equal(ledger.hintSummary('b').oldestAgeMs, 400);
+      assert.equal(backlog.hintSummary('b').oldestAgeMs, 400);
     });
 
     it('preserves order, count, bytes and the oldest hint across a restart', async () => {
@@ -233,18 +233,18 @@ for (const { name, open } of kinds) {
       keep(4, expiring);
       keep(3, textRecord(v3, 'three'));
       keep(7, textRecord(v1), 'd');
-      ledger.hints.removeHint('b', numberKey(9), v2);
+      backlog.hints.removeHint('b', numberKey(9), v2);
       keep(5, deleted);
-      const before = [...ledger.hints.hintsFor('b')];
-      const summary = ledger.hintSummary('b');
-      await ledger.settled();
+      const before = [...backlog.hints.hintsFor('b')];
+      const summary = backlog.hintSummary('b');
+      await backlog.settled();
       await time.advance(250);
       reopen();
-      assert.deepEqual([...ledger.hints.hintsFor('b')].map(plain), before.map(plain));
-      assert.deepEqual(ledger.hintSummary('b'), { ...summary, oldestAgeMs: 750 });
+      assert.deepEqual([...backlog.hints.hintsFor('b')].map(plain), before.map(plain));
+      assert.deepEqual(backlog.hintSummary('b'), { ...summary, oldestAgeMs: 750 });
       assert.deepEqual(kept('d'), [[7, v1]]);
       keep(6, textRecord(v1));
-      await ledger.settled();
+      await backlog.settled();
       reopen();
       assert.deepEqual(kept(), [
         [3, v3],
@@ -257,47 +257,47 @@ for (const { name, open } of kinds) {
 
     it('measures age across a restart', async () => {
       keep(1, textRecord(v1));
-      await ledger.settled();
+      await backlog.settled();
       await time.advance(999);
       reopen({ hintAgeMsMax: 1_000 });
-      ledger.hints.expireHints('b');
-      assert.equal(ledger.hintCount('b'), 1);
+      backlog.hints.expireHints('b');
+      assert.equal(backlog.hintCount('b'), 1);
       await time.advance(1);
-      ledger.hints.expireHints('b');
-      assert.deepEqual([ledger.hintCount('b'), dirtyOf()], [0, [1]]);
-      await ledger.settled();
+      backlog.hints.expireHints('b');
+      assert.deepEqual([backlog.hintCount('b'), dirtyOf()], [0, [1]]);
+      await backlog.settled();
       assert.equal(tables.count('hints'), 0);
     });
 
     it('deletes the rows of delivered and dropped hints', async () => {
       for (const key of [1, 2, 3, 4]) keep(key, textRecord(v1));
-      await ledger.settled();
-      ledger.hints.removeHint('b', numberKey(1), v1);
-      ledger.hints.abandonHint('b', numberKey(2), v1);
-      await ledger.settled();
+      await backlog.settled();
+      backlog.hints.removeHint('b', numberKey(1), v1);
+      backlog.hints.abandonHint('b', numberKey(2), v1);
+      await backlog.settled();
       assert.equal(tables.count('hints'), 2);
-      assert.equal(ledger.dropHints('b'), 2);
-      await ledger.settled();
+      assert.equal(backlog.dropHints('b'), 2);
+      await backlog.settled();
       assert.equal(tables.count('hints'), 0);
       reopen();
-      assert.equal(ledger.hintCount('b'), 0);
+      assert.equal(backlog.hintCount('b'), 0);
     });
 
     it('drops all hints of a target on request and marks their tokens dirty', () => {
       for (const key of [1, 2, 100]) keep(key, textRecord(v1));
       keep(1, textRecord(v1), 'c');
-      assert.equal(ledger.dropHints('b'), 3);
+      assert.equal(backlog.dropHints('b'), 3);
       assert.deepEqual(dirtyOf(), [1, 2, 100]);
-      assert.deepEqual([ledger.hintCount('b'), ledger.hintCount('c')], [0, 1]);
-      assert.equal(ledger.hintSummary('b').dropped, 3);
-      assert.equal(ledger.dropHints('b'), 0);
+      assert.deepEqual([backlog.hintCount('b'), backlog.hintCount('c')], [0, 1]);
+      assert.equal(backlog.hintSummary('b').dropped, 3);
+      assert.equal(backlog.dropHints('b'), 0);
     });
 
     it('reflects additions and removals during iteration', () => {
       for (const key of [1, 2, 3]) keep(key, textRecord(v1));
-      const walk = ledger.hints.hintsFor('b');
+      const walk = backlog.hints.hintsFor('b');
       assert.equal(walk.next().value?.key[0], 1);
-      ledger.hints.removeHint('b', numberKey(2), v1);
+      backlog.hints.removeHint('b', numberKey(2), v1);
       keep(4, textRecord(v1));
       assert.deepEqual(
         [...walk].map(({ key }) => key[0]),
@@ -307,7 +307,7 @@ for (const { name, open } of kinds) {
 
     /** Simulates bit rot in one byte of a row. */
     const damage = async (row: number, offset: number) => {
-      await ledger.settled();
+      await backlog.settled();
       const { key, value } = rows(tables)[row] ?? assert.fail('no such row');
       const flipped = Uint8Array.from(value);
       const at = offset < 0 ? flipped.length + offset : offset;
@@ -323,8 +323,8 @@ for (const { name, open } of kinds) {
         [3, v1],
       ]);
       assert.deepEqual([dirtyOf(), dirtyOf('c')], [[2], []]);
-      await ledger.settled();
-      assert.deepEqual([tables.count('hints'), ledger.hintSummary('b').dropped], [2, 1]);
+      await backlog.settled();
+      assert.deepEqual([tables.count('hints'), backlog.hintSummary('b').dropped], [2, 1]);
     });
 
     it('marks the token of a record found corrupt at startup', async () => {
@@ -332,8 +332,8 @@ for (const { name, open } of kinds) {
       await damage(1, -1);
       reopen();
       assert.deepEqual([dirtyOf(), dirtyOf('c')], [[2], []]);
-      assert.equal(ledger.hintCount('b'), 2);
-      await ledger.settled();
+      assert.equal(backlog.hintCount('b'), 2);
+      await backlog.settled();
       assert.equal(tables.count('hints'), 2);
     });
 
@@ -348,23 +348,23 @@ for (const { name, open } of kinds) {
         [1, v1],
         [3, v1],
       ]);
-      await ledger.settled();
+      await backlog.settled();
       assert.equal(tables.count('hints'), 2);
     });
 
     it('detects corruption in any byte of a row', async () => {
       keep(1, textRecord(v1));
-      await ledger.settled();
+      await backlog.settled();
       const [row] = rows(tables);
       for (let offset = 0; offset < (row?.value.length ?? 0); offset++) {
         await damage(0, offset);
         reopen();
         assert.deepEqual(
-          [ledger.hintCount('b'), ledger.dirtyTokens('b').has(1)],
+          [backlog.hintCount('b'), backlog.dirtyTokens('b').has(1)],
           [0, true],
           `${offset}`,
         );
-        await ledger.settled();
+        await backlog.settled();
         keep(1, textRecord(v1));
       }
     });
@@ -372,28 +372,28 @@ for (const { name, open } of kinds) {
     it('detects a row stored under the wrong key', async () => {
       keep(1, textRecord(v1), 'b');
       keep(2, textRecord(v1), 'c');
-      await ledger.settled();
+      await backlog.settled();
       const [ofB, ofC] = rows(tables);
       assert.ok(ofB !== undefined && ofC !== undefined);
       await tables.write([{ table: 'hints', key: ofB.key, value: ofC.value }]);
       reopen();
-      assert.deepEqual([ledger.hintCount('b'), ledger.hintCount('c')], [0, 1]);
-      assert.ok(ledger.dirtyTokens('b').has(1));
+      assert.deepEqual([backlog.hintCount('b'), backlog.hintCount('c')], [0, 1]);
+      assert.ok(backlog.dirtyTokens('b').has(1));
     });
 
     it('reloads a hint addressed to the local node', async () => {
       keep(1, textRecord(v1), 'a');
-      await ledger.settled();
+      await backlog.settled();
       reopen();
       assert.deepEqual([kept('a'), dirtyOf('a'), dirtyOf('b')], [[[1, v1]], [], []]);
     });
 
     it('marks the current replicas dirty for the hints of a removed node', async () => {
       keep(70, textRecord(v1), 'gone');
-      await ledger.settled();
+      await backlog.settled();
       reopen();
       assert.deepEqual([dirtyOf('b'), dirtyOf('c'), dirtyOf('d')], [[70], [70], [70]]);
-      await ledger.settled();
+      await backlog.settled();
       assert.equal(tables.count('hints'), 0);
     });
 
@@ -408,9 +408,9 @@ for (const { name, open } of kinds) {
         [hintsPerTargetMax, hintBytesPerTargetMax]: readonly [number, number],
       ) => {
         reopen({ hintsPerTargetMax, hintBytesPerTargetMax });
-        for (const [key, record] of written) ledger.keep('b', key, record);
-        const found = [...ledger.hints.hintsFor('b')];
-        const { count, bytes } = ledger.hintSummary('b');
+        for (const [key, record] of written) backlog.keep('b', key, record);
+        const found = [...backlog.hints.hintsFor('b')];
+        const { count, bytes } = backlog.hintSummary('b');
         const byKey = new Map(found.map((hint) => [formatHex(hint.key), hint.record.version]));
         assert.deepEqual([count, byKey.size], [found.length, found.length]);
         assert.ok(count <= hintsPerTargetMax && bytes <= hintBytesPerTargetMax);
@@ -421,15 +421,15 @@ for (const { name, open } of kinds) {
         );
         for (const [key, record] of written) {
           const isKept = compareVersions(byKey.get(formatHex(key)), record.version) >= 0;
-          const isDirty = ledger.dirtyTokens('b').has(byteOrderedPartitioner.tokenOf(key));
+          const isDirty = backlog.dirtyTokens('b').has(byteOrderedPartitioner.tokenOf(key));
           assert.ok(isKept || isDirty, formatHex(key));
         }
-        await ledger.settled();
+        await backlog.settled();
         reopen();
-        assert.deepEqual([...ledger.hints.hintsFor('b')].map(plain), found.map(plain));
-        assert.deepEqual([ledger.hintCount('b'), ledger.hintSummary('b').bytes], [count, bytes]);
-        ledger.dropHints('b');
-        await ledger.settled();
+        assert.deepEqual([...backlog.hints.hintsFor('b')].map(plain), found.map(plain));
+        assert.deepEqual([backlog.hintCount('b'), backlog.hintSummary('b').bytes], [count, bytes]);
+        backlog.dropHints('b');
+        await backlog.settled();
         assert.equal(tables.count('hints'), 0);
       };
       await fc.assert(fc.asyncProperty(writes, limits, check), { numRuns: 50 });
@@ -441,12 +441,12 @@ describe('a RepairBacklog on a disk that fails', () => {
   let time: SimulatedTime;
   let disk: PowerCutTables;
   let state: DurableState<NodeState>;
-  let ledger: RepairBacklog;
+  let backlog: RepairBacklog;
 
   const reopen = () => {
     const { tables } = disk;
     const context = contextOf(new SimulatedHost(time), ring);
-    ledger = new RepairBacklog({ ...context, state, tables, limits: defaultHintLimits });
+    backlog = new RepairBacklog({ ...context, state, tables, limits: defaultHintLimits });
   };
 
   beforeEach(() => {
@@ -456,7 +456,8 @@ describe('a RepairBacklog on a disk that fails', () => {
     reopen();
   });
 
-  const keep = (key: number, version = v1) => ledger.keep('b', numberKey(key), textRecord(version));
+  const keep = (key: number, version = v1) =>
+    backlog.keep('b', numberKey(key), textRecord(version));
 
   it('marks tokens dirty while the disk is full, then stores hints again', async () => {
     keep(1);
@@ -464,18 +465,18 @@ describe('a RepairBacklog on a disk that fails', () => {
     disk.isFull = true;
     for (const key of [1, 2, 3]) keep(key, v2);
     await time.advance(10);
-    assert.deepEqual(ledger.dirtyTokens('b').tokens(), [1, 2, 3]);
-    assert.deepEqual([ledger.hintCount('b'), ledger.hintSummary('b').dropped], [0, 3]);
+    assert.deepEqual(backlog.dirtyTokens('b').tokens(), [1, 2, 3]);
+    assert.deepEqual([backlog.hintCount('b'), backlog.hintSummary('b').dropped], [0, 3]);
     keep(4);
     await time.advance(10);
-    assert.deepEqual(ledger.dirtyTokens('b').tokens(), [1, 2, 3, 4]);
+    assert.deepEqual(backlog.dirtyTokens('b').tokens(), [1, 2, 3, 4]);
     disk.isFull = false;
     await time.advance(2_000);
     keep(5);
     await time.advance(10);
     disk.cut();
     reopen();
-    const found = [...ledger.hints.hintsFor('b')].map(({ key }) => key[0]);
+    const found = [...backlog.hints.hintsFor('b')].map(({ key }) => key[0]);
     // The older hint for key 1 is still on disk. Redelivering it is harmless.
     assert.deepEqual(found, [1, 5]);
   });
@@ -485,23 +486,23 @@ describe('a RepairBacklog on a disk that fails', () => {
     keep(1);
     keep(2);
     await time.advance(10);
-    assert.deepEqual(ledger.dirtyTokens('b').tokens(), [1, 2]);
-    assert.equal(ledger.hintCount('b'), 0);
+    assert.deepEqual(backlog.dirtyTokens('b').tokens(), [1, 2]);
+    assert.equal(backlog.hintCount('b'), 0);
   });
 
   it('ignores the failed write of a hint that was replaced or delivered', async () => {
     disk.failFlush(1);
     keep(1);
-    ledger.hints.removeHint('b', numberKey(1), v1);
+    backlog.hints.removeHint('b', numberKey(1), v1);
     await time.advance(10);
-    assert.ok(ledger.dirtyTokens('b').isEmpty);
+    assert.ok(backlog.dirtyTokens('b').isEmpty);
   });
 
   it('keeps the newer of two rows left for one key by a full disk', async () => {
     keep(1);
     await time.advance(10);
     disk.isFull = true;
-    ledger.hints.removeHint('b', numberKey(1), v1);
+    backlog.hints.removeHint('b', numberKey(1), v1);
     await time.advance(10);
     disk.isFull = false;
     await time.advance(2_000);
@@ -511,12 +512,12 @@ describe('a RepairBacklog on a disk that fails', () => {
     disk.cut();
     reopen();
     assert.deepEqual(
-      [...ledger.hints.hintsFor('b')].map(({ record }) => record.version),
+      [...backlog.hints.hintsFor('b')].map(({ record }) => record.version),
       [v3],
     );
     await time.advance(10);
     assert.equal(disk.tables.count('hints'), 1);
-    assert.ok(ledger.dirtyTokens('b').isEmpty);
+    assert.ok(backlog.dirtyTokens('b').isEmpty);
   });
 
   it('recovers flushed hints after a power loss', async () => {
@@ -526,7 +527,7 @@ describe('a RepairBacklog on a disk that fails', () => {
     disk.cut();
     reopen();
     assert.deepEqual(
-      [...ledger.hints.hintsFor('b')].map(({ key }) => key[0]),
+      [...backlog.hints.hintsFor('b')].map(({ key }) => key[0]),
       [1],
     );
   });
@@ -542,9 +543,9 @@ describe('a RepairBacklog on a disk that fails', () => {
     reopen();
     keep(1);
     await time.advance(10);
-    ledger.hints.abandonHint('b', numberKey(1), v1);
+    backlog.hints.abandonHint('b', numberKey(1), v1);
     await time.advance(10);
-    assert.equal(ledger.hintCount('b'), 0);
+    assert.equal(backlog.hintCount('b'), 0);
     assert.equal(disk.tables.count('hints'), 1);
     isDurable();
     await time.advance(10);
@@ -558,31 +559,31 @@ describe('the dirty tokens of a RepairBacklog', () => {
     const clock = new SimulatedHost(new SimulatedTime());
     const state = new DurableState(file, noFailure);
     const context = { ...contextOf(clock, ring), limits: defaultHintLimits };
-    const ledger = new RepairBacklog({ ...context, state, tables: new MemoryTables({ clock }) });
-    return { ledger, state };
+    const backlog = new RepairBacklog({ ...context, state, tables: new MemoryTables({ clock }) });
+    return { backlog, state };
   };
   const dirtyIn = (file: MemoryStateFile<NodeState>, target: string) =>
     file.read().dirty.get(target)?.tokens();
 
   it('survive a restart once the mark resolves', async () => {
     const file = new MemoryStateFile(initialNodeState);
-    const { ledger } = open(file);
-    const marked = ledger.mark('b', TokenSet.of([1, 2]));
-    assert.deepEqual(ledger.dirtyTokens('b').tokens(), [1, 2]);
+    const { backlog } = open(file);
+    const marked = backlog.mark('b', TokenSet.of([1, 2]));
+    assert.deepEqual(backlog.dirtyTokens('b').tokens(), [1, 2]);
     assert.equal(dirtyIn(file, 'b'), undefined);
     await marked;
     assert.deepEqual(dirtyIn(file, 'b'), [1, 2]);
-    const again = open(file).ledger;
+    const again = open(file).backlog;
     assert.deepEqual(again.dirtyTokens('b').tokens(), [1, 2]);
     assert.ok(again.dirtyTokens('c').isEmpty);
   });
 
   it('accumulate, and are cleared individually', async () => {
     const file = new MemoryStateFile({ ...initialNodeState, ceiling: 7n });
-    const { ledger, state } = open(file);
-    await Promise.all([ledger.mark('b', TokenSet.of([1])), ledger.mark('c', TokenSet.of([9]))]);
-    await ledger.mark('b', TokenSet.of([2, 3]));
-    ledger.dirty.unmark('b', TokenSet.of([1, 3]));
+    const { backlog, state } = open(file);
+    await Promise.all([backlog.mark('b', TokenSet.of([1])), backlog.mark('c', TokenSet.of([9]))]);
+    await backlog.mark('b', TokenSet.of([2, 3]));
+    backlog.dirty.unmark('b', TokenSet.of([1, 3]));
     await state.stop();
     assert.deepEqual([dirtyIn(file, 'b'), dirtyIn(file, 'c')], [[2], [9]]);
     assert.equal(file.read().ceiling, 7n, 'the rest of the state is left alone');
@@ -590,17 +591,17 @@ describe('the dirty tokens of a RepairBacklog', () => {
 
   it('cause no write when marked again', async () => {
     const file = new MemoryStateFile(initialNodeState);
-    const { ledger } = open(file);
-    await ledger.mark('b', TokenSet.of([1, 2]));
+    const { backlog } = open(file);
+    await backlog.mark('b', TokenSet.of([1, 2]));
     const before = file.read();
-    await ledger.mark('b', TokenSet.of([2]));
+    await backlog.mark('b', TokenSet.of([2]));
     assert.equal(file.read(), before);
   });
 
   it('cover in-flight tokens on all replicas after an unclean stop', async () => {
     const writing = TokenSet.of([0, 64, 200]);
     const file = new MemoryStateFile({ ...initialNodeState, writing, isClean: false });
-    await open(file).ledger.markUncleanStop();
+    await open(file).backlog.markUncleanStop();
     const marks = ring.nodes.map((node) => dirtyIn(file, node));
     assert.deepEqual(marks, [
       [0, 200],
@@ -613,7 +614,7 @@ describe('the dirty tokens of a RepairBacklog', () => {
 
   it('are empty after a clean stop', async () => {
     const file = new MemoryStateFile({ ...initialNodeState, writing: TokenSet.of([7]) });
-    await open(file).ledger.markUncleanStop();
+    await open(file).backlog.markUncleanStop();
     assert.equal(file.read().dirty.size, 0);
   });
 });

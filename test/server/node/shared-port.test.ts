@@ -6,7 +6,7 @@ import { QuorateClient } from '../../../src/client/index.ts';
 import { Channel } from '../../../src/client/transport/channel.ts';
 import { channelCredentials } from '../../../src/client/transport/credentials.ts';
 import { parseReplicas } from '../../../src/server/config/replicas-file.ts';
-import { askToJoin, GrpcDialer } from '../../../src/server/node/peer-stream.ts';
+import { GrpcDialer, requestJoin } from '../../../src/server/node/peer-stream.ts';
 import { methods } from '../../../src/wire/methods.ts';
 import { SecureCluster } from '../../support/secure-cluster.ts';
 
@@ -59,7 +59,7 @@ describe('nodes whose peer port is their client port', () => {
       });
       assert.match(reason, denial);
       const join = { request: JoinRequest.create(), deadline: Date.now() + 20_000 };
-      await assert.rejects(askToJoin(target, join, credentials), denial);
+      await assert.rejects(requestJoin(target, join, credentials), denial);
     }
   });
 });

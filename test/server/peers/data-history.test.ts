@@ -3,10 +3,10 @@ import { describe, it } from 'node:test';
 import type { DataOrigin } from '../../../src/server/peers/codecs/frames.ts';
 import {
   formerIds,
-  judgeData,
   type KnownData,
   learnData,
   nextMark,
+  validatePeerData,
 } from '../../../src/server/peers/data-history.ts';
 import { dataOf } from './fake-streams.ts';
 
@@ -15,7 +15,7 @@ class Peer {
   known: KnownData | undefined;
 
   hears(data: DataOrigin): string {
-    const fault = judgeData(data, this.known);
+    const fault = validatePeerData(data, this.known);
     if (fault !== undefined) return fault;
     this.known = learnData(data, this.known);
     return 'welcome';

@@ -13,8 +13,8 @@ import type { PeerLinkOptions } from '../../../src/server/peers/peer-link.ts';
 /** Fake peer streams, whose remote end the test controls. */
 
 /** The status of a healthy replica. */
-export const ableToAll = { servesReads: true, takesWrites: true } as const;
-export const someNews = {
+export const healthyStatus = { servesReads: true, takesWrites: true } as const;
+export const sampleStats = {
   entries: 5,
   loads: Uint8Array.of(7),
   debts: [{ node: 'c', count: 2, dirtyTokens: 0, sinceMs: 1 }],
@@ -32,7 +32,7 @@ export function helloOf(node: string, change: Partial<Hello> = {}): Hello {
     epoch: 1,
     clockMs: 0,
     data: dataOf(''),
-    standing: ableToAll,
+    standing: healthyStatus,
     ...change,
   };
 }
@@ -120,7 +120,7 @@ export class FakeDialer implements FrameDialer {
   /** Responds to pending pings. */
   pong(clockMs = 0, mark = 0n): void {
     for (const { id } of this.stream.channel.take('ping')) {
-      this.answer({ kind: 'pong', id, clockMs, standing: ableToAll, mark, news: someNews });
+      this.answer({ kind: 'pong', id, clockMs, standing: healthyStatus, mark, news: sampleStats });
     }
   }
 }
@@ -134,7 +134,7 @@ export function quietLink(dialer: FrameDialer): PeerLinkOptions {
     pingPhase: 0,
     hello: () => helloOf('a'),
     judge: ignore,
-    isTogether: () => true,
+    isSameCluster: () => true,
     listener: {
       onWelcome: ignore,
       onMark: ignore,

@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { judgeHello, protocolVersion, refuseData } from '../../../src/server/peers/handshake.ts';
+import { protocolVersion, refuseData, validateHello } from '../../../src/server/peers/handshake.ts';
 import { dataOf, helloOf } from './fake-streams.ts';
 
 const own = helloOf('a', { clusterId: '11111111aaaa' });
 
 function judge(change: Parameters<typeof helloOf>[1], by = own) {
-  return judgeHello(helloOf('b', { clusterId: by.clusterId, ...change }), by, ['a', 'b', 'c']);
+  return validateHello(helloOf('b', { clusterId: by.clusterId, ...change }), by, ['a', 'b', 'c']);
 }
 
-describe('judgeHello', () => {
+describe('validateHello', () => {
   it('accepts a node of the same cluster and ring', () => {
     assert.equal(judge({}), undefined);
     assert.equal(judge({ incarnation: 99n, clockMs: 12_345, data: dataOf('other') }), undefined);

@@ -13,12 +13,12 @@ import { nextEpoch } from '../../../src/server/ring/ring-change.ts';
 import { contextOf, ringOf } from '../../support/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 import {
-  ableToAll,
   dataOf,
   FakeChannel,
   FakeDialer,
+  healthyStatus,
   helloOf,
-  someNews,
+  sampleStats,
   welcomeOf,
 } from './fake-streams.ts';
 
@@ -76,8 +76,8 @@ describe('LinkSet', () => {
       incarnation: 100n,
       membership,
       clockMonitor,
-      service: { standing: ableToAll, handle: () => undefined },
-      news: () => someNews,
+      service: { standing: healthyStatus, handle: () => undefined },
+      news: () => sampleStats,
       ownData: own,
       peerData: {
         knownOf: (node) => known.get(node),
@@ -272,13 +272,13 @@ describe('LinkSet', () => {
     void links.start();
     const refusal = { reason: 'ring', message: 'the rings differ' } as const;
     dialerTo('b').answer({ kind: 'refusal', refusal });
-    assert.deepEqual(links.outcastFor(), [refusal]);
+    assert.deepEqual(links.peerRefusals(), [refusal]);
     const passing = { reason: 'unconfirmed', message: 'no answer' } as const;
     dialerTo('c').answer({ kind: 'refusal', refusal: passing });
-    assert.deepEqual(links.outcastFor(), [refusal]);
+    assert.deepEqual(links.peerRefusals(), [refusal]);
     await time.advance(200);
     welcome('c');
-    assert.deepEqual(links.outcastFor(), []);
+    assert.deepEqual(links.peerRefusals(), []);
   });
 
   it('reports a data refusal even if other peers accept it', async () => {
@@ -302,7 +302,7 @@ describe('LinkSet', () => {
     void links.start();
     dialerTo('b').answer(welcomeOf({ ...hello('b'), data: dataOf('2-b') }));
     assert.equal(links.isLive('b'), false);
-    assert.deepEqual(links.outcastFor(), []);
+    assert.deepEqual(links.peerRefusals(), []);
     assert.deepEqual(heard, []);
   });
 
@@ -321,8 +321,8 @@ describe('LinkSet', () => {
     dialerTo('b').answer(welcomeOf({ ...hello('b'), standing: rebuilding }));
     assert.deepEqual(links.replicaStatusOf('b'), rebuilding);
     dialerTo('b').pong();
-    assert.deepEqual(links.replicaStatusOf('b'), ableToAll);
-    assert.deepEqual(links.replicaStatusOf('a'), ableToAll);
+    assert.deepEqual(links.replicaStatusOf('b'), healthyStatus);
+    assert.deepEqual(links.replicaStatusOf('a'), healthyStatus);
     assert.deepEqual(links.replicaStatusOf('c'), { servesReads: false, takesWrites: false });
   });
 

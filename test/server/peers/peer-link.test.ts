@@ -3,7 +3,7 @@ import { beforeEach, describe, it } from 'node:test';
 import { PeerLink } from '../../../src/server/peers/peer-link.ts';
 import { contextOf } from '../../support/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
-import { ableToAll, FakeDialer, helloOf, someNews, welcomeOf } from './fake-streams.ts';
+import { FakeDialer, healthyStatus, helloOf, sampleStats, welcomeOf } from './fake-streams.ts';
 
 describe('PeerLink', () => {
   let time: SimulatedTime;
@@ -32,7 +32,7 @@ describe('PeerLink', () => {
         pingPhase: 0,
         hello: () => helloOf('a', { clockMs: clock.realtimeMs() }),
         judge: () => (isWelcome ? undefined : { reason: 'ring', message: 'the rings differ' }),
-        isTogether: ({ clusterId }) => clusterId !== '' && clusterId === ownCluster,
+        isSameCluster: ({ clusterId }) => clusterId !== '' && clusterId === ownCluster,
         listener: {
           onWelcome: (welcome) => events.push(`welcome ${welcome.incarnation}`),
           onMark: (_peer, mark) => events.push(`mark ${mark}`),
@@ -271,9 +271,9 @@ describe('PeerLink', () => {
         kind: 'pong',
         id: 99,
         clockMs: 0,
-        standing: ableToAll,
+        standing: healthyStatus,
         mark,
-        news: someNews,
+        news: sampleStats,
       });
     }
     assert.deepEqual(

@@ -9,7 +9,7 @@ import type {
 import { numberKey, textRecord, versionAt } from '../../model/samples.ts';
 import { keeperOf, ringOf } from '../../support/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
-import { ableToAll, FakeChannel, helloOf, someNews, welcomeOf } from './fake-streams.ts';
+import { FakeChannel, healthyStatus, helloOf, sampleStats, welcomeOf } from './fake-streams.ts';
 
 const done: ReplicaReply = { outcome: 'ok', version: versionAt(1), record: undefined, clockMs: 0 };
 
@@ -21,7 +21,7 @@ const options = {
   ring: keeperOf(ringOf('a', 'b')),
   isOwnStream: (node: string, stream: bigint) => node === 'a' && stream === 8n,
   mark: () => 4n,
-  news: () => someNews,
+  news: () => sampleStats,
 };
 
 describe('PeerSession', () => {
@@ -42,7 +42,7 @@ describe('PeerSession', () => {
     ended = 0;
     onHello = (_hello, _stream, greeted) => greeted.welcome(helloOf('b'), []);
     const service = {
-      standing: ableToAll,
+      standing: healthyStatus,
       handle: (requests: readonly ReplicaRequest[], onReply: typeof respond) => {
         batches.push(requests);
         respond = onReply;
@@ -115,9 +115,9 @@ describe('PeerSession', () => {
         kind: 'pong',
         id: 9,
         clockMs: clock.realtimeMs(),
-        standing: ableToAll,
+        standing: healthyStatus,
         mark: 4n,
-        news: someNews,
+        news: sampleStats,
       },
     ]);
   });
@@ -249,7 +249,7 @@ describe('PeerSession', () => {
     const reply = { outcome: 'ok', version: versionAt(1), record, clockMs: 0 } as const;
     let valuesRead = 0;
     const service = {
-      standing: ableToAll,
+      standing: healthyStatus,
       handle: (requests: readonly ReplicaRequest[], answer: typeof respond) => {
         for (const index of requests.keys()) {
           valuesRead++;
@@ -282,7 +282,7 @@ describe('PeerSession', () => {
     const reply = { outcome: 'ok', version: versionAt(1), record, clockMs: 0 } as const;
     let valuesRead = 0;
     const service = {
-      standing: ableToAll,
+      standing: healthyStatus,
       handle: (requests: readonly ReplicaRequest[], answer: typeof respond) => {
         valuesRead += requests.length;
         for (const index of requests.keys()) answer(index, reply);

@@ -25,8 +25,8 @@ class PingedNode {
     return this.#monitor.verdict(this.now);
   }
 
-  mayJudgeTimes(): boolean {
-    return this.#monitor.mayJudgeTimes(this.now);
+  isConfirmedByMajority(): boolean {
+    return this.#monitor.isConfirmedByMajority(this.now);
   }
 
   pass(ms: number): void {
@@ -245,20 +245,20 @@ describe('ClockMonitor, against the median,', () => {
 
   it('trusts an agreeing clock, and one of two clocks only if both agree', () => {
     const node = new PingedNode(3);
-    assert.equal(node.mayJudgeTimes(), false);
+    assert.equal(node.isConfirmedByMajority(), false);
     node.ping('b', 200);
-    assert.equal(node.mayJudgeTimes(), false);
+    assert.equal(node.isConfirmedByMajority(), false);
     node.ping('c', -200);
-    assert.equal(node.mayJudgeTimes(), true);
+    assert.equal(node.isConfirmedByMajority(), true);
     for (const other of ['b', 'c', 'd']) node.ping(other, 251);
-    assert.equal(node.mayJudgeTimes(), false);
+    assert.equal(node.isConfirmedByMajority(), false);
     const oneOfTwo = new PingedNode(1);
-    assert.equal(oneOfTwo.mayJudgeTimes(), false);
+    assert.equal(oneOfTwo.isConfirmedByMajority(), false);
     oneOfTwo.ping('b', 250);
-    assert.equal(oneOfTwo.mayJudgeTimes(), true);
+    assert.equal(oneOfTwo.isConfirmedByMajority(), true);
     oneOfTwo.ping('b', -251);
-    assert.deepEqual([oneOfTwo.verdict(), oneOfTwo.mayJudgeTimes()], ['agrees', false]);
-    assert.equal(new PingedNode(0).mayJudgeTimes(), true);
+    assert.deepEqual([oneOfTwo.verdict(), oneOfTwo.isConfirmedByMajority()], ['agrees', false]);
+    assert.equal(new PingedNode(0).isConfirmedByMajority(), true);
   });
 });
 
@@ -266,16 +266,16 @@ describe('ClockMonitor with slow links or missing peers', () => {
   it('allows half the round trip as uncertainty', () => {
     const node = new PingedNode(2);
     node.ping('b', 400, 300);
-    assert.equal(node.mayJudgeTimes(), true);
+    assert.equal(node.isConfirmedByMajority(), true);
     node.ping('b', 401, 300);
-    assert.equal(node.mayJudgeTimes(), false);
+    assert.equal(node.isConfirmedByMajority(), false);
   });
 
   it('does not let a slow sample hide skew that a fast sample proved', () => {
     const node = new PingedNode(2);
     node.ping('b', 300, 2);
     node.ping('b', 300, 400);
-    assert.equal(node.mayJudgeTimes(), false);
+    assert.equal(node.isConfirmedByMajority(), false);
   });
 
   it('does not trust the median of three clocks that all disagree', () => {
@@ -291,7 +291,10 @@ describe('ClockMonitor with slow links or missing peers', () => {
     node.ping('b', 0);
     assert.equal(node.monitor.isTrusted(node.now), false, 'other peers may still answer');
     node.pass(1_500);
-    assert.deepEqual([node.monitor.isTrusted(node.now), node.mayJudgeTimes()], [true, false]);
+    assert.deepEqual(
+      [node.monitor.isTrusted(node.now), node.isConfirmedByMajority()],
+      [true, false],
+    );
   });
 
   it('ignores nodes that have left the ring', () => {

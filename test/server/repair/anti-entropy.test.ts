@@ -22,7 +22,7 @@ describe('AntiEntropy', () => {
   let comparison: AntiEntropy;
 
   const begin = () => {
-    const copier = {
+    const streamer = {
       sourcesOf: () => new Map(['b', 'c'].map((source) => [source, allTokens])),
       copyFrom: async (
         source: string,
@@ -42,7 +42,7 @@ describe('AntiEntropy', () => {
     };
     const comparedAt = new StoredTimestamps(tables, 'compared-at');
     const splits = { scan: async () => true };
-    comparison = new AntiEntropy({ ...contextOf(clock), splits, copier, replicas, comparedAt });
+    comparison = new AntiEntropy({ ...contextOf(clock), splits, streamer, replicas, comparedAt });
     comparison.start();
   };
 

@@ -48,7 +48,7 @@ describe('CopyRounds', () => {
     const version: Version = { clock, node: 'replica1' };
     return { version, value: { kind: 'text', bytes: encodeText(text) } } as const;
   };
-  const want = (round: bigint) => cluster.engine('replica0').copier.want(round, TokenSet.of([5]));
+  const want = (round: bigint) => cluster.engine('replica0').streamer.want(round, TokenSet.of([5]));
   const untilDone = async (round: bigint) => {
     for (let ms = 0; ms < 20_000; ms++) {
       if (want(round)) return;
@@ -90,15 +90,15 @@ describe('CopyRounds', () => {
   });
 
   it('counts as daily anti-entropy unless the replicas changed', async () => {
-    const { copier, antiEntropy, ring } = cluster.engine('replica0');
-    copier.want(1n, allTokens);
+    const { streamer, antiEntropy, ring } = cluster.engine('replica0');
+    streamer.want(1n, allTokens);
     await untilAsked(2);
     const { places, epoch } = ring.current;
     const moved = places.map((place) => ({ ...place, changedAt: epoch + 1 }));
     await ring.adopt(new Ring({ ...ring.current, epoch: epoch + 1, places: moved }));
     await untilDone(1n);
     assert.equal(antiEntropy.lastMs, undefined);
-    copier.want(2n, allTokens);
+    streamer.want(2n, allTokens);
     await untilDone(2n);
     assert.notEqual(antiEntropy.lastMs, undefined);
   });
@@ -120,12 +120,12 @@ describe('CopyRounds', () => {
       } else if (chance < 8 && rounds.length < 6) {
         const round = { id: BigInt(step), node: below(3), before: new Map(given) };
         rounds.push(round);
-        nodeAt(round.node).copier.want(round.id, tokens);
+        nodeAt(round.node).streamer.want(round.id, tokens);
       }
       await cluster.time.advance(below(20));
       for (const round of [...rounds]) {
-        const { copier, storage } = nodeAt(round.node);
-        if (!copier.want(round.id, tokens)) continue;
+        const { streamer, storage } = nodeAt(round.node);
+        if (!streamer.want(round.id, tokens)) continue;
         rounds.splice(rounds.indexOf(round), 1);
         for (const [index, clock] of round.before) {
           const held = storage.versionOf(keyOf(index))?.clock ?? 0n;

@@ -26,7 +26,7 @@ describe('RangeStreamer', () => {
     return value && Buffer.from(value.bytes).toString();
   };
   const want = (round: bigint, tokens: readonly number[]) =>
-    cluster.engine('replica0').copier.want(round, TokenSet.of(tokens));
+    cluster.engine('replica0').streamer.want(round, TokenSet.of(tokens));
   const copied = async (round: bigint, tokens: readonly number[], limitMs = 20_000) => {
     for (let ms = 0; ms < limitMs; ms += 100) {
       if (want(round, tokens)) return true;
@@ -84,13 +84,13 @@ describe('RangeStreamer', () => {
 
   it('accepts records below the closed timestamp only from a source with that GC threshold', async () => {
     const [key, clock] = [keyOf(5, 1), at(-10).clock];
-    const floorsOf = (node: string) => cluster.engine(node).floors;
+    const thresholdExchange = (node: string) => cluster.engine(node).floors;
     await give('replica1', key, 'lost here', at(-20));
     await give('replica2', key, 'lost here', at(-20));
-    await cluster.time.settle(floorsOf('replica0').seal([5], () => clock));
+    await cluster.time.settle(thresholdExchange('replica0').seal([5], () => clock));
     assert.equal(await copied(7n, [5]), true);
     assert.equal(held(key), undefined);
-    await cluster.time.settle(floorsOf('replica2').raise([5], () => clock));
+    await cluster.time.settle(thresholdExchange('replica2').raise([5], () => clock));
     assert.equal(await copied(8n, [5]), true);
     assert.equal(held(key), 'lost here');
   });
@@ -109,9 +109,9 @@ describe('RangeStreamer', () => {
     for (const key of [damaged, whole]) {
       await cluster.time.settle(source.propose(key, { ballot: at(-10), record }));
     }
-    const { copier, storage } = cluster.engine('replica0');
+    const { streamer, storage } = cluster.engine('replica0');
     await cluster.time.settle(storage.markCorrupt([damaged]));
-    const copied = copier.copyProposals('replica1', TokenSet.of([5]));
+    const copied = streamer.copyProposals('replica1', TokenSet.of([5]));
     assert.notEqual(await cluster.time.settle(copied), undefined);
     assert.deepEqual(storage.proposalOf(whole)?.record.version, record.version);
   });

@@ -68,7 +68,7 @@ class Node {
       },
       promises: { raiseAll: async () => void this.order.push('joins votes') },
       outcomes: { forget: () => undefined },
-      copier: {
+      streamer: {
         copyProposals: async (source) => {
           this.order.push(`proposals of ${source}`);
           await this.onProposals();
@@ -82,10 +82,10 @@ class Node {
           return this.copyFrom(source, tokens, options);
         },
       },
-      hasShownRing: () => true,
+      hasSyncedRing: () => true,
       hybridClock: { timeAt: (realtimeMs) => realtimeMs },
       clockMonitor: { verdict: () => (this.isClockApart ? 'apart' : 'agrees') },
-      ledger: {
+      backlog: {
         mark: async (target) => void this.events.push(`marks ${target}`),
       },
     });

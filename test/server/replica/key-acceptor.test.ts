@@ -11,8 +11,8 @@ import type {
 import { RecentChanges } from '../../../src/server/replica/recent-changes.ts';
 import { Replica } from '../../../src/server/replica/replica.ts';
 import { DurableStorage } from '../../../src/server/storage/records/durable-storage.ts';
-import { Outcomes } from '../../../src/server/storage/records/outcomes.ts';
-import { Promises } from '../../../src/server/storage/records/promises.ts';
+import { OutcomeCache } from '../../../src/server/storage/records/outcome-cache.ts';
+import { PromisedBallots } from '../../../src/server/storage/records/promised-ballots.ts';
 import { GcThresholdStore } from '../../../src/server/storage/state/gc-threshold-store.ts';
 import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
 import { numberKey, textRecord } from '../../model/samples.ts';
@@ -43,13 +43,13 @@ describe('KeyAcceptor', () => {
       floors: new GcThresholdStore(tables),
       reclaim: {
         answer: () => Promise.resolve({ outcome: 'refused', reason: 'not-now' }),
-        watchedBelow: () => 0n,
-        noteStored: () => {},
+        trackedBelow: () => 0n,
+        trackWrite: () => {},
         untilReopened: () => undefined,
         raiseTo: () => Promise.resolve(false),
       },
-      promises: new Promises(tables, 0n),
-      outcomes: new Outcomes(0n),
+      promises: new PromisedBallots(tables, 0n),
+      outcomes: new OutcomeCache(0n),
       knowsThresholds: () => true,
       sharedDigests: { answer: () => assert.fail('nothing is compared') },
       hasHandedOver: () => false,

@@ -22,8 +22,8 @@ import { RecentChanges } from '../../../src/server/replica/recent-changes.ts';
 import { Replica } from '../../../src/server/replica/replica.ts';
 import type { GcRounds } from '../../../src/server/replica/replica-context.ts';
 import { DurableStorage } from '../../../src/server/storage/records/durable-storage.ts';
-import { Outcomes } from '../../../src/server/storage/records/outcomes.ts';
-import { Promises } from '../../../src/server/storage/records/promises.ts';
+import { OutcomeCache } from '../../../src/server/storage/records/outcome-cache.ts';
+import { PromisedBallots } from '../../../src/server/storage/records/promised-ballots.ts';
 import { SharedDigests } from '../../../src/server/storage/records/shared-digests.ts';
 import { GcThresholdStore } from '../../../src/server/storage/state/gc-threshold-store.ts';
 import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
@@ -116,7 +116,7 @@ describe('Replica', () => {
       fetch: async (key: Uint8Array) => {
         fetches++;
         if (heldElsewhere === undefined) return;
-        const kept = replica.keepCopy(key, textRecord(heldElsewhere), false);
+        const kept = replica.storeStreamed(key, textRecord(heldElsewhere), false);
         await storage.flush();
         await kept;
       },
@@ -128,8 +128,8 @@ describe('Replica', () => {
     noted = [];
     reclaim = {
       answer: () => Promise.resolve({ outcome: 'refused', reason: 'not-now' }),
-      watchedBelow: () => watched,
-      noteStored: (token) => noted.push(token),
+      trackedBelow: () => watched,
+      trackWrite: (token) => noted.push(token),
       untilReopened: () => undefined,
       raiseTo: async (token, floor) => {
         if (floor > floors.closedTimestampOf(token)) return false;
@@ -141,8 +141,8 @@ describe('Replica', () => {
     const knowsThresholds = () => isFloorKnown;
     const context = contextOf(clock, ringOf('replica0', 'replica1', 'replica2', 'replica3'));
     const votes = {
-      promises: new Promises(new MemoryTables({ clock }), 0n),
-      outcomes: new Outcomes(0n),
+      promises: new PromisedBallots(new MemoryTables({ clock }), 0n),
+      outcomes: new OutcomeCache(0n),
     };
     const changes = new RecentChanges({ clock, storage, incarnation: 1n });
     const parts = {
@@ -484,7 +484,7 @@ describe('Replica', () => {
 
     it('stores a streamed record below the threshold only from a trusted source', async () => {
       const copied = async (isTrusted: boolean) => {
-        const kept = replica.keepCopy(numberKey(7), textRecord(below()), isTrusted);
+        const kept = replica.storeStreamed(numberKey(7), textRecord(below()), isTrusted);
         await storage.flush();
         return [await kept, storage.get(numberKey(7)) !== undefined];
       };

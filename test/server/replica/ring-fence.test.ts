@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import { evenOwners } from '../../../src/model/ring.ts';
 import { allTokens, TokenSet } from '../../../src/model/token-set.ts';
 import { isFencedOff } from '../../../src/server/replica/ring-fence.ts';
-import { beginChange, moveOn, withBaseline } from '../../../src/server/ring/ring-change.ts';
+import { advanceChange, beginChange, withBaseline } from '../../../src/server/ring/ring-change.ts';
 import { numberKey } from '../../model/samples.ts';
 import { ringOf } from '../../support/node-context.ts';
 
@@ -12,7 +12,7 @@ describe('a replica whose ring has changed', () => {
   const change = { id: '', command: '', owners, isPaused: false, without: [] };
   const begun = beginChange(ringOf('a', 'b', 'c', 'd'), change);
   // Tokens 0 to 7 are joint since epoch 3.
-  const ring = moveOn(begun, 8, () => false) ?? begun;
+  const ring = advanceChange(begun, 8, () => false) ?? begun;
   const record = { version: { clock: 1n, node: 'a' }, value: undefined };
 
   it('refuses only requests planned before their token changed', () => {

@@ -3,7 +3,11 @@ import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import { preferenceLists } from '../../../src/model/placement.ts';
 import type { Ring } from '../../../src/model/ring.ts';
-import { carriedLoads, isTelling, ownersByLoad } from '../../../src/server/ring/even-load.ts';
+import {
+  carriedLoads,
+  hasEnoughLoadData,
+  ownersByLoad,
+} from '../../../src/server/ring/even-load.ts';
 import {
   mergeLoads,
   packLoads,
@@ -27,7 +31,7 @@ describe('owners by load', () => {
   it('are unchanged if the load is nearly even or the sample is too small', () => {
     const even = loadsOf((token) => 1_000 + (token % 7));
     assert.deepEqual(ownersByLoad(ring, even), ring.owners);
-    assert.equal(isTelling(loadsOf(() => 0).map((load) => ({ ...load, keys: 30 }))), false);
+    assert.equal(hasEnoughLoadData(loadsOf(() => 0).map((load) => ({ ...load, keys: 30 }))), false);
   });
 
   it('spread a hot part of the ring with few moves', () => {

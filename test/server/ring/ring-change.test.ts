@@ -6,9 +6,9 @@ import { preferenceLists } from '../../../src/model/placement.ts';
 import { evenOwners, Ring, type RingChange } from '../../../src/model/ring.ts';
 import {
   abortChange,
+  advanceChange,
   beginChange,
-  isTurnedBack,
-  moveOn,
+  isRollback,
 } from '../../../src/server/ring/ring-change.ts';
 import { formatRing, parseRing } from '../../../src/server/ring/ring-text.ts';
 import { ringOf } from '../../support/node-context.ts';
@@ -52,9 +52,9 @@ describe('a ring change', () => {
         checkStep(origin, ring);
         for (let step = 0; ring.change !== undefined; step++) {
           assert.ok(step < 200, 'it ends');
-          const isAborted = script[step] === 'aborted' && !isTurnedBack(ring);
+          const isAborted = script[step] === 'aborted' && !isRollback(ring);
           const isCopied = (token: number) => script[step] !== 'some copied' || token % 2 === 0;
-          const next = isAborted ? abortChange(ring) : moveOn(ring, 32, isCopied);
+          const next = isAborted ? abortChange(ring) : advanceChange(ring, 32, isCopied);
           if (next === undefined) continue;
           checkStep(ring, next);
           assert.ok(next.jointTokens.tokens().length <= 32);
@@ -74,14 +74,14 @@ describe('a ring change', () => {
 
   it('waits for streaming, and moves no further tokens while paused', () => {
     const change = changeTo(evenOwners(['b', 'c', 'd', 'a']));
-    const joint = moveOn(beginChange(ringOf('a', 'b', 'c', 'd'), change), 8, () => false);
+    const joint = advanceChange(beginChange(ringOf('a', 'b', 'c', 'd'), change), 8, () => false);
     assert.deepEqual(joint?.jointTokens.tokens(), [0, 1, 2, 3, 4, 5, 6, 7]);
-    assert.ok(joint && moveOn(joint, 8, () => false) === undefined);
+    assert.ok(joint && advanceChange(joint, 8, () => false) === undefined);
     const paused = new Ring({ ...joint, change: { ...change, isPaused: true } });
-    const settled = moveOn(paused, 8, () => true);
+    const settled = advanceChange(paused, 8, () => true);
     assert.ok(settled?.jointTokens.isEmpty);
     assert.equal(
-      moveOn(settled, 8, () => true),
+      advanceChange(settled, 8, () => true),
       undefined,
     );
   });
@@ -89,7 +89,7 @@ describe('a ring change', () => {
   it('round-trips through text, and malformed text is rejected', () => {
     const begun = beginChange(ringOf('a', 'b', 'c', 'd'), changeTo(evenOwners(['d', 'b', 'a'])));
     const ring = new Ring({
-      ...(moveOn(begun, 20, () => false) ?? begun),
+      ...(advanceChange(begun, 20, () => false) ?? begun),
       versionBaseline: 2n ** 60n + 1n,
     });
     const text = formatRing(ring);

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import {
-  type ChangeSight,
+  type ChangeProgress,
   changeObstacle,
   changeSummary,
 } from '../../../src/server/status/change-summary.ts';
 
-const leaving: ChangeSight = {
+const leaving: ChangeProgress = {
   command: 'leave replica3',
   tokensLeft: 64,
   tokensTotal: 192,
@@ -19,14 +19,14 @@ const leaving: ChangeSight = {
 
 describe('the summary of a ring change', () => {
   it('reports progress', () => {
-    const say = (change: Partial<ChangeSight>) => changeSummary({ ...leaving, ...change });
+    const say = (change: Partial<ChangeProgress>) => changeSummary({ ...leaving, ...change });
     assert.equal(say({}), 'leave replica3: 128 of 192 tokens have moved');
     assert.match(say({ tokensLeft: 0 }), /: all tokens have moved, replica3 is handing off/);
     assert.match(say({ isAborted: true, tokensTotal: 0 }), /^aborting leave replica3: 64 tokens/);
   });
 
   it('reports what blocks the change and how to resolve it', () => {
-    const say = (change: Partial<ChangeSight>) => changeObstacle({ ...leaving, ...change });
+    const say = (change: Partial<ChangeProgress>) => changeObstacle({ ...leaving, ...change });
     assert.equal(say({}), undefined);
     assert.match(say({ isPaused: true }) ?? '', /quorate ring resume$/);
     const waitsFor = ['replica2'];

@@ -2,16 +2,16 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { hashPartitioner } from '../../../src/model/partitioner.ts';
 import { evenOwners, Ring } from '../../../src/model/ring.ts';
-import type { ClusterSight, NodeSight } from '../../../src/server/status/cluster-sight.ts';
-import { headlineOf } from '../../../src/server/status/health-summary.ts';
+import { summarizeHealth } from '../../../src/server/status/health-summary.ts';
+import type { ObservedCluster, ObservedNode } from '../../../src/server/status/observed-cluster.ts';
 
-type Changes = Readonly<Record<string, Partial<NodeSight>>>;
+type Changes = Readonly<Record<string, Partial<ObservedNode>>>;
 
 /** The view from replica0 of a cluster that is healthy except for the given changes. */
 function seen(
   changes: Changes = {},
-  more: Partial<ClusterSight> & { readonly count?: number; readonly copies?: number } = {},
-): ClusterSight {
+  more: Partial<ObservedCluster> & { readonly count?: number; readonly copies?: number } = {},
+): ObservedCluster {
   const { count = 4, copies = 3, ...rest } = more;
   const names = Array.from({ length: count }, (_, index) => `replica${index}`);
   const ring = new Ring({
@@ -46,7 +46,7 @@ const down = { liveness: 'down', servesReads: false, takesWrites: false } as con
 const rebuilding = { servesReads: false } as const;
 const full = { takesWrites: false } as const;
 
-const cases: readonly (readonly [ClusterSight, tone: string, summary: string])[] = [
+const cases: readonly (readonly [ObservedCluster, tone: string, summary: string])[] = [
   [seen(), 'good', 'All is well · any one node may fail'],
   [seen({}, { copies: 5, count: 7 }), 'good', 'All is well · any 2 nodes may fail'],
   [seen({}, { copies: 2 }), 'good', 'All is well · QUORUM needs every node'],
@@ -216,13 +216,13 @@ const cases: readonly (readonly [ClusterSight, tone: string, summary: string])[]
 describe('the health summary', () => {
   for (const [sight, tone, summary] of cases) {
     it(`says "${summary}"`, () => {
-      const headline = headlineOf(sight);
+      const headline = summarizeHealth(sight);
       assert.equal(`${headline.state} · ${headline.effect}`, summary);
       assert.equal(headline.tone, tone);
     });
   }
 
-  const advices: readonly (readonly [ClusterSight, string | undefined])[] = [
+  const advices: readonly (readonly [ObservedCluster, string | undefined])[] = [
     [seen(), undefined],
     [seen({ replica2: { missedWrites: 9 } }), undefined],
     [
@@ -242,6 +242,7 @@ describe('the health summary', () => {
     [seen({ replica1: full }), 'Free some space for replica1. Until then, no other node may fail.'],
   ];
   for (const [sight, advice] of advices) {
-    it(`advises: ${advice ?? 'nothing'}`, () => assert.equal(headlineOf(sight).advice, advice));
+    it(`advises: ${advice ?? 'nothing'}`, () =>
+      assert.equal(summarizeHealth(sight).advice, advice));
   }
 });

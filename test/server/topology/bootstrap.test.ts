@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { beforeEach, describe, it } from 'node:test';
 import { type ReplicaReply, refused } from '../../../src/server/protocol/replica-messages.ts';
 import { DurableStorage } from '../../../src/server/storage/records/durable-storage.ts';
-import { Outcomes } from '../../../src/server/storage/records/outcomes.ts';
-import { Promises } from '../../../src/server/storage/records/promises.ts';
+import { OutcomeCache } from '../../../src/server/storage/records/outcome-cache.ts';
+import { PromisedBallots } from '../../../src/server/storage/records/promised-ballots.ts';
 import { GcThresholdStore } from '../../../src/server/storage/state/gc-threshold-store.ts';
 import { MemoryTables } from '../../../src/server/storage/tables/memory-tables.ts';
 import { Bootstrap } from '../../../src/server/topology/bootstrap.ts';
@@ -42,9 +42,9 @@ describe('Bootstrap', () => {
       storage,
       bootstrapStates,
       floors: new GcThresholdStore(tables),
-      promises: new Promises(tables, 0n),
-      outcomes: new Outcomes(0n),
-      ledger: { mark: async () => undefined },
+      promises: new PromisedBallots(tables, 0n),
+      outcomes: new OutcomeCache(0n),
+      backlog: { mark: async () => undefined },
     });
     const send = (_: unknown, _deadlineMs: number, onReply: (reply: ReplicaReply) => void) =>
       onReply(refused('not-sent'));
@@ -55,7 +55,7 @@ describe('Bootstrap', () => {
         takesWrites: () => true,
         distanceMs: () => 0,
       },
-      copier: { copyFrom: async () => false, copyProposals: async () => undefined },
+      streamer: { copyFrom: async () => false, copyProposals: async () => undefined },
     });
     return arrivals;
   }

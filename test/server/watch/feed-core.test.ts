@@ -115,11 +115,11 @@ describe('FeedCore', () => {
       hear('b', version);
       settle(takeOne(), version);
     }
-    core.hearListed('c', { mapKey: 'k', version: v2 }, core.generation, nowMs);
+    core.reportListed('c', { mapKey: 'k', version: v2 }, core.generation, nowMs);
     assert.equal(settle(takeOne(), v3), undefined);
-    core.hearMissing('c', new Set(), nowMs);
+    core.reportMissing('c', new Set(), nowMs);
     assert.deepEqual(settle(takeOne(), v3, false), { after: 0, upTo: watcher });
-    core.hearMissing('c', new Set(), nowMs);
+    core.reportMissing('c', new Set(), nowMs);
     assert.deepEqual(take(), [], 'it is known to be gone');
   });
 });

@@ -7,7 +7,7 @@
  * The export of an empty cluster is one line with only `format` and `total`.
  */
 import { createHash } from 'node:crypto';
-import type { EntryAnswer } from '../../../client/transport/responses.ts';
+import type { EntryResult } from '../../../client/transport/responses.ts';
 import { entryFields, type Fields } from '../../framework/entry-line.ts';
 import { countOf } from '../../framework/progress-line.ts';
 
@@ -86,7 +86,7 @@ export class ExportTotals {
   }
 
   /** Formats and counts a record. */
-  formatLine(entry: EntryAnswer): string {
+  formatLine(entry: EntryResult): string {
     const unsigned = { ...entryFields(entry), format: exportFormat };
     const fields = { ...unsigned, checksum: checksumOf(unsigned) };
     this.add(fields);
@@ -104,7 +104,7 @@ export class ExportTotals {
 
 /** The lines of a complete export. */
 export async function* exportLines(
-  batches: AsyncIterable<readonly EntryAnswer[]> | Iterable<readonly EntryAnswer[]>,
+  batches: AsyncIterable<readonly EntryResult[]> | Iterable<readonly EntryResult[]>,
 ): AsyncIterable<string> {
   const totals = new ExportTotals();
   let last: string | undefined;

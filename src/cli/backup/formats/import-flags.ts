@@ -4,7 +4,7 @@ import { parseBoolean, parseChoice } from '../../../model/choices.ts';
 import { parseKey } from '../../../server/config/key-spelling.ts';
 import { usageError } from '../../framework/exit-code.ts';
 import { optional, optionalList, preset, toggle } from '../../framework/flags.ts';
-import { readWhole } from '../../framework/readers.ts';
+import { readWholeNumber } from '../../framework/readers.ts';
 import { keyBytes } from './import-item.ts';
 
 const formats = ['jsonl', 'json', 'csv', 'tsv', 'env', 'etcd', 'consul', 'list'] as const;
@@ -29,7 +29,7 @@ export const inputFlags = {
   fromLine: preset(
     '1',
     'skip the lines before this one, which an earlier import has stored',
-    (text) => readWhole(text, '--from-line', 1, lineMax),
+    (text) => readWholeNumber(text, '--from-line', 1, lineMax),
   ),
   allowIncomplete: toggle('accept an empty file, or an export with missing records'),
   legacyKeys: optional(

@@ -5,11 +5,11 @@ import type { Clock } from '../../../runtime/clock.ts';
 import type { Logger } from '../../../runtime/logger.ts';
 import { type PipelineCall, PipelineCallReader } from '../../../wire/pipeline-call-codec.ts';
 import {
-  answerBytes,
   encodeResponses,
+  estimateResponseBytes,
   type PipelineAnswer,
 } from '../../../wire/pipeline-response-codec.ts';
-import { answerWithinMs, narrowed } from '../request/call-context.ts';
+import { handlerTimeoutMs, toHandlerError } from '../request/call-context.ts';
 import type { Handlers } from '../request/engine.ts';
 import { type Client, Delivery, type ResponseQuota } from '../request/response-quota.ts';
 import { PipelineWindow } from './pipeline-window.ts';
@@ -164,7 +164,7 @@ export class PipelineSession {
     }
     this.#open.set(id, undefined);
     const waitedMs = this.#components.clock.monotonicMs() - arrivedAtMs;
-    const timeoutMs = answerWithinMs((call.timeoutMs || timeoutMsDefault) - waitedMs);
+    const timeoutMs = handlerTimeoutMs((call.timeoutMs || timeoutMsDefault) - waitedMs);
     try {
       this.#start(id, reserved, call.request(), timeoutMs);
     } catch (thrown: unknown) {
@@ -189,14 +189,14 @@ export class PipelineSession {
   }
 
   #onError(id: number, reserved: number, thrown: unknown): void {
-    const error = narrowed(thrown, this.#components.logger);
+    const error = toHandlerError(thrown, this.#components.logger);
     this.#complete(id, reserved, { id, kind: 'error', error });
   }
 
   #complete(id: number, reserved: number, response: PipelineAnswer): void {
     if (this.#isClosed) return;
     this.#open.delete(id);
-    const bytes = answerBytes(response);
+    const bytes = estimateResponseBytes(response);
     try {
       this.#components.responseQuota.requireCapacityFor(bytes);
       this.#enqueue(reserved, response, bytes);
@@ -207,7 +207,11 @@ export class PipelineSession {
     }
   }
 
-  #enqueue(reserved: number, response: PipelineAnswer, bytes = answerBytes(response)): void {
+  #enqueue(
+    reserved: number,
+    response: PipelineAnswer,
+    bytes = estimateResponseBytes(response),
+  ): void {
     this.#window.answered(reserved, bytes);
     this.#components.responseQuota.add(this.#delivery, bytes);
     this.#responses.push(response);

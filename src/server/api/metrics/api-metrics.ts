@@ -8,12 +8,12 @@ export interface ApiStats {
   /** Calls rejected because the response quota was exhausted. */
   readonly refused: number;
   /** Expiry of the node's certificate chain; `undefined` without TLS. */
-  readonly certificateEndMs: number | undefined;
+  readonly certificateExpiryMs: number | undefined;
   readonly certificateRenewalMs: number | undefined;
 }
 
 /** Writes the connection, response quota and certificate metrics. */
-export function writeDoor(text: PrometheusText, stats: ApiStats): void {
+export function writeApiStats(text: PrometheusText, stats: ApiStats): void {
   text.gauge('quorate_connections', 'Open client connections.', [[stats.connections]]);
   text.gauge(
     'quorate_unread_answer_bytes',
@@ -25,7 +25,7 @@ export function writeDoor(text: PrometheusText, stats: ApiStats): void {
     'Calls rejected because unread responses exhausted the response memory quota.',
     [[stats.refused]],
   );
-  const { certificateEndMs, certificateRenewalMs } = stats;
+  const { certificateExpiryMs, certificateRenewalMs } = stats;
   text.gauge(
     'quorate_certificate_renewal_timestamp_seconds',
     'When renewal of the certificate or its CA becomes overdue.',
@@ -34,6 +34,6 @@ export function writeDoor(text: PrometheusText, stats: ApiStats): void {
   text.gauge(
     'quorate_certificate_end_timestamp_seconds',
     'When the certificate or its CA expires.',
-    [[certificateEndMs && certificateEndMs / 1_000]],
+    [[certificateExpiryMs && certificateExpiryMs / 1_000]],
   );
 }

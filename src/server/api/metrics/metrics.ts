@@ -1,7 +1,7 @@
 import type { Clock } from '../../../runtime/clock.ts';
 import type { EngineService } from '../request/engine.ts';
 import { ActivityHistory } from './activity-history.ts';
-import { type ApiStats, writeDoor } from './api-metrics.ts';
+import { type ApiStats, writeApiStats } from './api-metrics.ts';
 import { CallCounts } from './call-counts.ts';
 import { writeCalls } from './call-metrics.ts';
 import { writeEngine } from './engine-metrics.ts';
@@ -55,7 +55,7 @@ export class Metrics {
   async text(): Promise<string> {
     const text = new PrometheusText();
     writeCalls(text, this.#calls);
-    writeDoor(text, this.#apiStats());
+    writeApiStats(text, this.#apiStats());
     await writeEngine(text, this.#uncounted);
     const { writeProcess } = await import('./process-metrics.ts');
     await writeProcess(text);

@@ -59,17 +59,17 @@ export function callerOf(call: CallerSource): () => Caller {
 
 function timeoutOf(deadline: number | { getTime(): number }, nowMs: number): number {
   const atMs = typeof deadline === 'number' ? deadline : deadline.getTime();
-  return Number.isFinite(atMs) ? answerWithinMs(atMs - nowMs) : timeoutMsDefault;
+  return Number.isFinite(atMs) ? handlerTimeoutMs(atMs - nowMs) : timeoutMsDefault;
 }
 
 /** The handler timeout for a caller whose deadline is `leftMs` away. */
-export function answerWithinMs(leftMs: number): number {
+export function handlerTimeoutMs(leftMs: number): number {
   const marginMs = Math.min(marginMsMax, Math.max(marginMsMin, leftMs * marginFraction));
   return Math.min(timeoutMsMax, Math.max(0, leftMs - marginMs));
 }
 
 /** Converts anything that a handler threw to a QuorateError, logging internal errors. */
-export function narrowed(thrown: unknown, logger: Logger): QuorateError {
+export function toHandlerError(thrown: unknown, logger: Logger): QuorateError {
   const error = QuorateError.from(thrown);
   if (error.code === 'INTERNAL') {
     const cause = error.cause instanceof Error ? error.cause.stack : undefined;
@@ -80,7 +80,7 @@ export function narrowed(thrown: unknown, logger: Logger): QuorateError {
 
 /** Converts anything that a handler threw to a gRPC status with details. */
 export function statusOf(thrown: unknown, logger: Logger) {
-  const error = narrowed(thrown, logger);
+  const error = toHandlerError(thrown, logger);
   const { code, message, details } = errorToWire(error);
   const metadata = new Metadata();
   metadata.set(statusDetailsKey, details);

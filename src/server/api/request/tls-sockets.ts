@@ -68,7 +68,7 @@ const tlsRequiredMessage =
   'this node speaks only TLS: connect with --certificate, or in a program with the option certificate';
 
 /** Redirects a plaintext request to HTTPS. */
-export function answerWithoutTls(request: IncomingMessage, response: ServerResponse): void {
+export function redirectToHttps(request: IncomingMessage, response: ServerResponse): void {
   // A client disconnect emits errors that would otherwise crash the process.
   for (const stream of [request, response]) stream.on('error', () => undefined);
   const { headers, url = '' } = request;

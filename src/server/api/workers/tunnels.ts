@@ -26,7 +26,7 @@ export class Tunnels {
   }
 
   /** Proxies a whole HTTP/1.1 connection. */
-  takeSocket(socket: Socket): void {
+  proxySocket(socket: Socket): void {
     const tunnel = this.#open(peerOf(socket), 'http1');
     for (const [from, to] of [
       [socket, tunnel],
@@ -38,7 +38,7 @@ export class Tunnels {
   }
 
   /** Proxies one HTTP/2 stream. */
-  takeStream(stream: ServerHttp2Stream, headers: IncomingHttpHeaders): void {
+  proxyStream(stream: ServerHttp2Stream, headers: IncomingHttpHeaders): void {
     stream.on('error', ignore);
     const { session } = stream;
     if (session === undefined || stream.destroyed) return;

@@ -42,4 +42,4 @@ export interface WorkerStartup {
 }
 
 /** The worker's file descriptor for the frame socket, after stdio and the IPC channel. */
-export const frameFile = 4;
+export const frameDescriptor = 4;

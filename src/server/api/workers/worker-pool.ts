@@ -14,11 +14,11 @@ export interface WorkerPoolComponents extends Omit<WorkerProcessComponents, 'pro
   readonly random: Random;
   readonly tls: PortTls | undefined;
   /** Serves a tunnel opened by a worker. */
-  readonly onTunnel: (socket: Socket, client: PassingClient) => void;
+  readonly onTunnel: (socket: Socket, client: TunnelClient) => void;
 }
 
 /** The client behind a tunnel. */
-export interface PassingClient extends Pick<TunnelHeader, 'protocol' | 'proof'> {
+export interface TunnelClient extends Pick<TunnelHeader, 'protocol' | 'proof'> {
   /** The client's `address:port`. */
   readonly peer: string;
 }

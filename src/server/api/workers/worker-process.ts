@@ -11,7 +11,7 @@ import { ForwardedCalls } from './forwarded-calls.ts';
 import { FrameSocket, frameKinds } from './frame-socket.ts';
 import {
   type FromWorker,
-  frameFile,
+  frameDescriptor,
   type ToWorker,
   type WorkerStartup,
 } from './worker-messages.ts';
@@ -60,7 +60,7 @@ export class WorkerProcess {
       execArgv: [],
       stdio: ['ignore', 'ignore', 'inherit', 'ipc', 'pipe'],
     });
-    const socket = this.#child.stdio[frameFile] as Socket;
+    const socket = this.#child.stdio[frameDescriptor] as Socket;
     // The socket fails when the worker dies, which the exit handler covers.
     socket.on('error', () => undefined);
     this.#frames = new FrameSocket(socket, clock, (kind, number, body) =>

@@ -24,7 +24,7 @@ export interface AcceptanceOptions {
   /** Whether the reply aborts this phase because the key's replicas have changed. */
   readonly isOver: (reply: ReplicaReply) => boolean;
   /** Whether a majority that completes after the next phase has started still matters. */
-  readonly isLateOfUse: () => boolean;
+  readonly isLateMajorityRelevant: () => boolean;
   /** Called with `true` when a decisive request is sent, and with `false` when one is refused. */
   readonly onDecisive: (mayStore: boolean) => void;
   /**
@@ -109,8 +109,8 @@ export class Acceptance {
   }
 
   #onLateReply(node: string, reply: ReplicaReply): void {
-    const { ballots, isLateOfUse, onOutcome } = this.#options;
-    const isDecided = !isLateOfUse() || ballots.fate() === 'chosen';
+    const { ballots, isLateMajorityRelevant, onOutcome } = this.#options;
+    const isDecided = !isLateMajorityRelevant() || ballots.fate() === 'chosen';
     this.#count(node, reply);
     if (!isDecided && ballots.fate() === 'chosen') {
       // The ring may have changed since that phase, so its store acknowledgements are not reused.

@@ -23,7 +23,7 @@ export class AdvisoryLeases {
   }
 
   /** Records a ballot that preempted a write. Only a recent one indicates contention. */
-  noteOther(key: Uint8Array, ballot: Version): void {
+  notePreemption(key: Uint8Array, ballot: Version): void {
     const { clock } = this.#context;
     if (clockToMs(ballot.clock) < clock.realtimeMs() - contendedMs) return;
     this.#contended.set(bytesToMapKey(key), clock.monotonicMs() + contendedMs);

@@ -143,8 +143,8 @@ export class CasScheduler {
             if (!isStored) shownAt = this.#arrivals;
           },
           onStored: this.#host.onWriteEnd,
-          onKept: (ballot) => this.#lastWrites.set(mapKey, { shownAt, ...ballot }),
-          onPreempted: (ballot) => this.#leases.noteOther(request.key, ballot),
+          onBallotCached: (ballot) => this.#lastWrites.set(mapKey, { shownAt, ...ballot }),
+          onPreempted: (ballot) => this.#leases.notePreemption(request.key, ballot),
           onBlocked,
         },
       );

@@ -18,7 +18,7 @@ export interface ConditionalListener {
   readonly onStore: (isStored: boolean) => void;
   readonly onStored: () => void;
   /** The next write of the key may use this ballot. */
-  readonly onKept: (cached: CachedBallot) => void;
+  readonly onBallotCached: (cached: CachedBallot) => void;
   /** A replica has promised a greater ballot, so another coordinator is writing the key. */
   readonly onPreempted: (ballot: Version) => void;
   /** The outcome depends on an unresponsive replica, so the next queued write may start. */

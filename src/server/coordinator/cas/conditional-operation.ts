@@ -21,7 +21,7 @@ import {
   trustedTimeMs,
   unjudged,
 } from '../plan/expiry.ts';
-import { isCutOff, planAgain, type ReplicaPlan } from '../plan/replica-plan.ts';
+import { isCutOff, type ReplicaPlan, replan } from '../plan/replica-plan.ts';
 import { ReadOperation } from '../quorum/read-operation.ts';
 import { WriteOperation } from '../quorum/write-operation.ts';
 import { Acceptance, promisedIn } from './acceptance.ts';
@@ -156,7 +156,7 @@ export class ConditionalOperation {
   }
 
   #prepare(): void {
-    const plan = planAgain(this.#context, this.#plan);
+    const plan = replan(this.#context, this.#plan);
     if (plan !== undefined) {
       this.#plan = plan;
       this.#acceptors.follow(plan);
@@ -321,7 +321,7 @@ export class ConditionalOperation {
       isAlone: this.#isAlone && this.#prepared === undefined,
       ballots,
       isOver: (reply) => this.#restartIfRingChanged(reply),
-      isLateOfUse: () => ballots === this.#ownBallots,
+      isLateMajorityRelevant: () => ballots === this.#ownBallots,
       onDecisive: this.#listener.onDecisive,
       onOutcome: (outcome, stored) => {
         if (outcome === 'reached') this.#commit(record, promised, stored);
@@ -357,7 +357,7 @@ export class ConditionalOperation {
           if (!isOpen()) return;
           if (!this.#isOwn(record)) return this.#onOtherCommitted(base);
           if (isNewest)
-            this.#listener.onKept({ ...promised, base: { ...base, ...abridged(record) } });
+            this.#listener.onBallotCached({ ...promised, base: { ...base, ...abridged(record) } });
           this.#succeed(record, explanation);
         },
         onError: () => {

@@ -99,7 +99,7 @@ function mergeTwo(
 }
 
 /** A key, with its record only if all queried replicas hold that version. */
-export interface JudgedKey {
+export interface ComparedKey {
   readonly key: Uint8Array;
   readonly record: PackedRecord | undefined;
 }
@@ -109,11 +109,11 @@ export interface JudgedKey {
  *
  * @param witnesses slices that need not include values.
  */
-export function judgeSlices(
+export function compareSlices(
   source: SliceReply,
   witnesses: readonly SliceReply[],
   isReverse: boolean,
-): { readonly keys: readonly JudgedKey[]; readonly last: Uint8Array | undefined } {
+): { readonly keys: readonly ComparedKey[]; readonly last: Uint8Array | undefined } {
   const sign = isReverse ? -1 : 1;
   const slices = [source, ...witnesses];
   const last = slices

@@ -17,8 +17,8 @@ import { sleep } from '../../../runtime/clock.ts';
 import { isOverdue, isStale, type ReplicaReply } from '../../protocol/replica-messages.ts';
 import type { SliceReply, SliceRequest } from '../../protocol/slice-messages.ts';
 import type { CoordinatorContext } from '../plan/context.ts';
-import { judgeSlices, ListCore, mergeRecords } from './list-core.ts';
-import { type ListGroup, type ListLane, partsOfNodes, planList } from './list-plan.ts';
+import { compareSlices, ListCore, mergeRecords } from './list-core.ts';
+import { groupByNode, type ListGroup, type ListLane, planList } from './list-plan.ts';
 
 /** The dependencies of a {@link ListOperation}. */
 export interface ListContext extends CoordinatorContext {
@@ -157,7 +157,7 @@ export class ListOperation {
     const { epoch, partitioner } = ring.current;
     const lanes = planList(ring.current, replicas, { range: all, level }, this.#avoided);
     const askedAtMs = clock.monotonicMs();
-    const core = new ListCore(all, partsOfNodes(lanes), isReverse);
+    const core = new ListCore(all, groupByNode(lanes), isReverse);
     await this.#askAll(core, epoch);
     const mismatched = lanes.filter((lane) => !core.isAgreed(lane));
     const judged = await Promise.all(
@@ -229,7 +229,7 @@ export class ListOperation {
       this.#ask(source, { ...slice, groups: [], isOutline: isKeysOnly }),
       ...witnesses.map((node) => this.#ask(node, { ...slice, groups: [], isOutline: true })),
     ]);
-    const { keys, last } = judgeSlices(held, outlines, isReverse);
+    const { keys, last } = compareSlices(held, outlines, isReverse);
     const records: PackedRecord[] = [];
     let bytes = 0;
     for (let from = 0; from < keys.length; from += concurrentGetsMax) {

@@ -29,7 +29,7 @@ export interface ListGroup {
 }
 
 /** Groups lanes into one request per node, the node with the most tokens first. */
-export function partsOfNodes(lanes: readonly ListLane[]): readonly ListGroup[] {
+export function groupByNode(lanes: readonly ListLane[]): readonly ListGroup[] {
   const nodes = new Set(lanes.flatMap(({ source, witnesses }) => [source, ...witnesses]));
   const union = (some: readonly ListLane[]) => {
     return some.reduce((all, { tokens }) => all.union(tokens), noTokens);

@@ -106,7 +106,7 @@ export function askingFirst(plan: ReplicaPlan, node: string | undefined): Replic
 }
 
 /** Plans a request again if the ring has changed since; `undefined` if it has not. */
-export function planAgain(
+export function replan(
   { ring, replicas }: { readonly ring: RingView; readonly replicas: LivenessView },
   { key, level, ringEpoch, isDelete }: ReplicaPlan,
 ): ReplicaPlan | undefined {

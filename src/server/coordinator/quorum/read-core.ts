@@ -1,5 +1,5 @@
 import { compareVersions, newerVersion, type Version } from '../../../model/version.ts';
-import { recordOfFloor, type VersionedValue } from '../../../model/versioned-value.ts';
+import { thresholdTombstone, type VersionedValue } from '../../../model/versioned-value.ts';
 import { NodeMap, NodeSet } from '../../protocol/node-set.ts';
 import { isMet, type Quorum } from '../../protocol/quorum-tally.ts';
 import type { ReplicaPlan } from '../plan/replica-plan.ts';
@@ -142,7 +142,7 @@ export class ReadCore {
   /** The newest record, if its value has been received. */
   newestRecord(): VersionedValue | undefined {
     const newest = this.newest();
-    const threshold = recordOfFloor(newest);
+    const threshold = thresholdTombstone(newest);
     if (threshold !== undefined) return threshold;
     const isCurrent = compareVersions(this.#newestRecord?.version, newest) === 0;
     return isCurrent ? this.#newestRecord : undefined;

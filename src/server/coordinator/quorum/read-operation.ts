@@ -13,7 +13,7 @@ import {
 import type { Operation, OperationContext } from '../plan/context.ts';
 import { hadExpired, unjudged } from '../plan/expiry.ts';
 import { describeReplicas, ResponseTimes } from '../plan/explanation.ts';
-import { firstAsked, planAgain, type ReplicaPlan } from '../plan/replica-plan.ts';
+import { firstAsked, type ReplicaPlan, replan } from '../plan/replica-plan.ts';
 import type { ReadRepair } from '../read-repair/read-repair.ts';
 import { ReadCore } from './read-core.ts';
 
@@ -85,7 +85,7 @@ export class ReadOperation implements Operation {
    * @returns `false` if this node does not have the newer ring yet.
    */
   #replan(): boolean {
-    const plan = planAgain(this.#context, this.#plan);
+    const plan = replan(this.#context, this.#plan);
     if (plan === undefined) return false;
     this.#plan = plan;
     this.#core = new ReadCore(plan);

@@ -49,7 +49,7 @@ export class WriteCore {
   }
 
   /** Whether every replica that was asked has answered or failed. */
-  hasHeardAll(): boolean {
+  haveAllReplied(): boolean {
     return this.#query.received + this.#query.failed === this.#plan.readable.length;
   }
 
@@ -57,7 +57,7 @@ export class WriteCore {
     return this.#query.received;
   }
 
-  hasNamedVersion(node: string): boolean {
+  hasReportedVersion(node: string): boolean {
     return this.#queryClocksMs.has(node);
   }
 

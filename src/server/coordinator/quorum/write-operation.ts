@@ -10,7 +10,7 @@ import type {
 import { formatVersion, type Version } from '../../../model/version.ts';
 import { expiringValue, recordBytes, type VersionedValue } from '../../../model/versioned-value.ts';
 import type { Deadline } from '../../../runtime/deadlines.ts';
-import { clockApartMsMax } from '../../protocol/clock-monitor.ts';
+import { clockSkewMsMax } from '../../protocol/clock-monitor.ts';
 import { type NodeMap, NodeSet } from '../../protocol/node-set.ts';
 import { isMet } from '../../protocol/quorum-tally.ts';
 import {
@@ -23,7 +23,7 @@ import {
 import type { Operation, OperationContext } from '../plan/context.ts';
 import { expireTimeAfter } from '../plan/expiry.ts';
 import { describeReplicas, ResponseTimes } from '../plan/explanation.ts';
-import { haveCapacity, isCutOff, planAgain, type ReplicaPlan } from '../plan/replica-plan.ts';
+import { haveCapacity, isCutOff, type ReplicaPlan, replan } from '../plan/replica-plan.ts';
 import { WriteCore } from './write-core.ts';
 
 /**
@@ -103,7 +103,7 @@ export class WriteOperation implements Operation {
    * @returns `false` if this node does not have the newer ring yet.
    */
   #replan(): boolean {
-    const plan = planAgain(this.#context, this.#plan);
+    const plan = replan(this.#context, this.#plan);
     if (plan === undefined) return false;
     const mayExist = this.#phase === 'store' && !this.#core.isCertainlyNotApplied();
     this.#plan = plan;
@@ -153,7 +153,7 @@ export class WriteOperation implements Operation {
     const outcome = this.#core.queryOutcome();
     if (outcome === 'reached') {
       // A single peer with a slow clock must not block writes by replying first.
-      if (this.#core.hasHeardAll() || !this.#isAheadOfAll()) this.#cover(this.#core.newestSeen);
+      if (this.#core.haveAllReplied() || !this.#isAheadOfAll()) this.#cover(this.#core.newestSeen);
     } else if (outcome === 'unreachable') {
       // Requests that expired before they were sent are not replica failures.
       if (this.#isPastDeadline()) return this.#onOverdue();
@@ -224,7 +224,7 @@ export class WriteOperation implements Operation {
         // No peer replied, so rely on the heartbeat samples.
         const verdict = clockMonitor.verdict({ realtimeMs, monotonicMs: clock.monotonicMs() });
         if (verdict !== 'agrees') return undefined;
-      } else if (aheadMs > clockApartMsMax) return undefined;
+      } else if (aheadMs > clockSkewMsMax) return undefined;
     }
     if (newestSeen !== undefined && !hybridClock.observe(newestSeen.clock, realtimeMs)) {
       return undefined;
@@ -234,7 +234,7 @@ export class WriteOperation implements Operation {
   }
 
   #isAheadOfAll(): boolean {
-    return (this.#aheadMs() ?? 0) > clockApartMsMax;
+    return (this.#aheadMs() ?? 0) > clockSkewMsMax;
   }
 
   /** The local clock's smallest lead over the peers that replied; `undefined` if none did. */
@@ -385,7 +385,7 @@ export class WriteOperation implements Operation {
 
   #queryState(node: string, waiting: ReplicaState): ReplicaState {
     if (!this.#plan.readable.includes(node)) return 'down';
-    return this.#core.hasNamedVersion(node) ? 'answered' : waiting;
+    return this.#core.hasReportedVersion(node) ? 'answered' : waiting;
   }
 
   #storeState(node: string, waiting: ReplicaState): ReplicaState {

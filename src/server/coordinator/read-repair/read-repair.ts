@@ -1,5 +1,5 @@
 import { compareVersions, type Version } from '../../../model/version.ts';
-import { recordOfFloor, type VersionedValue } from '../../../model/versioned-value.ts';
+import { thresholdTombstone, type VersionedValue } from '../../../model/versioned-value.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { ReplicaDirectory } from '../../protocol/ports.ts';
 import type { ComparedVersion } from '../../protocol/repair-messages.ts';
@@ -144,14 +144,14 @@ export class ReadRepair {
 
   /** Fetches the record and sends it to a replica that is behind. */
   #fetchAndRepair(node: string, { key, version, holder }: Comparison): void {
-    const threshold = recordOfFloor(version);
+    const threshold = thresholdTombstone(version);
     if (threshold !== undefined) return this.#spread(node, key, threshold);
     if (holder === undefined || !this.#takeBudget()) return;
     const request = { operation: 'read-value', key } as const;
     this.#replicas.clientOf(holder).send(request, this.#deadlineMs(), (reply) => {
       this.#repairsInFlight--;
       if (reply.outcome !== 'ok') return;
-      const record = reply.record ?? recordOfFloor(reply.version);
+      const record = reply.record ?? thresholdTombstone(reply.version);
       if (record !== undefined) this.#spread(node, key, record);
     });
   }

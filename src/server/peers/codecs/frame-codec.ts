@@ -27,10 +27,10 @@ import {
   requestBatchTags,
 } from './field-tags.ts';
 import type {
+  HandshakeRefusalReason,
   Hello,
   LinkReply,
   LinkRequest,
-  RefusedFor,
   RequestFrame,
   ResponseFrame,
   RingFrame,
@@ -269,9 +269,9 @@ const refusalReasons = {
   unconfirmed: Refusal_Reason.UNCONFIRMED,
   data: Refusal_Reason.DATA_ID,
   protocol: Refusal_Reason.PROTOCOL,
-} as const satisfies Record<RefusedFor, Refusal_Reason>;
+} as const satisfies Record<HandshakeRefusalReason, Refusal_Reason>;
 
-const reasonsByNumber = invert<RefusedFor>(refusalReasons);
+const reasonsByNumber = invert<HandshakeRefusalReason>(refusalReasons);
 
 function helloToWire({ data, ringOrigin, release, ...hello }: Hello): WireHello {
   return {

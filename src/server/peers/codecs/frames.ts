@@ -47,12 +47,12 @@ export interface DataOrigin {
 
 /** The reason for rejecting a peer. */
 export interface Refusal {
-  readonly reason: RefusedFor;
+  readonly reason: HandshakeRefusalReason;
   /** A human-readable description of the mismatch. */
   readonly message: string;
 }
 
-export type RefusedFor =
+export type HandshakeRefusalReason =
   | 'protocol-version'
   | 'cluster-name'
   | 'cluster-id'

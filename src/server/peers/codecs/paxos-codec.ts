@@ -12,7 +12,11 @@ import type { Condition } from '../../../model/condition.ts';
 import { type Version, versionWith } from '../../../model/version.ts';
 import type { VersionedValue } from '../../../model/versioned-value.ts';
 import { enumWords } from '../../../wire/enum-words.ts';
-import type { EarlierTry, TryKnowledge, VoteRequest } from '../../protocol/paxos-messages.ts';
+import type {
+  AttemptKnowledge,
+  EarlierAttempt,
+  VoteRequest,
+} from '../../protocol/paxos-messages.ts';
 import type { ReplicaReply } from '../../protocol/replica-messages.ts';
 import { promiseTags, voteTags } from './field-tags.ts';
 import {
@@ -88,7 +92,7 @@ export function readVote(reader: PeerReader): VoteParts {
   };
 }
 
-function attemptFromWire({ requestId, attemptedAt }: Vote, version: Version): EarlierTry {
+function attemptFromWire({ requestId, attemptedAt }: Vote, version: Version): EarlierAttempt {
   check(
     version.number !== undefined && isRequestId(requestId),
     'an earlier attempt with an invalid version or request ID',
@@ -128,7 +132,7 @@ export interface PromiseParts {
   readonly isPromised: boolean;
   readonly promised: Version | undefined;
   readonly proposal: { readonly ballot: Version; readonly record: VersionedValue } | undefined;
-  readonly known: TryKnowledge | undefined;
+  readonly known: AttemptKnowledge | undefined;
   readonly isWhole: boolean;
 }
 
@@ -145,7 +149,7 @@ export function readPromise(reader: PeerReader): PromiseParts {
   let promised: Version | undefined;
   let record: VersionedValue | undefined;
   let ballot: Version | undefined;
-  let known: TryKnowledge | undefined;
+  let known: AttemptKnowledge | undefined;
   let isWhole = true;
   let isPromised = false;
   while (reader.pos < end) {

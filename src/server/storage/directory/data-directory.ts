@@ -113,7 +113,7 @@ export class DataDirectory {
     return this.tables.count('data') + this.tables.count('hints') === 0;
   }
 
-  /** The initial ring of the data's cluster; `undefined` until {@link belongTo} is called. */
+  /** The initial ring of the data's cluster; `undefined` until {@link bindToRing} is called. */
   get firstRing(): Ring | undefined {
     const origin = this.tables.get('meta', metaKeys.ring);
     return origin && ringOfOrigin(decodeText(origin) ?? '');
@@ -126,7 +126,7 @@ export class DataDirectory {
    *
    * @throws QuorateError CONFIGURATION, after closing the directory, if the ring differs.
    */
-  async belongTo(ringOrigin: string): Promise<void> {
+  async bindToRing(ringOrigin: string): Promise<void> {
     const value = this.tables.get('meta', metaKeys.ring);
     const found = value && (decodeText(value) ?? '');
     if (found === ringOrigin) return;
@@ -179,7 +179,7 @@ export class DataDirectory {
   async #copyTo(path: string): Promise<void> {
     // Flush conditional writes that were acknowledged but are not yet applied.
     await this.tables.write([]).catch(() => undefined);
-    await this.tables.moveAll();
+    await this.tables.checkpointAll();
     await this.#database.copyTo(path);
   }
 

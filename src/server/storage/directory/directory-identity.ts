@@ -35,7 +35,7 @@ export interface DirectoryIdentity {
  */
 export const dataFormat = 5;
 /** The oldest format that opens without a migration. */
-export const dataFormatBefore = 2;
+export const dataFormatMin = 2;
 
 /** The keys in the table `meta` that belong to the data directory. */
 export const metaKeys = {

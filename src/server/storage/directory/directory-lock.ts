@@ -2,7 +2,7 @@ import { readdirSync, readlinkSync, realpathSync, rmSync, symlinkSync } from 'no
 import { join } from 'node:path';
 import { type Clock, sleep } from '../../../runtime/clock.ts';
 import { makeFolder } from './files.ts';
-import { isAlive, ownRun, type ProcessRun } from './process-life.ts';
+import { currentProcess, isAlive, type ProcessIdentity } from './process-identity.ts';
 
 /** Distinguishes this process's locks from those of an earlier process with the same pid. */
 const heldHere = new Set<string>();
@@ -44,7 +44,7 @@ export class DirectoryLock {
   static async take(
     directory: string,
     { clock }: { readonly clock: Clock },
-  ): Promise<DirectoryLock | ProcessRun> {
+  ): Promise<DirectoryLock | ProcessIdentity> {
     const folder = join(realpathSync(directory), 'lock');
     makeFolder(folder);
     const untilMs = clock.monotonicMs() + waitMs;
@@ -68,12 +68,12 @@ export class DirectoryLock {
 }
 
 /** @returns the acquired generation, the live holder, or `undefined` after losing a race. */
-function tryToTake(folder: string): number | ProcessRun | undefined {
+function tryToTake(folder: string): number | ProcessIdentity | undefined {
   const highest = highestIn(folder);
   const holder = highest === 0 ? undefined : readHolder(join(folder, String(highest)));
   if (holder !== undefined && isHeld(holder, join(folder, String(highest)))) return holder;
   const own = join(folder, String(highest + 1));
-  const { pid, start } = ownRun();
+  const { pid, start } = currentProcess();
   try {
     symlinkSync(`${pid}/${start}`, own);
   } catch (error: unknown) {
@@ -88,7 +88,7 @@ function tryToTake(folder: string): number | ProcessRun | undefined {
   return highest + 1;
 }
 
-function isHeld(holder: ProcessRun, path: string): boolean {
+function isHeld(holder: ProcessIdentity, path: string): boolean {
   return holder.pid === process.pid ? heldHere.has(path) : isAlive(holder);
 }
 
@@ -101,7 +101,7 @@ function generationOf(name: string): number {
 }
 
 /** The holder that a generation names, if any. */
-function readHolder(path: string): ProcessRun | undefined {
+function readHolder(path: string): ProcessIdentity | undefined {
   try {
     const [, pid, start = ''] = /^(\d+)\/(.*)$/.exec(readlinkSync(path)) ?? [];
     return pid === undefined ? undefined : { pid: Number(pid), start };

@@ -80,18 +80,18 @@ export function firstOtherFile(directory: string): string | undefined {
 }
 
 /** The marker of an unfinished creation. No write was acknowledged, so startup can redo it. */
-export interface Beginning {
+export interface CreationMarker {
   readonly cluster: string;
   readonly node: string;
   readonly isRebuilding: boolean;
   /** The folder for the previous files, reused if creation is repeated. */
   readonly discarded?: string;
   /** Saved here because its source files are moved aside before the new ones are written. */
-  readonly inherited?: Inherited;
+  readonly inherited?: InheritedState;
 }
 
 /** State that survives a rebuild. `state` and `ring` are hex-encoded state file payloads. */
-export interface Inherited {
+export interface InheritedState {
   readonly state: string;
   readonly ring: string;
   /** See `metaKeys.ring`; `undefined` if it is not known. */
@@ -99,7 +99,7 @@ export interface Inherited {
 }
 
 /** Reads the creation marker, if there is one. */
-export function readBeginning(directory: string): Beginning | undefined {
+export function readCreationMarker(directory: string): CreationMarker | undefined {
   const path = join(directory, creatingFileName);
   if (!existsSync(path)) return undefined;
   const stored = JSON.parse(readFileSync(path, 'utf8'));
@@ -118,7 +118,7 @@ export function readBeginning(directory: string): Beginning | undefined {
 }
 
 /** Writes the creation marker atomically and durably. */
-export function writeBeginning(directory: string, beginning: Beginning): void {
+export function writeCreationMarker(directory: string, beginning: CreationMarker): void {
   const draft = join(directory, `${creatingFileName}.new`);
   const { inherited } = beginning;
   // The JSON member names are part of the data format.
@@ -139,7 +139,7 @@ export function writeBeginning(directory: string, beginning: Beginning): void {
 }
 
 /** Removes the creation marker, after making the new directory entries durable. */
-export function endBeginning(directory: string): void {
+export function removeCreationMarker(directory: string): void {
   flushFolder(directory);
   rmSync(join(directory, creatingFileName));
   flushFolder(directory);

@@ -17,14 +17,14 @@ import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
  */
 
 /** Bounds the cost of a check. */
-export interface LookLimits {
+export interface LmdbCheckLimits {
   /** Maximum number of leaves read per tree. */
   readonly leavesMax: number;
   /** Whether the time limit has passed. */
   readonly isOver: () => boolean;
 }
 
-export interface LookResult {
+export interface LmdbCheckResult {
   /** The problem, phrased to follow the file name in a message; `undefined` if none was found. */
   readonly fault: string | undefined;
   readonly pagesRead: number;
@@ -44,7 +44,7 @@ const depthMax = 48;
 const noPage = 0xffff_ffff_ffff_ffffn;
 
 /** Checks a file. @throws the system error if the file cannot be read. */
-export function lookAtLmdbFile(path: string, limits: LookLimits): LookResult {
+export function checkLmdbFile(path: string, limits: LmdbCheckLimits): LmdbCheckResult {
   const descriptor = openSync(path, 'r');
   const check = new StructureCheck(descriptor, limits);
   try {
@@ -67,13 +67,13 @@ interface Tree {
 
 class StructureCheck {
   readonly #descriptor: number;
-  readonly #limits: LookLimits;
+  readonly #limits: LmdbCheckLimits;
   readonly #fileBytes: number;
   #pageBytes = 4096;
   #page = Buffer.alloc(0);
   pagesRead = 0;
 
-  constructor(descriptor: number, limits: LookLimits) {
+  constructor(descriptor: number, limits: LmdbCheckLimits) {
     this.#descriptor = descriptor;
     this.#limits = limits;
     this.#fileBytes = fstatSync(descriptor).size;

@@ -29,25 +29,25 @@ import { LmdbTables } from '../tables/lmdb-tables.ts';
 import {
   type DirectoryIdentity,
   dataFormat,
-  dataFormatBefore,
+  dataFormatMin,
   encodeIdentity,
   metaKeys,
 } from './directory-identity.ts';
 import {
-  type Beginning,
+  type CreationMarker,
   dataFileName,
   discardedName,
-  endBeginning,
   firstDenied,
   flushFolder,
   hasContent,
   hasOwnFiles,
-  type Inherited,
+  type InheritedState,
   moveAside,
-  readBeginning,
+  readCreationMarker,
+  removeCreationMarker,
   ringFileName,
   stateFileName,
-  writeBeginning,
+  writeCreationMarker,
 } from './files.ts';
 import { createJournal, openJournal } from './journaled-data.ts';
 import { migrationCommand } from './migration-advice.ts';
@@ -84,7 +84,7 @@ export async function openOrCreate(
   path: string,
   options: DataDirectoryOptions,
 ): Promise<DirectoryFiles> {
-  const marker = readBeginning(path);
+  const marker = readCreationMarker(path);
   if (marker !== undefined) {
     checkOwner(path, marker, options);
     const rebuild = options.rebuild || marker.isRebuilding;
@@ -141,7 +141,7 @@ async function openExisting(
   }
   checkOwner(path, identity, options);
   if (identity.format > dataFormat) throw refusal.later(path);
-  if (identity.format < dataFormatBefore) {
+  if (identity.format < dataFormatMin) {
     throw refusal.needsMigration(path, await migrationCommand(clock, path, identity));
   }
   if (identity.snapshotMs !== undefined) {
@@ -162,10 +162,12 @@ async function openFiles(
     DiskStateFile.create(ringFormat, ringPath, dataId, noStoredRing);
   }
   const stateFile = await openFile(nodeStateFormat, path, stateFileName, dataId);
-  const ringFile = await openFile(ringFormat, path, ringFileName, dataId).catch(async (error: unknown) => {
-await stateFile.close();
-throw error;
-});
+  const ringFile = await openFile(ringFormat, path, ringFileName, dataId).catch(
+    async (error: unknown) => {
+      await stateFile.close();
+      throw error;
+    },
+  );
   try {
     const database = new LmdbTables({ clock }, join(path, dataFileName));
     const current = { ...identity, format: dataFormat };
@@ -200,12 +202,12 @@ async function createFiles(
   { clock, random }: DirectoryComponents,
   path: string,
   { clusterName, node, rebuild }: DataDirectoryOptions,
-  before: Pick<Beginning, 'discarded' | 'inherited'> = {},
+  before: Pick<CreationMarker, 'discarded' | 'inherited'> = {},
 ): Promise<DirectoryFiles> {
   const nowMs = clock.realtimeMs();
   const { discarded = discardedName(path, nowMs), inherited = inherit(path, rebuild) } = before;
   const owner = { cluster: clusterName, node };
-  writeBeginning(path, { ...owner, isRebuilding: rebuild, discarded, inherited });
+  writeCreationMarker(path, { ...owner, isRebuilding: rebuild, discarded, inherited });
   const state = decodeHexState(nodeStateFormat, inherited.state) ?? initialNodeState;
   const ring = decodeHexState(ringFormat, inherited.ring)?.ring;
   const origin = inherited.origin === undefined ? undefined : encodeText(inherited.origin);
@@ -226,12 +228,12 @@ async function createFiles(
     ...(rebuild ? [mark] : []),
   ]);
   const tables = await openJournal({ clock }, path, database, dataId);
-  endBeginning(path);
+  removeCreationMarker(path);
   return { identity, database, tables, stateFile, ringFile };
 }
 
 /** Collects the state that survives a rebuild. For `origin`, see `metaKeys.ring`. */
-function inherit(path: string, isRebuilding: boolean, origin?: Uint8Array): Inherited {
+function inherit(path: string, isRebuilding: boolean, origin?: Uint8Array): InheritedState {
   const state = inheritedState(join(path, stateFileName), isRebuilding);
   const ring = DiskStateFile.salvage(ringFormat, join(path, ringFileName))?.state.ring;
   return {

@@ -1,7 +1,7 @@
 /**
  * Checks a database before the node opens it. This runs as a child process because LMDB crashes on
  * some kinds of corruption. It validates the file structure first, which gives precise errors, and
- * then reads both ends of every table through LMDB. It prints a {@link Finding} as one line of
+ * then reads both ends of every table through LMDB. It prints a {@link ProbeResult} as one line of
  * JSON.
  *
  *     node probe-main.js <database file>
@@ -12,8 +12,8 @@ import { SystemClock } from '../../../runtime/system-clock.ts';
 import { findCorruptRow } from '../tables/meta-rows.ts';
 import { tableNames } from '../tables/tables.ts';
 import { decodeIdentity, metaKeys } from './directory-identity.ts';
-import { lookAtLmdbFile } from './lmdb-file.ts';
-import type { Finding } from './probe.ts';
+import { checkLmdbFile } from './lmdb-file.ts';
+import type { ProbeResult } from './probe.ts';
 
 /** About 0.3 s for a cached file. On slow disks the time limit applies first. */
 const leavesMax = 16_384;
@@ -24,11 +24,11 @@ const [path = ''] = process.argv.slice(2);
 const clock = new SystemClock();
 const endMs = clock.monotonicMs() + checkMsMax;
 const isOver = () => clock.monotonicMs() > endMs;
-const { fault } = lookAtLmdbFile(path, { leavesMax, isOver });
-const finding: Finding = fault === undefined ? await readWithLmdb() : { fault };
+const { fault } = checkLmdbFile(path, { leavesMax, isOver });
+const finding: ProbeResult = fault === undefined ? await readWithLmdb() : { fault };
 process.stdout.write(`${JSON.stringify(finding)}\n`);
 
-async function readWithLmdb(): Promise<Finding> {
+async function readWithLmdb(): Promise<ProbeResult> {
   const encodings = { keyEncoding: 'binary', encoding: 'binary' } as const;
   const environment = open<Buffer, Uint8Array>({ path, ...encodings, readOnly: true });
   const tables = tableNames.flatMap((name) => {

@@ -13,7 +13,7 @@ const probeMsMax = 30_000;
 const externalSignals: readonly NodeJS.Signals[] = ['SIGKILL', 'SIGTERM', 'SIGINT', 'SIGHUP'];
 
 /** The result of an integrity check. */
-export interface Finding {
+export interface ProbeResult {
   /** The problem, phrased to follow the file name in a message. */
   readonly fault?: string;
   /** Absent if the database is corrupt or has no identity row. */
@@ -21,7 +21,7 @@ export interface Finding {
 }
 
 /** Checks a database in a child process, so that an LMDB crash cannot kill the caller. */
-export function probe(path: string, clock: Clock): Promise<Finding> {
+export function probe(path: string, clock: Clock): Promise<ProbeResult> {
   return new Promise((resolve, reject) => {
     const child = spawn(process.execPath, [mainPath, path], { stdio: ['ignore', 'pipe', 'pipe'] });
     const output: Buffer[] = [];
@@ -52,9 +52,9 @@ interface ChildExit {
   readonly errors: readonly Buffer[];
 }
 
-function parseResult(output: string, { code, signal, errors }: ChildExit): Finding {
+function parseResult(output: string, { code, signal, errors }: ChildExit): ProbeResult {
   if (signal !== null) return { fault: `is damaged: the integrity check crashed with ${signal}` };
-  if (code === 0 && output !== '') return JSON.parse(output) as Finding;
+  if (code === 0 && output !== '') return JSON.parse(output) as ProbeResult;
   const reason = /^\w*Error.*$/m.exec(Buffer.concat(errors).toString())?.[0];
   return { fault: `cannot be read: ${reason ?? `the integrity check exited with code ${code}`}` };
 }

@@ -204,8 +204,8 @@ function resetPaxosState(tables: Tables): void {
     return record?.origin && encodeRecord(key, withPlainVersion(record));
   });
   rewrite('hints', ({ key: rowKey, value }) => {
-    const { key = rowKey, keptAtMs = 0, record } = decodeHint(rowKey, value) ?? {};
-    return record?.origin && encodeHint(rowKey, key, keptAtMs, withPlainVersion(record));
+    const { key = rowKey, storedAtMs = 0, record } = decodeHint(rowKey, value) ?? {};
+    return record?.origin && encodeHint(rowKey, key, storedAtMs, withPlainVersion(record));
   });
   const proposals = tables.keys('proposals', everything, Number.MAX_SAFE_INTEGER);
   tables.writeNow(proposals.map((key) => ({ table: 'proposals', key, value: undefined })));

@@ -1,19 +1,19 @@
 import { bytesToMapKey, mapKeyToBytes } from '../../../base/bytes.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import type { TableChange, Tables } from '../tables/tables.ts';
-import type { KnownKeys } from './known-keys.ts';
+import type { VersionCache } from './version-cache.ts';
 
 /**
  * The keys that await repair. The state survives a restart: either the stored row still fails its
  * checksum, or the transaction that overwrote it also wrote a {@link corruptionMarker}.
  */
 export class CorruptKeys {
-  readonly #known: KnownKeys;
+  readonly #known: VersionCache;
   readonly #keys = new Set<string>();
   readonly #listeners: ((key: Uint8Array) => void)[] = [];
 
   /** @param corruptProposals keys whose proposals failed their checksums at startup. */
-  constructor(tables: Tables, known: KnownKeys, corruptProposals: readonly Uint8Array[]) {
+  constructor(tables: Tables, known: VersionCache, corruptProposals: readonly Uint8Array[]) {
     this.#known = known;
     tables.scan('damaged', new Uint8Array(), ({ key }) => {
       this.#keys.add(bytesToMapKey(key));

@@ -13,12 +13,12 @@ import type { KeyedVersion } from '../../protocol/data-messages.ts';
 import type { Proposal } from '../../protocol/paxos-messages.ts';
 import type { Entry, RangeSlice, Tables } from '../tables/tables.ts';
 import { CorruptKeys } from './corrupt-keys.ts';
-import { KnownKeys } from './known-keys.ts';
 import { NewestClock } from './newest-clock.ts';
 import { Proposals } from './proposals.ts';
 import { decodeRecord, decodeVersion, encodeRecord, isIntact } from './record-format.ts';
 import { RecordWriter } from './record-writer.ts';
 import type { ProposalSlice, RecordWalk, Storage } from './storage.ts';
+import { VersionCache } from './version-cache.ts';
 import { visitRecords } from './visit-records.ts';
 
 /**
@@ -30,7 +30,7 @@ import { visitRecords } from './visit-records.ts';
  */
 export class DurableStorage implements Storage {
   readonly #tables: Tables;
-  readonly #known = new KnownKeys(knownKeysMax);
+  readonly #known = new VersionCache(knownKeysMax);
   readonly #newestClock: NewestClock;
   readonly #proposals: Proposals;
   readonly #corrupt: CorruptKeys;

@@ -22,7 +22,7 @@ export interface HintRow {
   readonly target: string;
   readonly sequence: number;
   readonly key: Uint8Array;
-  readonly keptAtMs: number;
+  readonly storedAtMs: number;
   /** `undefined` if the record is corrupt. */
   readonly record: VersionedValue | undefined;
 }
@@ -39,14 +39,14 @@ export function hintRowKey(target: string, sequence: number): Uint8Array {
 export function encodeHint(
   rowKey: Uint8Array,
   key: Uint8Array,
-  keptAtMs: number,
+  storedAtMs: number,
   record: VersionedValue,
 ): Uint8Array {
   const recordOffset = keyOffset + key.length;
   const encoded = encodeRecord(key, record);
   const bytes = Buffer.allocUnsafe(recordOffset + encoded.length);
   bytes[formatOffset] = format;
-  bytes.writeBigUInt64BE(BigInt(Math.max(0, Math.floor(keptAtMs))), keptAtOffset);
+  bytes.writeBigUInt64BE(BigInt(Math.max(0, Math.floor(storedAtMs))), storedAtOffset);
   bytes.writeUInt16BE(key.length, keyLengthOffset);
   bytes.set(key, keyOffset);
   bytes.writeUInt32BE(recordChecksum(rowKey, bytes.subarray(formatOffset, recordOffset)), 0);
@@ -68,7 +68,7 @@ export function decodeHint(rowKey: Uint8Array, value: Uint8Array): HintRow | und
     target: decodeText(rowKey.subarray(0, nameLength)) ?? '',
     sequence: Number(asBuffer(rowKey).readBigUInt64BE(nameLength + 1)),
     key,
-    keptAtMs: Number(bytes.readBigUInt64BE(keptAtOffset)),
+    storedAtMs: Number(bytes.readBigUInt64BE(storedAtOffset)),
     record: decodeRecord(key, bytes.subarray(recordOffset)),
   };
 }
@@ -76,6 +76,6 @@ export function decodeHint(rowKey: Uint8Array, value: Uint8Array): HintRow | und
 const sequenceBytes = 8;
 const format = 1;
 const formatOffset = 4;
-const keptAtOffset = 5;
+const storedAtOffset = 5;
 const keyLengthOffset = 13;
 const keyOffset = 15;

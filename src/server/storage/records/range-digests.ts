@@ -34,14 +34,14 @@ interface DigestOptions {
   readonly partKeys: number;
   /** Maximum number of keys to scan. */
   readonly keysMax: number;
-  /** Whether to stop at the first boundary key after {@link digestedAtOnce} keys. */
+  /** Whether to stop at the first boundary key after {@link digestKeysMax} keys. */
   readonly isOpen?: boolean;
 }
 
 /** Keys scanned per call. The scan blocks the event loop for at least half a millisecond. */
-export const digestedAtOnce = 1_024;
+export const digestKeysMax = 1_024;
 /** Shared digests cover more keys, because each is computed once but costs several messages. */
-const sharedKeysMax = 4 * digestedAtOnce;
+const sharedKeysMax = 4 * digestKeysMax;
 /**
  * Content-defined boundaries, one key in 1,024. Sessions that start at different keys soon converge
  * on the same ranges and can share digests.
@@ -70,7 +70,7 @@ export class RangeDigests {
    */
   make(
     { key: start, end, tokens, partKeys, round, coversValues }: DigestRequest,
-    keysMax: number = digestedAtOnce,
+    keysMax: number = digestKeysMax,
   ): readonly RangeDigest[] {
     const options = { round, partKeys, keysMax, coversValues };
     const digests = this.#make({ start, end }, [TokenSet.fromBytes(tokens)], options);
@@ -111,7 +111,7 @@ export class RangeDigests {
       if (to !== undefined && !this.#isPurgeable(token, found, record)) sums.add(found, record, to);
       scanned++;
       const isEnd =
-        scanned === keysMax || (isOpen && scanned >= digestedAtOnce && isBoundary(found));
+        scanned === keysMax || (isOpen && scanned >= digestKeysMax && isBoundary(found));
       const isFull = scanned % partKeys === 0 || isEnd;
       isDone ||= isEnd;
       last = isFull ? keyAfter(found) : undefined;

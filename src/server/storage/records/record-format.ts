@@ -1,7 +1,7 @@
 import {
   isRecord,
-  layOutRecord,
   recordIn,
+  serializeRecord,
   sumBytes,
   versionIn,
 } from '../../../model/record-layout.ts';
@@ -14,7 +14,7 @@ import { recordChecksum } from '../tables/checksum.ts';
  * covers the key, so a record found under the wrong key is detected as corrupt.
  */
 export function encodeRecord(key: Uint8Array, record: VersionedValue): Uint8Array {
-  const bytes = layOutRecord(record);
+  const bytes = serializeRecord(record);
   bytes.writeUInt32BE(recordChecksum(key, bytes, sumBytes), 0);
   return bytes;
 }

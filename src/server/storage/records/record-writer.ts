@@ -5,20 +5,20 @@ import type { KeyedVersion } from '../../protocol/data-messages.ts';
 import type { Proposal } from '../../protocol/paxos-messages.ts';
 import type { TableChange, Tables } from '../tables/tables.ts';
 import { type CorruptKeys, corruptionMarker } from './corrupt-keys.ts';
-import {
-  enterFlight,
-  type InFlight,
-  type KnownKey,
-  type KnownKeys,
-  type StoringChange,
-} from './known-keys.ts';
 import type { NewestClock } from './newest-clock.ts';
 import type { Proposals } from './proposals.ts';
 import { decodeVersion, encodeRecord } from './record-format.ts';
+import {
+  type InFlight,
+  type KnownKey,
+  markInFlight,
+  type StoringChange,
+  type VersionCache,
+} from './version-cache.ts';
 
 interface RecordWriterComponents {
   readonly tables: Tables;
-  readonly known: KnownKeys;
+  readonly known: VersionCache;
   readonly newestClock: NewestClock;
   readonly proposals: Proposals;
   readonly corrupt: CorruptKeys;
@@ -38,7 +38,7 @@ interface RecordWriterComponents {
  */
 export class RecordWriter {
   readonly #tables: Tables;
-  readonly #known: KnownKeys;
+  readonly #known: VersionCache;
   readonly #newestClock: NewestClock;
   readonly #proposals: Proposals;
   readonly #corrupt: CorruptKeys;
@@ -151,7 +151,7 @@ export class RecordWriter {
       if (known.flight !== undefined || this.#corrupt.has(key)) continue;
       if (compareVersions(this.#durableVersion(key), version) !== 0) continue;
       changes.push({ table: 'data', key, value: bytesOf(key) });
-      staged.push(enterFlight(known, version, undefined));
+      staged.push(markInFlight(known, version, undefined));
     }
     if (changes.length > 0) await this.#write(changes, staged);
   }
@@ -210,7 +210,7 @@ export class RecordWriter {
     if (known.flight?.waiting === undefined) {
       const stored: StoringChange = { table: 'data', key, value };
       changes.push(stored);
-      staged.push(enterFlight(known, record.version, stored));
+      staged.push(markInFlight(known, record.version, stored));
     } else {
       known.flight.waiting.value = value;
       known.flight.version = record.version;

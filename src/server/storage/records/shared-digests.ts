@@ -14,7 +14,7 @@ export interface NumberedDigest extends SharedDigest {
 }
 
 /** A `firstNumber` that bypasses the cache. */
-export const madeNow = 0xffff_ffff;
+export const freshDigestOnly = 0xffff_ffff;
 
 type DigestReply = Extract<ReplicaReply, { readonly outcome: 'digested' }>;
 
@@ -58,7 +58,7 @@ export class SharedDigests {
   /**
    * Digests the leading keys of a range, with one sum per token set.
    *
-   * @param firstNumber the lowest acceptable digest number; see {@link madeNow}.
+   * @param firstNumber the lowest acceptable digest number; see {@link freshDigestOnly}.
    */
   make(
     range: KeyRange,

@@ -160,7 +160,7 @@ export class JournaledTables implements Tables {
   }
 
   /** Checkpoints everything that is durable now. */
-  async moveAll(): Promise<void> {
+  async checkpointAll(): Promise<void> {
     await this.#checkpoint([]);
   }
 

@@ -5,7 +5,7 @@ import { after, describe, it } from 'node:test';
 import fc from 'fast-check';
 import { ExportFile } from '../../../../src/cli/backup/export-file.ts';
 import { exportLines } from '../../../../src/cli/backup/formats/export-format.ts';
-import type { EntryAnswer } from '../../../../src/client/transport/responses.ts';
+import type { EntryResult } from '../../../../src/client/transport/responses.ts';
 import { temporaryFolder } from '../../../support/processes.ts';
 import { readImport } from '../../../support/read-import.ts';
 
@@ -13,7 +13,7 @@ const folder = temporaryFolder();
 after(() => folder.remove());
 const path = join(folder.path, 'backup');
 
-function entriesOf(texts: readonly (string | undefined)[]): readonly EntryAnswer[] {
+function entriesOf(texts: readonly (string | undefined)[]): readonly EntryResult[] {
   return texts.map((text, index) => ({
     key: `key${index}`,
     value: text === undefined ? undefined : { kind: 'text', text },

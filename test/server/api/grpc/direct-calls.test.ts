@@ -16,7 +16,7 @@ import { GrpcServer } from '../../../../src/server/api/grpc/grpc-server.ts';
 import { envelope } from '../../../../src/server/api/request/envelopes.ts';
 import { ResponseQuota } from '../../../../src/server/api/request/response-quota.ts';
 import { WorkerPool } from '../../../../src/server/api/workers/worker-pool.ts';
-import { OneCopyEngine } from '../../../support/http-door.ts';
+import { SingleReplicaEngine } from '../../../support/http-test-server.ts';
 import { until } from '../../../support/processes.ts';
 
 const clock = new SystemClock();
@@ -75,7 +75,7 @@ const calls: Readonly<Record<string, Sent>> = {
 };
 
 describe('a call on the unary fast path', () => {
-  const engines = [new OneCopyEngine(), new OneCopyEngine(), new OneCopyEngine()];
+  const engines = [new SingleReplicaEngine(), new SingleReplicaEngine(), new SingleReplicaEngine()];
   const responseQuota = new ResponseQuota(clock, { cutOff: () => undefined });
   const listeners: ClientListener[] = [];
   const sessions: ClientHttp2Session[] = [];
@@ -93,11 +93,11 @@ describe('a call on the unary fast path', () => {
       const listener: ClientListener = new ClientListener({
         ...{ clock, server, logger: silentLogger, onRequest: () => undefined },
         ...(index === 0 && { direct }),
-        ...(index === 2 && { handOn: (socket) => workers?.take(socket) ?? assert.fail() }),
+        ...(index === 2 && { passToWorker: (socket) => workers?.take(socket) ?? assert.fail() }),
       });
       if (index === 2) {
         const parts = { clock, logger: silentLogger, random: new SystemRandom(), tls: undefined };
-        const onTunnel = listener.takePassed.bind(listener);
+        const onTunnel = listener.acceptTunnel.bind(listener);
         workers = new WorkerPool({ ...parts, methods: direct.methods, onTunnel }, 1);
         await workers.start();
       }

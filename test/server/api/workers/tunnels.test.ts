@@ -14,7 +14,7 @@ it('a worker survives a client that disconnects before 100 Continue', async () =
   const port = new TunnelPort(components, (socket) => engine.emit('connection', socket));
   const tunnels = new Tunnels(await port.listen(), () => ({ connection: 1, proof: undefined }));
   const worker = createServer().on('stream', (stream, headers) =>
-    tunnels.takeStream(stream, headers),
+    tunnels.proxyStream(stream, headers),
   );
   await once(worker.listen(0, '127.0.0.1'), 'listening');
   const client = connect(`http://127.0.0.1:${(worker.address() as AddressInfo).port}`);

@@ -6,7 +6,7 @@ import { type Attempt, parseAttempt } from '../../../../src/model/attempt.ts';
 import type { ConditionalChange, ConditionalResult } from '../../../../src/model/request.ts';
 import { clockAtMs, versionAfter } from '../../../../src/model/version.ts';
 import { madeAt, type VersionedValue } from '../../../../src/model/versioned-value.ts';
-import type { TryKnowledge } from '../../../../src/server/protocol/paxos-messages.ts';
+import type { AttemptKnowledge } from '../../../../src/server/protocol/paxos-messages.ts';
 import type { ReplicaReply } from '../../../../src/server/protocol/replica-messages.ts';
 import { numberKey } from '../../../model/samples.ts';
 import { settlePromises } from '../../../support/simulated-time.ts';
@@ -35,7 +35,7 @@ describe('a conditional write', () => {
     return { version: { clock: clockAtMs(nowMs - 100), node: 'c' }, value };
   };
   /** The reply to `prepare` of a replica that holds a record and promises. */
-  const promised = (record: VersionedValue, known?: TryKnowledge): ReplicaReply => ({
+  const promised = (record: VersionedValue, known?: AttemptKnowledge): ReplicaReply => ({
     outcome: 'prepared',
     isPromised: true,
     version: record.version,

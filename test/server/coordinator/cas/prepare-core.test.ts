@@ -3,7 +3,7 @@ import { beforeEach, describe, it } from 'node:test';
 import { thresholdVersion, type Version, versionAfter } from '../../../../src/model/version.ts';
 import type { VersionedValue } from '../../../../src/model/versioned-value.ts';
 import { PrepareCore } from '../../../../src/server/coordinator/cas/prepare-core.ts';
-import type { Proposal, TryKnowledge } from '../../../../src/server/protocol/paxos-messages.ts';
+import type { AttemptKnowledge, Proposal } from '../../../../src/server/protocol/paxos-messages.ts';
 import type { ReplicaReply } from '../../../../src/server/protocol/replica-messages.ts';
 import { textRecord, versionAt } from '../../../model/samples.ts';
 import { planOf } from '../plan/plans.ts';
@@ -85,7 +85,7 @@ describe('PrepareCore', () => {
   });
 
   describe('after an earlier attempt', () => {
-    const outcomeOf = (...known: readonly TryKnowledge[]) => {
+    const outcomeOf = (...known: readonly AttemptKnowledge[]) => {
       for (const [index, one] of known.entries()) {
         core.add('abc'[index] ?? '', holding(v2, { known: one }));
       }
@@ -116,7 +116,7 @@ describe('PrepareCore', () => {
       assert.equal(core.step(next).kind, 'judge');
     });
 
-    const absent = (clock: bigint, known: TryKnowledge) =>
+    const absent = (clock: bigint, known: AttemptKnowledge) =>
       holding(thresholdVersion(clock) ?? v1, { record: undefined, known });
 
     it('retries until a GC threshold above the attempt has reached all replicas', () => {

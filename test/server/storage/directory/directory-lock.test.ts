@@ -3,7 +3,10 @@ import { mkdirSync, readdirSync, readlinkSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
 import { DirectoryLock } from '../../../../src/server/storage/directory/directory-lock.ts';
-import { isAlive, ownRun } from '../../../../src/server/storage/directory/process-life.ts';
+import {
+  currentProcess,
+  isAlive,
+} from '../../../../src/server/storage/directory/process-identity.ts';
 import { temporaryFolder } from '../../../support/processes.ts';
 import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
 
@@ -15,7 +18,7 @@ describe('DirectoryLock', () => {
   after(remove);
   let count = 0;
 
-  const own = ownRun();
+  const own = currentProcess();
   const ownName = `${own.pid}/${own.start}`;
 
   function setUp(names: Readonly<Record<string, string>> = {}) {
@@ -93,11 +96,11 @@ describe('DirectoryLock', () => {
   });
 
   it('distinguishes processes with the same pid', () => {
-    assert.ok(isAlive(ownRun()));
+    assert.ok(isAlive(currentProcess()));
     assert.ok(isAlive({ pid: process.pid, start: '' }));
     assert.ok(!isAlive({ pid: nobody, start: '' }));
     if (process.platform === 'linux') {
-      assert.notEqual(ownRun().start, '');
+      assert.notEqual(currentProcess().start, '');
       assert.ok(!isAlive({ pid: process.pid, start: 'earlier' }));
     }
   });

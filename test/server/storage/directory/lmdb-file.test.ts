@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { SystemClock } from '../../../../src/runtime/system-clock.ts';
 import {
-  type LookResult,
-  lookAtLmdbFile,
+  checkLmdbFile,
+  type LmdbCheckResult,
 } from '../../../../src/server/storage/directory/lmdb-file.ts';
 import { LmdbTables } from '../../../../src/server/storage/tables/lmdb-tables.ts';
 import { temporaryFolder } from '../../../support/processes.ts';
@@ -34,17 +34,17 @@ describe('the LMDB structure check', () => {
     good = readFileSync(join(folder, 'data.mdb'));
   });
 
-  function check(bytes: Uint8Array, limits = everything): LookResult {
+  function check(bytes: Uint8Array, limits = everything): LmdbCheckResult {
     writeFileSync(path, bytes);
-    return lookAtLmdbFile(path, limits);
+    return checkLmdbFile(path, limits);
   }
 
   /** Checks the intact file with some bytes temporarily replaced. */
-  function checkPatched(at: number, bytes: Uint8Array): LookResult {
+  function checkPatched(at: number, bytes: Uint8Array): LmdbCheckResult {
     const descriptor = openSync(path, 'r+');
     try {
       writeSync(descriptor, bytes, 0, bytes.length, at);
-      return lookAtLmdbFile(path, everything);
+      return checkLmdbFile(path, everything);
     } finally {
       writeSync(descriptor, good, at, bytes.length, at);
       closeSync(descriptor);

@@ -4,8 +4,8 @@ import { encodeText } from '../../../../src/base/bytes.ts';
 import { compareVersions, type Version } from '../../../../src/model/version.ts';
 import type { VersionedValue } from '../../../../src/model/versioned-value.ts';
 import { SystemClock } from '../../../../src/runtime/system-clock.ts';
-import { Outcomes } from '../../../../src/server/storage/records/outcomes.ts';
-import { Promises } from '../../../../src/server/storage/records/promises.ts';
+import { OutcomeCache } from '../../../../src/server/storage/records/outcome-cache.ts';
+import { PromisedBallots } from '../../../../src/server/storage/records/promised-ballots.ts';
 import { MemoryTables } from '../../../../src/server/storage/tables/memory-tables.ts';
 import { numberKey, textRecord, versionAt } from '../../../model/samples.ts';
 
@@ -19,7 +19,7 @@ function tablesOf(flushes: { count: number } = { count: 0 }, from?: MemoryTables
 describe('promises', () => {
   it('rarely wait for a flush', async () => {
     const flushes = { count: 0 };
-    const promises = new Promises(tablesOf(flushes), 0n);
+    const promises = new PromisedBallots(tablesOf(flushes), 0n);
     await promises.promise(numberKey(1), versionAt(0));
     for (let ms = 1; ms < 1_000; ms++) {
       await promises.promise(numberKey(ms % 7), versionAt(ms));
@@ -29,14 +29,14 @@ describe('promises', () => {
 
   it('are acknowledged only once durable, and apply to every key after a restart', async () => {
     const tables = tablesOf();
-    const promises = new Promises(tables, 0n);
+    const promises = new PromisedBallots(tables, 0n);
     const told = promises.promise(numberKey(1), versionAt(5));
     assert.ok(told !== undefined);
     assert.equal(compareVersions(promises.of(numberKey(1)), versionAt(5)), 0);
     assert.ok(compareVersions(promises.of(numberKey(2)), versionAt(5)) < 0);
     await told;
     await tables.close();
-    const next = new Promises(tablesOf(undefined, tables), 0n);
+    const next = new PromisedBallots(tablesOf(undefined, tables), 0n);
     for (const key of [1, 2]) {
       assert.ok(compareVersions(next.of(numberKey(key)), versionAt(5)) > 0);
     }
@@ -44,21 +44,21 @@ describe('promises', () => {
 
   it('apply to every key up to the present if the mark is corrupt', async () => {
     const tables = tablesOf();
-    await new Promises(tables, 0n).promise(numberKey(1), versionAt(5));
+    await new PromisedBallots(tables, 0n).promise(numberKey(1), versionAt(5));
     await tables.write([{ table: 'meta', key: encodeText('promised'), value: Uint8Array.of(1) }]);
-    const next = new Promises(tables, versionAt(9).clock);
+    const next = new PromisedBallots(tables, versionAt(9).clock);
     assert.ok(compareVersions(next.of(numberKey(1)), versionAt(5)) > 0);
     assert.equal(next.all, versionAt(9).clock);
   });
 
   it('report a bound without the headroom of the mark', async () => {
-    const promises = new Promises(tablesOf(), 0n);
+    const promises = new PromisedBallots(tablesOf(), 0n);
     await promises.promise(numberKey(1), versionAt(5));
     assert.equal(promises.bound, versionAt(5).clock);
   });
 
   it('apply to every key once evicted', async () => {
-    const promises = new Promises(tablesOf(), 0n, 2);
+    const promises = new PromisedBallots(tablesOf(), 0n, 2);
     for (const key of [1, 2, 3, 4, 5]) await promises.promise(numberKey(key), versionAt(key));
     assert.ok(compareVersions(promises.of(numberKey(1)), versionAt(1)) >= 0);
     assert.ok(compareVersions(promises.of(numberKey(9)), versionAt(1)) >= 0);
@@ -72,11 +72,11 @@ describe('outcomes', () => {
     ...textRecord(version),
     origin: { madeAt, requestId, restsOn: undefined },
   });
-  const ask = (outcomes: Outcomes, requestId: string, madeAt = 50n, asker = 'm') =>
+  const ask = (outcomes: OutcomeCache, requestId: string, madeAt = 50n, asker = 'm') =>
     outcomes.knowledgeOf(numberKey(7), { version, requestId, madeAt }, asker);
 
   it('distinguish accepted, chosen and unseen attempts', () => {
-    const outcomes = new Outcomes(0n);
+    const outcomes = new OutcomeCache(0n);
     assert.equal(ask(outcomes, 'a'), 'never');
     outcomes.noteAccepted(numberKey(7), written('a'), 'n');
     assert.deepEqual([ask(outcomes, 'a'), ask(outcomes, 'b')], ['accepted', 'never']);
@@ -85,7 +85,7 @@ describe('outcomes', () => {
   });
 
   it('report whether only ballots of the requester were accepted', () => {
-    const outcomes = new Outcomes(0n);
+    const outcomes = new OutcomeCache(0n);
     outcomes.noteAccepted(numberKey(7), written('a'), 'm');
     assert.equal(ask(outcomes, 'a'), 'accepted-from-asker');
     assert.equal(ask(outcomes, 'a', 50n, 'n'), 'accepted');
@@ -94,7 +94,7 @@ describe('outcomes', () => {
   });
 
   it('report "forgotten" for attempts that predate a restart or an eviction', () => {
-    const outcomes = new Outcomes(40n, 1);
+    const outcomes = new OutcomeCache(40n, 1);
     assert.deepEqual([ask(outcomes, 'a', 40n), ask(outcomes, 'a', 41n)], ['forgotten', 'never']);
     outcomes.noteAccepted(numberKey(7), written('a', 60n), 'n');
     for (const key of [1, 2]) outcomes.noteChosen(numberKey(key), written('x', 45n));

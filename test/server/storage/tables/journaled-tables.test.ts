@@ -71,7 +71,7 @@ describe('JournaledTables', () => {
             setImmediate(async () => {
               bytes.set(frame, position);
               if (microtasks === 0) resolve();
-              if (tables.count('data') > 0) checkpoint = tables.moveAll();
+              if (tables.count('data') > 0) checkpoint = tables.checkpointAll();
               for (let turn = 1; turn < microtasks; turn++) await Promise.resolve();
               resolve();
             }),

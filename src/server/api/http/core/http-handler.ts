@@ -6,7 +6,7 @@ import type { CallContext } from '../../../../model/request.ts';
 import type { Clock } from '../../../../runtime/clock.ts';
 import type { Logger } from '../../../../runtime/logger.ts';
 import type { Authorizer } from '../../auth/authorizer.ts';
-import { answerWithinMs, narrowed } from '../../request/call-context.ts';
+import { handlerTimeoutMs, toHandlerError } from '../../request/call-context.ts';
 import { peerOf } from '../../request/peer-of.ts';
 import type { RequestQuota } from '../../request/request-quota.ts';
 import type { ResponseQuota } from '../../request/response-quota.ts';
@@ -15,7 +15,7 @@ import { Deliveries } from './deliveries.ts';
 import { errorResponse, refusal } from './errors.ts';
 import type { KnownHosts } from './known-hosts.ts';
 import { parseQuery } from './query.ts';
-import { RequestLine } from './request-line.ts';
+import { RequestQueue } from './request-queue.ts';
 import type { HttpResponse, PostType, Route } from './route.ts';
 import { RouteTable } from './route-table.ts';
 import { sendResponse } from './send-response.ts';
@@ -48,23 +48,23 @@ export function httpHandler(components: HttpComponents): HttpHandler {
   const bodies = new Bodies(components.transportClock, components.requestQuota);
   const deliveries = new Deliveries(responseQuota);
   const table = new RouteTable(components.routes);
-  const lines = new WeakMap<Socket, RequestLine>();
+  const lines = new WeakMap<Socket, RequestQueue>();
   return (request, response) => {
     // A client disconnect emits errors that would otherwise crash the process.
     for (const stream of [request, response]) stream.on('error', () => undefined);
     const delivery = deliveries.open(request, response);
     const { socket } = request;
-    const line = lines.get(socket) ?? new RequestLine(socket);
+    const line = lines.get(socket) ?? new RequestQueue(socket);
     lines.set(socket, line);
     line
       .enter(response)
       .then(() =>
         dispatch({ clock, hosts, guard, bodies, table, responseQuota }, request, response),
       )
-      .catch((thrown: unknown) => errorResponse(narrowed(thrown, logger)))
+      .catch((thrown: unknown) => errorResponse(toHandlerError(thrown, logger)))
       .then((result) => result && sendResponse(request, response, result, responseQuota, delivery))
       .catch((thrown: unknown) => {
-        narrowed(thrown, logger);
+        toHandlerError(thrown, logger);
         response.destroy();
       });
   };
@@ -89,7 +89,7 @@ async function dispatch(
   const { host, path, search } = targetOf(request);
   const routes = table.find(path);
   const route = routes.find((each) => each.method === (method === 'HEAD' ? 'GET' : method));
-  if (route?.isForAnyHost !== true && !hosts.includes(host)) return hostNotAllowed(host);
+  if (route?.isProbe !== true && !hosts.includes(host)) return hostNotAllowed(host);
   if (route === undefined) return noRoute(table, path, method, routes);
   const { socket } = request;
   const caller = () => ({
@@ -114,13 +114,13 @@ async function dispatch(
   }
   if (!Buffer.isBuffer(body)) return body;
   const context: CallContext = {
-    timeoutMs: timeoutMs === undefined ? timeoutMsDefault : answerWithinMs(timeoutMs),
+    timeoutMs: timeoutMs === undefined ? timeoutMsDefault : handlerTimeoutMs(timeoutMs),
     onCancel: (cancel) => response.on('close', () => response.writableEnded || cancel()),
     caller,
   };
   const rest = path.slice(route.path.indexOf('{') >>> 0);
   // Health probes bypass the quota, so that an overloaded node is not reported as dead.
-  if (route.isForAnyHost !== true) responseQuota.requireCapacity();
+  if (route.isProbe !== true) responseQuota.requireCapacity();
   const onDeadline = (callback: () => void): void => {
     if (timeoutMs === undefined) return;
     const timer = clock.schedule(Math.min(timeoutMs, timerMsMax), callback);

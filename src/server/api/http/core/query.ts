@@ -67,14 +67,14 @@ export function ttlIn(query: Query): number | undefined {
 }
 
 /** Parses a boolean that defaults to false. @throws QuorateError INVALID_ARGUMENT */
-export function switchIn(query: Query, name: string): boolean {
+export function booleanIn(query: Query, name: string): boolean {
   const text = query.get(name) ?? 'false';
   if (text === 'true' || text === 'false') return text === 'true';
   throw QuorateError.invalid(name, `${name} is "${text}": it must be true or false`);
 }
 
 /** Parses an integer from 1 to `max`. @throws QuorateError INVALID_ARGUMENT */
-export function wholeIn(query: Query, name: string, max: number): number | undefined {
+export function integerIn(query: Query, name: string, max: number): number | undefined {
   const text = query.get(name);
   if (text === undefined) return undefined;
   const number = /^\d{1,9}$/.test(text) ? Number(text) : 0;

@@ -25,7 +25,7 @@ export interface Route {
   /** Descriptions of the non-error responses by status, for OpenAPI. */
   readonly answers: Readonly<Record<number, string>>;
   /** Skips the `Host` and response quota checks. Only for probes, which reveal no data. */
-  readonly isForAnyHost?: boolean;
+  readonly isProbe?: boolean;
   /** Skips authentication. */
   readonly isPublic?: boolean;
   readonly handle: (request: HttpRequest) => Promise<HttpResponse> | HttpResponse;

@@ -1,7 +1,7 @@
 import { requestBytesMax } from '../../../../base/limits.ts';
 import { QuorateError } from '../../../../base/quorate-error.ts';
 import type { Logger } from '../../../../runtime/logger.ts';
-import { narrowed } from '../../request/call-context.ts';
+import { toHandlerError } from '../../request/call-context.ts';
 import type { Handlers } from '../../request/engine.ts';
 import { endOfStream, envelope, messageIn } from '../../request/envelopes.ts';
 import { errorToConnect } from '../core/connect-error.ts';
@@ -72,7 +72,7 @@ async function callMethod(
     const response = await method.handle(method.decode(body, isJson), context);
     return { status: 200, headers: contentType, body: method.encode(response, isJson) };
   } catch (thrown: unknown) {
-    return connectErrorResponse(narrowed(thrown, logger));
+    return connectErrorResponse(toHandlerError(thrown, logger));
   }
 }
 
@@ -108,6 +108,6 @@ async function* envelopes(
     signal.throwIfAborted();
     yield endOfStream();
   } catch (thrown: unknown) {
-    yield endOfStream(errorToConnect(narrowed(signal.reason ?? thrown, logger)).body);
+    yield endOfStream(errorToConnect(toHandlerError(signal.reason ?? thrown, logger)).body);
   }
 }

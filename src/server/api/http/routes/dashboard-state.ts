@@ -2,13 +2,13 @@ import { type ZoneTolerance, zoneTolerance } from '../../../../model/zone-tolera
 import type { ClusterAnswer } from '../../../../wire/cluster-proto.ts';
 import { roundMs } from '../../../../wire/explanation-proto.ts';
 import { changeObstacle, changeSummary } from '../../../status/change-summary.ts';
-import type { Headline } from '../../../status/cluster-sight.ts';
-import { headlineOf, type QuorumReach, quorumReach } from '../../../status/health-summary.ts';
+import { type QuorumReach, quorumReach, summarizeHealth } from '../../../status/health-summary.ts';
+import type { HealthSummary } from '../../../status/observed-cluster.ts';
 import { failureLines } from '../../../status/request-failures.ts';
 
 /** The JSON that the dashboard polls every second. The dashboard compiles against these types. */
 export interface DashboardState extends ClusterAnswer {
-  readonly headline: Headline;
+  readonly headline: HealthSummary;
   /** The kinds of requests that are failing, with error codes and nodes. */
   readonly failures: readonly string[];
   /** Absent if the ring has no zones. */
@@ -49,7 +49,7 @@ export function dashboardState(
   const { tokenRanges, nodes } = cluster;
   const reach = tokenRanges.map((range) => quorumReach(range, nodes));
   const change = changeState(cluster.ringChange);
-  const headline = headlineOf(cluster);
+  const headline = summarizeHealth(cluster);
   return {
     ...cluster,
     headline,

@@ -10,7 +10,7 @@ export function healthRoutes(
 ): readonly Route[] {
   const shared = {
     method: 'GET',
-    isForAnyHost: true,
+    isProbe: true,
     isPublic: true,
     answers: { 200: 'The check passed.' },
   } as const;

@@ -2,7 +2,7 @@ import { rangeBehind, rangeOfKey, rangeOfPrefix } from '../../../../model/key-ra
 import type { WatchQuery } from '../../../../model/range-request.ts';
 import { formatKey } from '../../../config/key-spelling.ts';
 import type { Handlers } from '../../request/engine.ts';
-import { keyIn, levelIn, type Query, switchIn, wholeIn } from '../core/query.ts';
+import { booleanIn, integerIn, keyIn, levelIn, type Query } from '../core/query.ts';
 import { type HttpRequest, jsonResponse, type Route } from '../core/route.ts';
 import { type WatchEventComponents, watchEvents } from './watch-events.ts';
 
@@ -42,8 +42,8 @@ export function rangeRoutes(components: WatchEventComponents): readonly Route[] 
 }
 
 async function pageOf({ list }: Pick<Handlers, 'list'>, { query, context }: HttpRequest) {
-  const limit = wholeIn(query, 'limit', limitMax) ?? limitDefault;
-  const isReverse = switchIn(query, 'reverse');
+  const limit = integerIn(query, 'limit', limitMax) ?? limitDefault;
+  const isReverse = booleanIn(query, 'reverse');
   const after = keyIn(query, 'after');
   const all = rangeOfPrefix(keyIn(query, 'prefix') ?? new Uint8Array());
   const range = after === undefined ? all : rangeBehind(all, after, isReverse);
@@ -64,5 +64,5 @@ function watchedIn(query: Query): Omit<WatchQuery, 'position'> {
   const key = keyIn(query, 'key');
   const prefix = keyIn(query, 'prefix') ?? new Uint8Array();
   const range = key === undefined ? rangeOfPrefix(prefix) : rangeOfKey(key);
-  return { range, includesCurrent: switchIn(query, 'current') };
+  return { range, includesCurrent: booleanIn(query, 'current') };
 }

@@ -2,7 +2,7 @@ import { EventEmitter } from 'node:events';
 import type { ServiceDefinition, UntypedServiceImplementation } from '@grpc/grpc-js';
 import type { Logger } from '../../../../runtime/logger.ts';
 import { reflectionService } from '../../grpc/reflection.ts';
-import { narrowed } from '../../request/call-context.ts';
+import { toHandlerError } from '../../request/call-context.ts';
 import { endOfStream, envelope, messagesIn } from '../../request/envelopes.ts';
 import { errorToConnect } from '../core/connect-error.ts';
 import type { Route } from '../core/route.ts';
@@ -57,6 +57,6 @@ async function* serveStream(
     }
     yield endOfStream();
   } catch (thrown: unknown) {
-    yield endOfStream(errorToConnect(narrowed(thrown, logger)).body);
+    yield endOfStream(errorToConnect(toHandlerError(thrown, logger)).body);
   }
 }

@@ -5,7 +5,7 @@
 import { asBuffer } from '../../../../base/bytes.ts';
 import type { WatchEvents, WatchQuery } from '../../../../model/range-request.ts';
 import type { Logger } from '../../../../runtime/logger.ts';
-import { narrowed } from '../../request/call-context.ts';
+import { toHandlerError } from '../../request/call-context.ts';
 import type { Handlers } from '../../request/engine.ts';
 import type { HttpRequest } from '../core/route.ts';
 import { contractMethods } from './contract-method.ts';
@@ -50,7 +50,7 @@ export function watchEvents(
         mustRestart = false;
       }
     } catch (thrown: unknown) {
-      const { code: reason, message, retryable } = narrowed(thrown, logger);
+      const { code: reason, message, retryable } = toHandlerError(thrown, logger);
       yield Buffer.from(
         `event: error\ndata: ${JSON.stringify({ reason, message, retryable })}\n\n`,
       );

@@ -6,9 +6,9 @@ import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
 import { responseQuotaBytesMax } from '../../../../../src/base/limits.ts';
 import { QuorateError } from '../../../../../src/base/quorate-error.ts';
 import { Delivery } from '../../../../../src/server/api/request/response-quota.ts';
-import { HttpDoor } from '../../../../support/http-door.ts';
+import { HttpTestServer } from '../../../../support/http-test-server.ts';
 
-const api = new HttpDoor();
+const api = new HttpTestServer();
 before(() =>
   api.start([
     {

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { ErrorInfo } from '../../../../../generated/google/rpc/error_details.ts';
 import { GetResponse, PutRequest } from '../../../../../generated/quorate/v1/key_value.ts';
-import { HttpDoor } from '../../../../support/http-door.ts';
+import { HttpTestServer } from '../../../../support/http-test-server.ts';
 
-const api = new HttpDoor();
+const api = new HttpTestServer();
 before(() => api.start());
 after(() => api.stop());
 

@@ -4,7 +4,7 @@ import { dashboardRoutes } from '../../../../../src/server/api/http/routes/dashb
 import type { DashboardState } from '../../../../../src/server/api/http/routes/dashboard-state.ts';
 import type { EngineService } from '../../../../../src/server/api/request/engine.ts';
 import { handlersOf } from '../../../../support/cluster-handlers.ts';
-import { HttpDoor } from '../../../../support/http-door.ts';
+import { HttpTestServer } from '../../../../support/http-test-server.ts';
 import { SimulatedCluster } from '../../../../support/simulated-cluster.ts';
 
 const samples = [1_000, 2_000, 3_000].map((timeMs) => ({
@@ -19,7 +19,7 @@ const samples = [1_000, 2_000, 3_000].map((timeMs) => ({
 }));
 
 describe('the dashboard of a node', () => {
-  const api = new HttpDoor();
+  const api = new HttpTestServer();
   let cluster: SimulatedCluster;
   before(async () => {
     cluster = await SimulatedCluster.start();

@@ -1,9 +1,9 @@
 /** Tests the hash-ring store compatibility endpoints. */
 import assert from 'node:assert/strict';
 import { after, before, it } from 'node:test';
-import { HttpDoor } from '../../../../support/http-door.ts';
+import { HttpTestServer } from '../../../../support/http-test-server.ts';
 
-const api = new HttpDoor();
+const api = new HttpTestServer();
 before(() => api.start());
 after(() => api.stop());
 

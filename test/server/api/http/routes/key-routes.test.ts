@@ -1,9 +1,9 @@
 /** Tests the REST routes for single keys. */
 import assert from 'node:assert/strict';
 import { after, before, beforeEach, describe, it } from 'node:test';
-import { HttpDoor } from '../../../../support/http-door.ts';
+import { HttpTestServer } from '../../../../support/http-test-server.ts';
 
-const api = new HttpDoor();
+const api = new HttpTestServer();
 before(() => api.start());
 after(() => api.stop());
 beforeEach(() => api.engine.records.clear());

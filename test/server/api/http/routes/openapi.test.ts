@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { after, before, it } from 'node:test';
 import { Validator } from '@seriousme/openapi-schema-validator';
 import { methods } from '../../../../../src/wire/methods.ts';
-import { HttpDoor } from '../../../../support/http-door.ts';
+import { HttpTestServer } from '../../../../support/http-test-server.ts';
 
-const api = new HttpDoor();
+const api = new HttpTestServer();
 before(() => api.start());
 after(() => api.stop());
 

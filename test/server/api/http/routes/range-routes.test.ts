@@ -1,9 +1,9 @@
 /** Tests paging in `/v1/keys` and server-sent events in `/v1/watch`. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
-import { HttpDoor } from '../../../../support/http-door.ts';
+import { HttpTestServer } from '../../../../support/http-test-server.ts';
 
-const api = new HttpDoor();
+const api = new HttpTestServer();
 before(async () => {
   await api.start();
   for (const key of ['user:1', 'user:2', 'user:%FF', 'user:3', 'other']) {

@@ -10,7 +10,7 @@ import { envelope } from '../../../../../src/server/api/request/envelopes.ts';
 import { rangeHandlers } from '../../../../../src/server/handlers/range-handlers.ts';
 import { encodePosition } from '../../../../../src/server/watch/watch-position.ts';
 import type { Watches } from '../../../../../src/server/watch/watches.ts';
-import { HttpDoor } from '../../../../support/http-door.ts';
+import { HttpTestServer } from '../../../../support/http-test-server.ts';
 
 const positionAt = (timeMs: number) =>
   Buffer.from(encodePosition(rangeOfPrefix(Buffer.of()), { places: new Map(), timeMs }));
@@ -32,7 +32,7 @@ const large: WatchEvents = {
 };
 
 async function serve(context: TestContext, watch: Watches['watch']) {
-  const server = new HttpDoor();
+  const server = new HttpTestServer();
   const ranges = rangeHandlers({ coordinator: { list: () => assert.fail() }, watches: { watch } });
   const components = { handlers: { ...server.engine.handlers, ...ranges }, logger: silentLogger };
   await server.start([...rangeRoutes(components), ...contractRoutes(components)]);

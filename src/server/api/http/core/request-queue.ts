@@ -7,7 +7,7 @@ import type { Socket } from 'node:net';
  *
  * Reading pauses while the queue is full. One socket read can still add about a thousand requests.
  */
-export class RequestLine {
+export class RequestQueue {
   readonly #socket: Socket & { _paused?: boolean };
   #last = Promise.resolve();
   #waiting = 0;

@@ -6,7 +6,7 @@ import type { ClockVerdict } from '../protocol/clock-monitor.ts';
  * A one-sentence health summary. Outages take priority over risks, and risks over conditions that
  * the cluster repairs automatically.
  */
-export interface Headline {
+export interface HealthSummary {
   /** `bad`: some requests fail. `warning`: needs an operator. `healing`: recovers automatically. */
   readonly tone: 'good' | 'healing' | 'warning' | 'bad';
   /** The condition, such as a node being down. */
@@ -18,7 +18,7 @@ export interface Headline {
 }
 
 /** A cluster as one node sees it. */
-export interface ClusterSight {
+export interface ObservedCluster {
   readonly node: string;
   readonly status: 'initializing' | 'ready' | 'draining';
   /** How this node's clock compares with its peers' clocks. */
@@ -29,7 +29,7 @@ export interface ClusterSight {
   readonly damagedKeys: number;
   /** All tokens, with the nodes that hold them. */
   readonly tokenRanges: readonly HeldRange[];
-  readonly nodes: readonly NodeSight[];
+  readonly nodes: readonly ObservedNode[];
 }
 
 interface RebuildSight {
@@ -38,7 +38,7 @@ interface RebuildSight {
   readonly keysCopied: number;
 }
 
-export interface NodeSight {
+export interface ObservedNode {
   readonly name: string;
   readonly zone?: string | undefined;
   readonly liveness: 'up' | 'down' | 'unknown';

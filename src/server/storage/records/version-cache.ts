@@ -28,7 +28,7 @@ export interface StoringChange extends TableChange {
 }
 
 /** Registers a key's newest write. `waiting` is the put, or `undefined` for a removal. */
-export function enterFlight(
+export function markInFlight(
   known: KnownKey,
   version: Version,
   waiting: StoringChange | undefined,
@@ -52,7 +52,7 @@ export function enterFlight(
  * Two generations approximate LRU. A lookup promotes the key to the young generation. When that is
  * full it replaces the old one, whose keys are evicted unless they have a write in flight.
  */
-export class KnownKeys {
+export class VersionCache {
   readonly #generationMax: number;
   #young = new Map<string, KnownKey>();
   #old = new Map<string, KnownKey>();

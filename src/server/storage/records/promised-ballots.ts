@@ -13,7 +13,7 @@ import { decodeVersion, encodeRecord } from './record-format.ts';
  *
  * Eviction works the same way: every key counts as promised up to the highest evicted ballot.
  */
-export class Promises {
+export class PromisedBallots {
   readonly #tables: Tables;
   readonly #recent: RecentMap<Version>;
   /** The ballot that counts as promised for every key. */

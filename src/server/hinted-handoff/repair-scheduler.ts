@@ -9,7 +9,7 @@ import type { RepairBacklog } from './repair-backlog.ts';
 
 /** The backlog to drain and the replicas that receive it. */
 export interface RepairSchedulerContext extends NodeContext {
-  readonly ledger: RepairBacklog;
+  readonly backlog: RepairBacklog;
   readonly replicas: ReplicaDirectory;
 }
 
@@ -38,7 +38,7 @@ interface Round {
  * passed the newly missed write. A token joins a round only when all its replicas are available,
  * because streaming from a subset could miss a write.
  */
-export class Healer {
+export class RepairScheduler {
   readonly #context: RepairSchedulerContext;
   readonly #target: string;
   readonly #pause: Pause;
@@ -53,7 +53,7 @@ export class Healer {
     this.#target = target;
     this.#pause = new Pause(context.clock);
     this.#dispatcher = new HintDispatcher(context, target, this.#pause);
-    context.ledger.dirty.onMark((marked, tokens) => {
+    context.backlog.dirty.onMark((marked, tokens) => {
       if (marked !== target) return;
       for (const round of this.#rounds) round.markedAgain = round.markedAgain.union(tokens);
       this.wake();
@@ -78,13 +78,13 @@ export class Healer {
   }
 
   async #run(): Promise<void> {
-    const { ledger, random } = this.#context;
+    const { backlog, random } = this.#context;
     for (let delayMs = 0; !this.#pause.isEnded; ) {
       if (!this.#isWoken) await this.#pause.rest(delayMs);
       if (this.#isWoken) await this.#pause.rest(1 + random.fraction() * startDelayMsMax);
       if (this.#pause.isEnded) return;
       this.#isWoken = false;
-      ledger.hints.expireHints(this.#target);
+      backlog.hints.expireHints(this.#target);
       await this.#dispatcher.reassign();
       await this.#dispatcher.replay();
       delayMs = (await this.#repairDirtyTokens()) ? pollIntervalMs : sweepIntervalMs;
@@ -93,7 +93,7 @@ export class Healer {
 
   /** Polls the target for each round. @returns whether any round is still in progress. */
   async #repairDirtyTokens(): Promise<boolean> {
-    const { ledger, logger } = this.#context;
+    const { backlog, logger } = this.#context;
     const target = this.#target;
     this.#updateRounds();
     for (const round of this.#rounds) {
@@ -105,8 +105,8 @@ export class Healer {
       const reply = await askReplica(this.#context, target, request);
       if (reply.outcome !== 'copying' || !reply.isDone) continue;
       this.#rounds = this.#rounds.filter((other) => other !== round);
-      ledger.dirty.unmark(target, round.tokens.without(round.markedAgain));
-      const left = ledger.dirtyTokens(target).tokens().length;
+      backlog.dirty.unmark(target, round.tokens.without(round.markedAgain));
+      const left = backlog.dirtyTokens(target).tokens().length;
       logger.info('dirty tokens copied', { target, copied: round.tokens.tokens().length, left });
       if (left > 0) this.wake();
     }
@@ -115,12 +115,12 @@ export class Healer {
 
   /** Drops rounds with an unavailable replica and starts one for all other repairable tokens. */
   #updateRounds(): void {
-    const { ledger, logger, random, ring } = this.#context;
+    const { backlog, logger, random, ring } = this.#context;
     const target = this.#target;
-    const dirty = ledger.dirtyTokens(target);
+    const dirty = backlog.dirtyTokens(target);
     const held = dirty.common(ring.current.tokensHeld(target));
     // Tokens that have moved away reach their new replicas through bootstrap.
-    if (held !== dirty) ledger.dirty.unmark(target, dirty.without(held));
+    if (held !== dirty) backlog.dirty.unmark(target, dirty.without(held));
     const repairable = TokenSet.of(held.tokens().filter((token) => this.#canRepair(token)));
     this.#rounds = this.#rounds.filter(({ tokens }) => tokens.without(repairable).isEmpty);
     const tokens = this.#rounds.reduce((left, round) => left.without(round.tokens), repairable);

@@ -2,14 +2,14 @@ import { bytesToMapKey } from '../../../base/bytes.ts';
 import { RecentMap } from '../../../base/recent-map.ts';
 import { formatVersion, laterClock } from '../../../model/version.ts';
 import { madeAt, type VersionedValue } from '../../../model/versioned-value.ts';
-import type { EarlierTry, TryKnowledge } from '../../protocol/paxos-messages.ts';
+import type { AttemptKnowledge, EarlierAttempt } from '../../protocol/paxos-messages.ts';
 
 /**
  * Remembers the outcomes of recent conditional writes, so that a retry can learn whether an earlier
  * attempt took effect. The cache is in memory and bounded. An attempt that may have been evicted is
  * reported as `forgotten`, not as `never` seen.
  */
-export class Outcomes {
+export class OutcomeCache {
   readonly #recent: RecentMap<Outcome[]>;
   /** Attempts up to this clock may have been forgotten. */
   #horizon: bigint;
@@ -61,9 +61,9 @@ export class Outcomes {
   /** Reports this replica's knowledge of an earlier attempt to the node `requester`. */
   knowledgeOf(
     key: Uint8Array,
-    { version, requestId, madeAt: at }: EarlierTry,
+    { version, requestId, madeAt: at }: EarlierAttempt,
     requester?: string,
-  ): TryKnowledge {
+  ): AttemptKnowledge {
     const outcomes = this.#recent.get(cacheKeyOf(key, { version })) ?? [];
     const known = outcomes.find((outcome) => outcome.requestId === requestId);
     if (known?.isChosen) return 'chosen';

@@ -4,19 +4,19 @@ import { readdirSync, readFileSync } from 'node:fs';
  * Identifies a process despite pid reuse, which is common after a reboot and in containers. On
  * Linux, the boot id and the start time distinguish processes with the same pid.
  */
-export interface ProcessRun {
+export interface ProcessIdentity {
   readonly pid: number;
   /** Boot id and start time; empty on platforms that do not expose them. */
   readonly start: string;
 }
 
 /** This process. */
-export function ownRun(): ProcessRun {
+export function currentProcess(): ProcessIdentity {
   return { pid: process.pid, start: readStart(process.pid)?.start ?? '' };
 }
 
 /** Whether the process, or any of its threads, may still write. */
-export function isAlive({ pid, start }: ProcessRun): boolean {
+export function isAlive({ pid, start }: ProcessIdentity): boolean {
   if (!isPresent(pid)) return false;
   const found = readStart(pid);
   if (found === undefined || start === '') return true;

@@ -21,7 +21,7 @@ import { RequestQuota } from '../../src/server/api/request/request-quota.ts';
 import { ResponseQuota } from '../../src/server/api/request/response-quota.ts';
 
 /** An engine with one copy of everything, in memory. */
-export class OneCopyEngine implements EngineService {
+export class SingleReplicaEngine implements EngineService {
   readonly node = 'replica0';
   readonly health = { isReady: true, isMembershipCurrent: true };
   readonly records = new Map<string, VersionedValue>();
@@ -105,8 +105,8 @@ export class OneCopyEngine implements EngineService {
 const noMetrics = { text: async () => '', activity: { samplesAfter: () => [] } };
 
 /** The HTTP door alone, on a port of this machine, in front of an engine. */
-export class HttpDoor {
-  readonly engine = new OneCopyEngine();
+export class HttpTestServer {
+  readonly engine = new SingleReplicaEngine();
   readonly responseQuota = new ResponseQuota(new SystemClock(), { cutOff: () => undefined });
   readonly #server = createServer();
   #port = 0;

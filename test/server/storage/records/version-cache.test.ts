@@ -1,11 +1,14 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { enterFlight, KnownKeys } from '../../../../src/server/storage/records/known-keys.ts';
+import {
+  markInFlight,
+  VersionCache,
+} from '../../../../src/server/storage/records/version-cache.ts';
 import { versionAt } from '../../../model/samples.ts';
 
-describe('KnownKeys', () => {
+describe('VersionCache', () => {
   it('evicts unused keys within two generations', () => {
-    const keys = new KnownKeys(10);
+    const keys = new VersionCache(10);
     keys.of('used').durable = versionAt(1);
     keys.of('unused').durable = versionAt(2);
     for (let index = 0; index < 100; index++) {
@@ -18,9 +21,9 @@ describe('KnownKeys', () => {
   });
 
   it('never evicts a key with a write in flight', () => {
-    const keys = new KnownKeys(2);
+    const keys = new VersionCache(2);
     const known = keys.of('flying');
-    enterFlight(known, versionAt(1), undefined);
+    markInFlight(known, versionAt(1), undefined);
     for (let index = 0; index < 100; index++) keys.of(`other ${index}`);
     assert.equal(keys.find('flying'), known);
     known.flight = undefined;
@@ -29,7 +32,7 @@ describe('KnownKeys', () => {
   });
 
   it('returns the same entry for every lookup of a key', () => {
-    const keys = new KnownKeys(2);
+    const keys = new VersionCache(2);
     const known = keys.of('key');
     keys.of('another');
     keys.of('a third, with which a generation ends');

@@ -3,15 +3,19 @@ import { beforeEach, describe, it } from 'node:test';
 import { formatHex } from '../../../src/base/bytes.ts';
 import { tokenCount } from '../../../src/model/partitioner.ts';
 import { TokenSet } from '../../../src/model/token-set.ts';
-import { Healer } from '../../../src/server/hinted-handoff/healer.ts';
 import { defaultHintLimits } from '../../../src/server/hinted-handoff/hint-store.ts';
 import { RepairBacklog } from '../../../src/server/hinted-handoff/repair-backlog.ts';
+import { RepairScheduler } from '../../../src/server/hinted-handoff/repair-scheduler.ts';
 import type { ReplicaClient } from '../../../src/server/protocol/ports.ts';
 import type {
   ReplicaReply,
   ReplicaRequest,
 } from '../../../src/server/protocol/replica-messages.ts';
-import { areTokensSettled, beginChange, moveOn } from '../../../src/server/ring/ring-change.ts';
+import {
+  advanceChange,
+  areTokensSettled,
+  beginChange,
+} from '../../../src/server/ring/ring-change.ts';
 import { planLeave } from '../../../src/server/ring/ring-plan.ts';
 import { encodeRecord } from '../../../src/server/storage/records/record-format.ts';
 import { DurableState } from '../../../src/server/storage/state/durable-state.ts';
@@ -67,11 +71,11 @@ class Target implements ReplicaClient {
 describe('RepairScheduler', () => {
   let time: SimulatedTime;
   let clock: SimulatedHost;
-  let ledger: RepairBacklog;
+  let backlog: RepairBacklog;
   let target: Target;
   let chance: number;
   let unreadable: Set<string>;
-  let scheduler: Healer;
+  let scheduler: RepairScheduler;
 
   /** Tokens 0 to 63 are on a, b, c; 64 to 127 on b, c, d; 128 to 191 on c, d, a; then d, a, b. */
   const schedulerOf = (node: string, ring = ringOf('a', 'b', 'c', 'd')) => {
@@ -88,8 +92,8 @@ describe('RepairScheduler', () => {
       assert.fail(error),
     );
     const tables = new MemoryTables(context);
-    ledger = new RepairBacklog({ ...context, state, tables, limits: defaultHintLimits });
-    return new Healer({ ...context, ledger, replicas }, node);
+    backlog = new RepairBacklog({ ...context, state, tables, limits: defaultHintLimits });
+    return new RepairScheduler({ ...context, backlog, replicas }, node);
   };
 
   beforeEach(async () => {
@@ -105,23 +109,23 @@ describe('RepairScheduler', () => {
   });
 
   const keep = (count: number) => {
-    for (let index = 0; index < count; index++) ledger.keep('b', keyOf(index), textRecord(v1));
+    for (let index = 0; index < count; index++) backlog.keep('b', keyOf(index), textRecord(v1));
   };
-  const left = () => ledger.hintCount('b');
+  const left = () => backlog.hintCount('b');
 
   it('reassigns the hints of a removed node to the new replicas', async () => {
     const first = ringOf('a', 'b', 'c', 'd');
     const { id, command, owners, leaver } = planLeave(first, 'b');
     const change = { id, command, owners, leaver, isPaused: false, without: [] };
     let ring = beginChange(first, change);
-    while (!areTokensSettled(ring)) ring = moveOn(ring, tokenCount, () => true) ?? ring;
+    while (!areTokensSettled(ring)) ring = advanceChange(ring, tokenCount, () => true) ?? ring;
     target.isLive = false;
     schedulerOf('b', ring).start();
     // Replica d replaces b; a and c already had the token.
     keep(3);
     await time.advance(20_000);
     assert.deepEqual(
-      ['a', 'b', 'c', 'd'].map((node) => ledger.hintCount(node)),
+      ['a', 'b', 'c', 'd'].map((node) => backlog.hintCount(node)),
       [0, 0, 0, 3],
     );
   });
@@ -200,7 +204,7 @@ describe('RepairScheduler', () => {
       await time.advance(1_000);
       await target.answer();
       assert.equal(left(), 0);
-      assert.deepEqual(ledger.dirtyTokens('b').tokens(), []);
+      assert.deepEqual(backlog.dirtyTokens('b').tokens(), []);
     });
   }
 
@@ -210,7 +214,7 @@ describe('RepairScheduler', () => {
     await time.advance(1_000);
     await target.answer({ outcome: 'refused', reason: 'not-a-replica' });
     assert.equal(left(), 0);
-    assert.deepEqual(ledger.dirtyTokens('b').tokens(), [0]);
+    assert.deepEqual(backlog.dirtyTokens('b').tokens(), [0]);
   });
 
   it('deletes only the acknowledged hints of a batch', async () => {
@@ -223,7 +227,7 @@ describe('RepairScheduler', () => {
     third?.(stored);
     await settlePromises();
     assert.deepEqual(
-      [...ledger.hints.hintsFor('b')].map(({ key }) => key[1]),
+      [...backlog.hints.hintsFor('b')].map(({ key }) => key[1]),
       [1],
     );
   });
@@ -232,7 +236,7 @@ describe('RepairScheduler', () => {
     keep(1);
     scheduler.wake();
     await time.advance(1_000);
-    ledger.keep('b', keyOf(0), textRecord(v2));
+    backlog.keep('b', keyOf(0), textRecord(v2));
     await target.answer();
     assert.equal(left(), 1);
     await time.advance(50);
@@ -295,7 +299,7 @@ describe('RepairScheduler', () => {
     await time.advance(50);
     while ((await target.answer()) > 0) await time.advance(50);
     assert.deepEqual(
-      [...ledger.hints.hintsFor('b')].map(({ key }) => key[1]),
+      [...backlog.hints.hintsFor('b')].map(({ key }) => key[1]),
       [0],
     );
     await time.advance(1_000);
@@ -320,7 +324,7 @@ describe('RepairScheduler', () => {
   it('limits the bytes in a batch', async () => {
     const value = { kind: 'bytes', bytes: new Uint8Array(400_000) } as const;
     for (let index = 0; index < 20; index++) {
-      ledger.keep('b', keyOf(index), { version: v1, value });
+      backlog.keep('b', keyOf(index), { version: v1, value });
     }
     scheduler.wake();
     await time.advance(1);
@@ -350,7 +354,7 @@ describe('RepairScheduler', () => {
     keep(1);
     await time.advance(defaultHintLimits.hintAgeMsMax + 10_000);
     assert.equal(left(), 0);
-    assert.deepEqual(ledger.dirtyTokens('b').tokens(), [0]);
+    assert.deepEqual(backlog.dirtyTokens('b').tokens(), [0]);
   });
 
   it('sends each batch with a timeout', async () => {
@@ -380,8 +384,8 @@ describe('RepairScheduler', () => {
     assert.equal(target.requests.length, 0);
   });
 
-  const mark = (...tokens: number[]) => ledger.mark('b', TokenSet.of(tokens));
-  const dirty = (node = 'b') => ledger.dirtyTokens(node).tokens();
+  const mark = (...tokens: number[]) => backlog.mark('b', TokenSet.of(tokens));
+  const dirty = (node = 'b') => backlog.dirtyTokens(node).tokens();
 
   it('requests streaming within a second of a mark, and clears the mark on completion', async () => {
     await mark(3, 70);
@@ -506,7 +510,7 @@ describe('RepairScheduler', () => {
     assert.deepEqual(target.lastCopy().tokens, [3]);
     scheduler = schedulerOf('c');
     scheduler.start();
-    await ledger.mark('c', TokenSet.of([3]));
+    await backlog.mark('c', TokenSet.of([3]));
     await time.advance(30_000);
     assert.equal(target.requests.length, 1);
     assert.deepEqual(dirty('c'), [3]);

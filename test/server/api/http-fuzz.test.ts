@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { after, before, it } from 'node:test';
 import fc from 'fast-check';
-import { HttpDoor } from '../../support/http-door.ts';
+import { HttpTestServer } from '../../support/http-test-server.ts';
 
-const api = new HttpDoor();
+const api = new HttpTestServer();
 before(() => api.start());
 after(() => api.stop());
 

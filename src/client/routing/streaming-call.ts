@@ -2,7 +2,7 @@ import { QuorateError } from '../../base/quorate-error.ts';
 import type { Clock, Timer } from '../../runtime/clock.ts';
 import type { Random } from '../../runtime/random.ts';
 import { abortWith } from '../transport/on-abort.ts';
-import { pause, restMs } from './backoff.ts';
+import { jitteredBackoffMs, pause } from './backoff.ts';
 import type { Connection } from './call-attempt.ts';
 import { CallTrace, type TracedCall } from './call-trace.ts';
 import type { ClusterLinks } from './cluster-links.ts';
@@ -12,7 +12,7 @@ import type { NodeLink } from './node-link.ts';
 export type Streams = Pick<Connection, 'list' | 'watch'>;
 
 /** A list or watch. It tracks its progress so that it can resume on another node. */
-export interface LongCall<Response, Item> extends TracedCall {
+export interface StreamingCall<Response, Item> extends TracedCall {
   /** Opens a stream that resumes from the current progress. */
   ask(node: Streams, signal: AbortSignal): AsyncIterable<Response>;
   /** Records a response's progress and returns the items to yield. */
@@ -24,7 +24,7 @@ export interface LongCall<Response, Item> extends TracedCall {
 }
 
 /** Dependencies of a streaming call. */
-export interface LongCallSurroundings {
+export interface StreamingCallComponents {
   readonly clock: Clock;
   readonly random: Random;
   readonly links: Pick<ClusterLinks, 'any' | 'problem'>;
@@ -46,8 +46,8 @@ const stallMsMax = 20_000;
  * @throws QuorateError
  */
 export async function* follow<Response, Item>(
-  context: LongCallSurroundings,
-  call: LongCall<Response, Item>,
+  context: StreamingCallComponents,
+  call: StreamingCall<Response, Item>,
   patienceMs: number,
   ending: AbortController,
   signals: readonly (AbortSignal | undefined)[],
@@ -95,7 +95,7 @@ export async function* follow<Response, Item>(
  */
 async function* streamFromNode<Response, Item>(
   clock: Clock,
-  call: LongCall<Response, Item>,
+  call: StreamingCall<Response, Item>,
   node: Streams,
   signal: AbortSignal,
   onResponse: () => void,
@@ -127,13 +127,13 @@ async function* streamFromNode<Response, Item>(
 
 /** Retry state since the last response: the failed links and the duration of the outage. */
 class RetryState {
-  readonly #context: LongCallSurroundings;
+  readonly #context: StreamingCallComponents;
   readonly #patienceMs: number;
   #links: readonly NodeLink[] = [];
   #sinceMs: number | undefined;
   #tries = 0;
 
-  constructor(context: LongCallSurroundings, patienceMs: number) {
+  constructor(context: StreamingCallComponents, patienceMs: number) {
     this.#context = context;
     this.#patienceMs = patienceMs;
   }
@@ -160,7 +160,7 @@ class RetryState {
   /** Marks the link as failed and waits before the next attempt. */
   backOff(link: NodeLink | undefined, signal: AbortSignal): Promise<void> {
     if (link !== undefined) this.#links = [...this.#links, link];
-    return pause(this.#context, restMs(this.#context, this.#tries++), signal);
+    return pause(this.#context, jitteredBackoffMs(this.#context, this.#tries++), signal);
   }
 }
 

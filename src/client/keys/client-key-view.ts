@@ -6,7 +6,7 @@ import { outgoingRequest } from '../../wire/outgoing-request.ts';
 import { type OutgoingValue, outgoingValue, type PlainValue } from '../../wire/value-proto.ts';
 import type { CallResponse } from '../routing/call-attempt.ts';
 import type { Calls } from '../routing/calls.ts';
-import type { GetAnswer, KeyEntry, WriteOutcome, Written } from '../transport/responses.ts';
+import type { GetResult, KeyEntry, WriteOutcome, Written } from '../transport/responses.ts';
 import {
   checkKey,
   checkOptions,
@@ -29,12 +29,12 @@ import type {
 } from './key-view.ts';
 import { clear, getMany } from './many-keys.ts';
 import { Mirror } from './mirror.ts';
-import type { Change, ListRange, Spelling, WatchOptions, WatchRange } from './range-options.ts';
+import type { Change, ListRange, TextOrBytes, WatchOptions, WatchRange } from './range-options.ts';
 import { list, type RangeView, watch } from './ranges.ts';
 import { update } from './update.ts';
 
 /** A view's codec, key prefix and defaults. */
-export interface CallingViewInit<T> extends DeprecatedConnectOptions {
+export interface ClientKeyViewInit<T> extends DeprecatedConnectOptions {
   readonly codec: Codec<T>;
   readonly prefix: string;
   readonly consistency: ConsistencyLevel;
@@ -50,11 +50,11 @@ interface Conditions {
 }
 
 /** The `KeyView` implementation. Validates and encodes arguments before anything is sent. */
-export class CallingView<T> implements KeyView<T> {
+export class ClientKeyView<T> implements KeyView<T> {
   readonly #calls: ViewCalls;
-  readonly #init: CallingViewInit<T>;
+  readonly #init: ClientKeyViewInit<T>;
 
-  constructor(calls: ViewCalls, init: CallingViewInit<T>) {
+  constructor(calls: ViewCalls, init: ClientKeyViewInit<T>) {
     this.#calls = calls;
     this.#init = init;
   }
@@ -108,11 +108,11 @@ export class CallingView<T> implements KeyView<T> {
   }
 
   // The `KeyView` overloads determine the key type and whether entries have values.
-  list(range: ListRange<Spelling> = {}, options: CallOptions = {}): AsyncIterable<never> {
+  list(range: ListRange<TextOrBytes> = {}, options: CallOptions = {}): AsyncIterable<never> {
     return list(this.#ranges, range, options) as AsyncIterable<never>;
   }
 
-  watch(range: WatchRange<Spelling> = {}, options: WatchOptions = {}): AsyncIterable<never> {
+  watch(range: WatchRange<TextOrBytes> = {}, options: WatchOptions = {}): AsyncIterable<never> {
     return watch(this.#ranges, range, options) as AsyncIterable<never>;
   }
 
@@ -210,7 +210,7 @@ export class CallingView<T> implements KeyView<T> {
     return { applied: false, current: this.#decodeEntry(outcome.current) };
   };
 
-  #decodeEntry(entry: GetAnswer): KeyEntry<T> {
+  #decodeEntry(entry: GetResult): KeyEntry<T> {
     return { ...entry, value: this.#decode(entry.value) };
   }
 }
