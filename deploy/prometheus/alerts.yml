@@ -1,5 +1,5 @@
 # Alerts for a Quorate cluster that is scraped as the job "quorate". `critical` means that clients
-# notice now, `warning` that they will if nobody does anything.
+# are affected now; `warning` means that they will be without intervention.
 groups:
   - name: quorate
     rules:
@@ -10,7 +10,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $value }} nodes are down: some keys cannot be read or written at QUORUM."
-          action: Start them again, beginning with the one that is quickest to bring back.
+          action: Restart the nodes, beginning with the quickest to recover.
 
       - alert: QuorateNodeDown
         expr: up{job="quorate"} == 0
@@ -18,8 +18,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} is down; the others answer for it."
-          action: Start it within 3 hours, since after that whole ranges of keys have to be copied to it.
+          summary: "{{ $labels.instance }} is down; other replicas serve its keys."
+          action: Restart it within 3 hours, before its hints expire and it needs anti-entropy repair.
 
       - alert: QuorateCallsFail
         expr: |
@@ -29,8 +29,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "More than 1 % of the calls to {{ $labels.instance }} fail, through no fault of their callers."
-          action: Look up the reason, `sum by (outcome) (rate(quorate_requests_total[5m]))`, in docs/reference/errors.md.
+          summary: "More than 1% of requests to {{ $labels.instance }} fail with server errors."
+          action: Look up the error code, `sum by (outcome) (rate(quorate_requests_total[5m]))`, in docs/reference/errors.md.
 
       - alert: QuorateClockWrong
         expr: quorate_clock_apart == 1
@@ -38,8 +38,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "The clock of {{ $labels.instance }} is over 250 ms off those of the other nodes, so it refuses all writes."
-          action: Correct the clock and check that the time service runs, for example with `chronyc tracking`.
+          summary: "The clock of {{ $labels.instance }} is skewed by more than 250 ms, so the node rejects writes."
+          action: Correct the clock and check NTP, for example with `chronyc tracking`.
 
       - alert: QuorateNodeNotReady
         expr: quorate_ready == 0 unless quorate_clock_apart == 1
@@ -47,8 +47,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} runs, but takes no requests."
-          action: Read the end of its log, which says what it waits for.
+          summary: "{{ $labels.instance }} is running but not ready."
+          action: Check its latest log entries for the cause.
 
       - alert: QuorateNodesCannotMeet
         expr: |
@@ -58,16 +58,16 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} cannot reach {{ $labels.peer }}, although both run."
-          action: Ask `quorate status -s {{ $labels.instance }}` for the reason, then check the network and the firewall between the two.
+          summary: "{{ $labels.instance }} cannot reach {{ $labels.peer }}, although both are running."
+          action: Run `quorate status -s {{ $labels.instance }}` for the reason, then check the network and the firewall between the two.
 
       - alert: QuorateDiskFull
         expr: quorate_disk_full == 1
         labels:
           severity: critical
         annotations:
-          summary: "The disk of {{ $labels.instance }} is full: it answers reads and takes no writes."
-          action: Make room on it; the node notices within a second and needs no restart.
+          summary: "The disk of {{ $labels.instance }} is full: the node serves reads and deletes but rejects other writes."
+          action: Free disk space or delete keys; writes resume without a restart.
 
       - alert: QuorateDiskFillsUp
         expr: |
@@ -79,7 +79,7 @@ groups:
           severity: warning
         annotations:
           summary: "The disk of {{ $labels.instance }} has {{ $value | humanize1024 }}B left."
-          action: Enlarge it, or remove from it what is not Quorate's.
+          action: Expand the volume or remove unrelated files.
 
       - alert: QuorateNodeStaysBehind
         expr: |
@@ -89,8 +89,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.peer }} is up, but still lacks writes that {{ $labels.instance }} would bring it."
-          action: Check that the disk of {{ $labels.peer }} is not full and that all nodes are up, since a copy needs all other replicas.
+          summary: "{{ $labels.peer }} is up, but its repair backlog on {{ $labels.instance }} is not draining."
+          action: Check that the disk of {{ $labels.peer }} is not full and that all nodes are up, since anti-entropy repair needs all other replicas.
 
       - alert: QuorateRecordsDamaged
         expr: quorate_damaged_keys > 0
@@ -98,8 +98,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $value }} records on the disk of {{ $labels.instance }} are not what was written."
-          action: Start the nodes that are down, since all other replicas are needed to heal them; if it happens again, replace the disk.
+          summary: "{{ $value }} records on the disk of {{ $labels.instance }} are corrupt."
+          action: Start any stopped nodes, since repair needs all other replicas. If corruption recurs, replace the disk.
 
       - alert: QuorateZookeeperLost
         expr: quorate_membership_current == 0
@@ -107,8 +107,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} cannot reach ZooKeeper; requests do not need it."
-          action: Bring ZooKeeper back; the nodes register again by themselves.
+          summary: "{{ $labels.instance }} cannot reach ZooKeeper; data requests are unaffected."
+          action: Restore ZooKeeper; nodes re-register automatically.
 
       - alert: QuorateAnswersNotRead
         expr: rate(quorate_refused_answers_total[5m]) > 0
@@ -116,16 +116,16 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} refuses calls, because some clients do not read their answers."
-          action: Find out which from the lines `clients were cut off` in its log, and let them ask for less at a time.
+          summary: "{{ $labels.instance }} is rejecting requests because unread responses fill its memory quota."
+          action: Search its log for `clients were cut off` to identify the clients, and reduce their concurrency.
 
       - alert: QuorateMemoryRunsOut
         expr: min_over_time(nodejs_heap_size_used_bytes{job="quorate"}[10m]) > 0.8 * nodejs_heap_size_limit_bytes{job="quorate"}
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} uses more than 80 % of the heap that it may have, and ends when it needs more."
-          action: Restart it with more, for example NODE_OPTIONS=--max-old-space-size=8192 for 8 GiB.
+          summary: "{{ $labels.instance }} uses more than 80% of its heap limit and may run out of memory."
+          action: Restart it with a larger heap, for example NODE_OPTIONS=--max-old-space-size=8192 for 8 GiB.
 
       - alert: QuorateFilesRunOut
         expr: process_open_fds{job="quorate"} > 0.9 * process_max_fds{job="quorate"}
@@ -133,7 +133,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value }} files and connections open, and soon can take no more."
+          summary: "{{ $labels.instance }} has {{ $value }} open file descriptors, over 90% of its limit."
           action: Raise the limit (`ulimit -n`, or LimitNOFILE in systemd) and restart the node.
 
       - alert: QuorateCertificateEnds
@@ -141,8 +141,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The certificate of {{ $labels.instance }} runs out in {{ $value | printf \"%.0f\" }} days; then clients refuse the node."
-          action: Run quorate certificates and give the node its new file, which it takes by itself.
+          summary: "The certificate of {{ $labels.instance }} expires in {{ $value | printf \"%.0f\" }} days; clients will then reject the node."
+          action: Run `quorate certificates` and install the new file; the node reloads it automatically.
 
       - alert: QuorateQuorumUnavailable
         expr: |
