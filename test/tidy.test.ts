@@ -1,7 +1,7 @@
 /**
- * The rules of style that a compiler and a linter do not know, each as a failing test that says
- * what to do instead. A rule is a pure function from files to findings, and is tried on a planted
- * bad file as well: a rule that cannot fail is a defect.
+ * Style rules that the compiler and linter cannot enforce. Each rule is a pure function from files
+ * to findings that name the fix. Each also runs on deliberately bad files, to prove that it can
+ * fail.
  */
 
 import assert from 'node:assert/strict';
@@ -16,7 +16,7 @@ import { forbiddenImports, layerOrder, packageHomes, purePath } from './layers.t
 
 const require = createRequire(import.meta.url);
 
-/** What only runtime/ may touch, with what the others use. */
+/** APIs restricted to runtime/, and their replacements elsewhere. */
 const ambient: readonly { readonly pattern: RegExp; readonly instead: string }[] = [
   { pattern: /\bset(Timeout|Interval|Immediate)\b/, instead: 'Clock.schedule' },
   { pattern: /\bAbortSignal\s*\.\s*timeout\b/, instead: 'Clock.schedule' },
@@ -29,13 +29,13 @@ const ambient: readonly { readonly pattern: RegExp; readonly instead: string }[]
 const sourceLinesMax = 500;
 const vagueFolders = ['utils', 'common', 'helpers', 'services', 'managers'];
 
-/** A text file: its path from the folder that a rule speaks of, with forward slashes. */
+/** A text file. The path is relative to the checked folder and uses forward slashes. */
 interface SourceFile {
   readonly path: string;
   readonly text: string;
 }
 
-/** One sentence for each breach, beginning with file:line. */
+/** One message per violation, starting with file:line. */
 type Findings = readonly string[];
 
 interface Import {
@@ -43,7 +43,7 @@ interface Import {
   readonly specifier: string;
 }
 
-/** Blanks comments, and with `strings` also what is between quotes, keeping every line in place. */
+/** Blanks comments, and string literals if `strings` is set, preserving line numbers. */
 function blank(text: string, strings: boolean): string {
   const tokens =
     /"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|`(?:\\.|[^`\\])*`|\/\/[^\n]*|\/\*[\s\S]*?\*\//g;
@@ -82,7 +82,7 @@ function importsOf(text: string): readonly Import[] {
   });
 }
 
-/** The path in src/ that a relative import means; `generated/...` for generated code. */
+/** Resolves a relative import to its path in src/, or to `generated/...`. */
 function resolveImport(path: string, specifier: string): string {
   const resolved = join('src', dirname(path), specifier).split(sep).join('/');
   return resolved.startsWith('src/') ? resolved.slice('src/'.length) : resolved;
@@ -134,8 +134,8 @@ function packages(files: readonly SourceFile[]): Findings {
 }
 
 /**
- * The default export of a CommonJS module that was compiled from an ES module: Node gives it one
- * wrapper more than vitest and bundlers do, so whoever uses it fails in one or the other.
+ * Finds default imports of CommonJS modules compiled from ES modules. Node wraps the default export
+ * once more than vitest and bundlers do, so such an import breaks in one of them.
  */
 function ambiguousDefaults(files: readonly SourceFile[]): Findings {
   return files.flatMap((file) =>
@@ -288,7 +288,7 @@ function lockFile(files: readonly SourceFile[]): Findings {
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 
-/** The TypeScript files below a folder, by their path in it. */
+/** The TypeScript files under a folder, with relative paths. */
 function readFolder(folder: string): readonly SourceFile[] {
   return readdirSync(join(root, folder), { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile() && /\.tsx?$/.test(entry.name))
@@ -299,7 +299,7 @@ function readFolder(folder: string): readonly SourceFile[] {
     }));
 }
 
-/** The text files that git knows, or none outside a checkout. */
+/** The text files tracked by git, or none outside a checkout. */
 function readTracked(): readonly SourceFile[] {
   if (!existsSync(join(root, '.git'))) return [];
   return execFileSync('git', ['ls-files', '-z'], { cwd: root, encoding: 'utf8' })
@@ -323,13 +323,13 @@ interface Rule {
   readonly name: string;
   readonly check: (files: readonly SourceFile[]) => Findings;
   readonly files: readonly SourceFile[];
-  /** Bad files, each of which the rule must find at line 2 or, for whole files, anywhere. */
+  /** Bad files, each of which must produce exactly one finding. */
   readonly planted: readonly SourceFile[];
 }
 
 const rules: readonly Rule[] = [
   {
-    name: 'imports between folders of src obey the table of layers',
+    name: 'imports in src follow the layer order',
     check: layers,
     files: src,
     planted: [
@@ -392,7 +392,7 @@ const rules: readonly Rule[] = [
     planted: [{ path: 'node/bad.ts', text: 'a;\n'.repeat(sourceLinesMax + 1) }],
   },
   {
-    name: 'files and folders have telling names in kebab-case',
+    name: 'files and folders have descriptive kebab-case names',
     check: names,
     files: [...src, ...test, ...bench, ...dashboard],
     planted: [
@@ -409,7 +409,7 @@ const rules: readonly Rule[] = [
     planted: [{ path: 'src/model/bad.ts', text: `// ${'TO' + 'DO'}: later` }],
   },
   {
-    name: 'time and chance come only from runtime',
+    name: 'time and randomness come only from runtime',
     check: ambientUse,
     files: src,
     planted: [
@@ -443,7 +443,7 @@ const rules: readonly Rule[] = [
     planted: [{ path: 'unit/bad.test.ts', text: 'await new Promise((r) => setTimeout(r, 10));' }],
   },
   {
-    name: 'no file names a path of one machine',
+    name: 'no file contains a machine-specific path',
     check: machinePaths,
     files: tracked,
     planted: [
@@ -470,9 +470,9 @@ describe('the source', () => {
   }
 });
 
-describe('the rules', () => {
+describe('the style checker', () => {
   for (const { name, check, planted } of rules) {
-    it(`finds what breaks "${name}"`, () => {
+    it(`detects violations of "${name}"`, () => {
       for (const file of planted) {
         const findings = check([file]);
         assert.equal(findings.length, 1, `found ${findings.length} in: ${file.text.slice(0, 100)}`);
@@ -481,17 +481,17 @@ describe('the rules', () => {
     });
   }
 
-  it('gives the line of an import that spans several', () => {
+  it('reports the correct line of a multi-line import', () => {
     const text = "/** Header. */\nimport {\n  a,\n} from '../server/api/a.ts';\n";
     assert.match(layers([{ path: 'model/bad.ts', text }])[0] ?? '', /^model\/bad\.ts:4 /);
   });
 
-  it('leaves comments and texts alone', () => {
+  it('ignores comments and string literals', () => {
     const text = "/** Never Date.now(). */\nconst a = 'setTimeout(b)'; // Math.random()\n";
     assert.deepEqual(ambientUse([{ path: 'model/good.ts', text }]), []);
   });
 
-  it('accepts what the tables allow', () => {
+  it('accepts permitted imports', () => {
     const file = {
       path: 'server/repair/good.ts',
       text: "import type { A } from '../protocol/ports.ts';\nimport { b } from './b.ts';\n",

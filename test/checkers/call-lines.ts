@@ -1,9 +1,9 @@
 import type { Call } from './history.ts';
 
-/** How much of a text is shown. */
+/** Values are truncated to this many characters. */
 const shownMax = 30;
 
-/** One line for each call, in columns, in the order of their beginnings. */
+/** Formats calls as a table, ordered by start time. */
 export function linesOf(calls: readonly Call[]): string {
   const rows = [...calls].sort((left, right) => left.startMs - right.startMs).map(cellsOf);
   const widths = (rows[0] ?? []).map((_, column) =>
@@ -15,7 +15,7 @@ export function linesOf(calls: readonly Call[]): string {
     .join('\n');
 }
 
-/** The same in one sentence. */
+/** Formats one call as a single line. */
 export function describeCall(call: Call): string {
   const cells = cellsOf(call).filter((cell) => cell !== '');
   return cells.join(' ');

@@ -3,8 +3,8 @@ import { describe, it } from 'node:test';
 import { problemsOf, summaryOf } from './check-history.ts';
 import { callsOf } from './known-calls.ts';
 
-describe('the check of a history', () => {
-  it('looks at each key alone, and names it', () => {
+describe('the history checker', () => {
+  it('checks each key separately and names the failing key', () => {
     const good = callsOf('a 0-1 put x\nb 2-3 get x');
     const bad = callsOf('a 0-1 put y\nb 2-3 get nothing').map((call) => ({ ...call, key: 'm' }));
     assert.deepEqual(problemsOf(good), []);
@@ -15,7 +15,7 @@ describe('the check of a history', () => {
     assert.match(problems[0] ?? '', /\n {2}b {2}2–3 {2}get {2}QUORUM {2}ok {2}absent$/);
   });
 
-  it('says that it is undecided when it has looked at too much', () => {
+  it('reports undecided when the search exceeds its limit', () => {
     const calls = callsOf('a 0-1 put x\nb 2-3 get x');
     assert.match(problemsOf(calls, { statesMax: 0 })[0] ?? '', /undecided/);
   });

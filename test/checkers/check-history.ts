@@ -8,11 +8,11 @@ import { backwardsIn } from './version-order.ts';
 import { brokenWeakPromisesIn, type WeakLevelOptions } from './weak-levels.ts';
 
 export interface CheckOptions extends WeakLevelOptions {
-  /** How many configurations of one key are looked at before it is called undecided. */
+  /** Search limit per key. Beyond this many configurations the verdict is "undecided". */
   readonly statesMax?: number;
 }
 
-/** How many calls of a kind and level ended how. */
+/** Outcome counts for one kind of call at one consistency level. */
 export interface SummaryRow {
   readonly kind: Call['kind'];
   readonly level: Call['level'];
@@ -21,7 +21,7 @@ export interface SummaryRow {
   readonly failed: number;
 }
 
-/** All that a history of any number of keys shows and docs/consistency.md does not admit. */
+/** Returns every violation of docs/consistency.md in a history, checking each key separately. */
 export function problemsOf(calls: readonly Call[], options: CheckOptions = {}): string[] {
   return [...callsByKey(calls)].flatMap(([key, ofKey]) =>
     problemsOfKey(ofKey, options).map((problem) => `key ${key}: ${problem}`),
@@ -48,7 +48,7 @@ function contradictionsIn(calls: readonly Call[], { statesMax }: CheckOptions): 
   return [`not linearizable, for these contradict each other:\n${linesOf(verdict.calls)}`];
 }
 
-/** Rows for the kinds and levels that occur, in the order in which they do. */
+/** One row per kind and level, in order of first occurrence. */
 export function summaryOf(calls: readonly Call[]): SummaryRow[] {
   const groups = grouped(calls, ({ kind, level }) => `${kind} ${level}`);
   return [...groups.values()].flatMap((group) => {

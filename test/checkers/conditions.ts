@@ -4,11 +4,11 @@ import { expiriesOf, mayBeGone } from './expiry.ts';
 import type { Call } from './history.ts';
 
 /**
- * The quick check of conditional writes, by their versions: each has the version directly after that of
- * what it replaced, and nobody else ever saw anything else under that one. Together with the order of
- * versions this leaves no room for another write in between.
+ * Fast version-based check of conditional writes. Each must have the immediate successor of the
+ * version it replaced, and no call may have seen a different value under that base version.
+ * Together with the version order check, this rules out an intervening write.
  *
- * @returns a sentence for each conditional write of one key that is wrong.
+ * @returns one message per invalid conditional write among the calls of one key.
  */
 export function brokenConditionsIn(calls: readonly Call[]): string[] {
   const expiries = expiriesOf(calls);

@@ -3,11 +3,11 @@ import { describeCall } from './call-lines.ts';
 import type { Call } from './history.ts';
 
 /**
- * Whether a key that clients only add 1 to and read is a counter: no two additions return the same sum,
- * nothing goes back in time, and whatever a sum contains beyond the additions that are known is not more
- * than the uncertain ones could have brought by then.
+ * Checks a key that clients only read and increment by 1. No two increments may return the same
+ * sum, linearizable calls may not go backwards, and any excess over the acknowledged increments
+ * must be covered by uncertain increments that had already started.
  *
- * @returns a sentence for each call that is wrong.
+ * @returns one message per violation.
  */
 export function miscountsIn(calls: readonly Call[]): string[] {
   const told = calls.filter(({ outcome }) => outcome === 'ok');
@@ -25,7 +25,7 @@ export function miscountsIn(calls: readonly Call[]): string[] {
       const possible = uncertainMs.filter((ms) => ms <= endMs).length;
       const isExplained = sum >= known && sum <= known + possible;
       const least = kind === 'add' ? sum : sum + 1;
-      // What ONE, TWO and THREE read may be old.
+      // Reads at ONE, TWO and THREE may be stale.
       const later = isLinearizable(level)
         ? told.find((other) => (other.endMs ?? 0) < startMs && sumOf(other) >= least)
         : undefined;
@@ -37,7 +37,7 @@ export function miscountsIn(calls: readonly Call[]): string[] {
   ];
 }
 
-/** A counter that was never added to is absent. */
+/** An absent counter counts as 0. */
 function sumOf({ text }: Call): number {
   return Number(text ?? 0);
 }

@@ -2,8 +2,8 @@ import { isLinearizable } from '../../src/model/consistency-level.ts';
 import type { Call } from './history.ts';
 
 /**
- * Whether a register can explain the calls of one key, found by trying every order of them with and
- * without each uncertain write: slow, and so simple that it can be believed.
+ * Brute-force linearizability check for one key: tries every order, with and without each uncertain
+ * write. It is slow, but simple enough to serve as the oracle for the optimized search.
  */
 export function hasOrder(calls: readonly Call[]): boolean {
   const judged = calls.filter(
@@ -13,7 +13,7 @@ export function hasOrder(calls: readonly Call[]): boolean {
   return canContinue(judged, undefined);
 }
 
-/** Whether the calls that are left can follow on what the put `held` left; nothing without one. */
+/** Whether the remaining calls can follow the put `held` (`undefined` if the key is absent). */
 function canContinue(left: readonly Call[], held: Call | undefined): boolean {
   const certain = left.filter(isCertain);
   if (certain.length === 0) return true;
@@ -34,7 +34,7 @@ function isCertain({ kind, level, outcome }: Call): boolean {
   return kind === 'get' || (isLinearizable(level) && outcome === 'ok');
 }
 
-/** Whether a conditional write that happens by a time finds what it replaces. */
+/** Whether the condition can hold for a write that takes effect by `untilMs`. */
 function isReplaced(
   replaced: { readonly text: string | undefined },
   held: Call | undefined,

@@ -1,11 +1,11 @@
 import type { Call } from './history.ts';
 
-/** Within this time of the moment of expiry reads may disagree. */
+/** Reads may disagree within this margin of the expiry time. */
 export const expiryGraceMs = 500;
 
 /**
- * When each text of one key expires; those that never do are missing. A get that found a text tells
- * it exactly, since it comes from the record; a put whose answer was late or lost only roughly.
+ * Maps each expiring value of one key to its expiry time. Gets take precedence: they report the
+ * stored time, whereas a put with a late or lost response gives only an estimate.
  */
 export function expiriesOf(calls: readonly Call[]): ReadonlyMap<string, number> {
   const expiries = new Map<string, number>();
@@ -20,12 +20,12 @@ export function expiriesOf(calls: readonly Call[]): ReadonlyMap<string, number> 
   return expiries;
 }
 
-/** Whether a get that ended at `endMs` may have found a value gone. */
+/** Whether a get that ended at `endMs` may treat the value as expired. */
 export function mayBeGone(expireTimeMs: number | undefined, endMs: number): boolean {
   return expireTimeMs !== undefined && endMs > expireTimeMs - expiryGraceMs;
 }
 
-/** Whether a get that began at `startMs` may have found a value still there. */
+/** Whether a get that started at `startMs` may still return the value. */
 export function mayBeThere(expireTimeMs: number | undefined, startMs: number): boolean {
   return expireTimeMs === undefined || startMs < expireTimeMs + expiryGraceMs;
 }

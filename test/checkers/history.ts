@@ -1,38 +1,38 @@
 import type { ConsistencyLevel } from '../../src/model/consistency-level.ts';
 
 /**
- * What clients did to a store and what they heard, call by call. The simulator and the nemesis both
- * write it, and every checker reads it: none of them knows where a history comes from.
+ * One client operation and its observed outcome. The simulator and the nemesis both record
+ * histories in this format, so they share the same checkers.
  *
- * Each put writes a text that no other put writes, so a text names its write.
+ * Every put writes a unique text, so a value identifies its write.
  */
 export interface Call {
-  /** Who made it. A client makes one call at a time. */
+  /** A client makes one call at a time. */
   readonly client: string;
   readonly key: string;
-  /** `add` adds 1; nothing else is written to such a key. */
+  /** `add` increments by 1. Counter keys receive no other writes. */
   readonly kind: 'get' | 'put' | 'delete' | 'add';
   readonly level: ConsistencyLevel;
-  /** Milliseconds of one clock for the whole history. */
+  /** All times in a history come from the same clock. */
   readonly startMs: number;
-  /** When the client heard the outcome; `undefined` if it never did. */
+  /** When the client received the outcome; `undefined` if it never did. */
   readonly endMs: number | undefined;
-  /** `uncertain`: a write that may happen at any later time or never. `failed`: it never happens. */
+  /** An `uncertain` write may apply at any later time, or never. A `failed` one never applies. */
   readonly outcome: 'ok' | 'uncertain' | 'failed';
   /**
-   * What a put wrote, a get found, or the sum that an addition returned; `undefined` for a delete and
-   * for "absent".
+   * The value written or read, or the sum returned by an increment. `undefined` for a delete or an
+   * absent key.
    */
   readonly text: string | undefined;
-  /** As text, of which a newer one compares greater; empty if never written or not told. */
+  /** Sorts lexicographically. Empty if the key was never written or the version is unknown. */
   readonly version: string;
-  /** `false` for what a list leaves out: it may have a version all the same. */
+  /** `false` for a key omitted from a list, which may still have a tombstone version. */
   readonly isVersionTold?: boolean;
-  /** When the value written or found expires, on the clock of the history. */
+  /** Expiry time of the value written or read, on the history's clock. */
   readonly expireTimeMs?: number;
   /**
-   * Of a conditional write: the text that had to be there at that moment, `undefined` for none. One
-   * whose condition did not hold is a get.
+   * The value that a conditional write expected; `text` is `undefined` for an absent key. A write
+   * whose condition failed is recorded as a get.
    */
   readonly replaced?: { readonly text: string | undefined };
 }

@@ -2,14 +2,14 @@ import { type ConsistencyLevel, parseConsistencyLevel } from '../../src/model/co
 import type { Call } from './history.ts';
 
 /**
- * Histories as text, for tests. One call a line, such as
+ * Parses a test history with one call per line:
  *
- *   w1 0-10 put a
- *   w2 5-? put b ONE expires=1000 v2
- *   r1 20-30 get nothing ALL
- *   w3 40-50 delete failed
+ *     w1 0-10 put a
+ *     w2 5-? put b ONE expires=1000 v2
+ *     r1 20-30 get nothing ALL
+ *     w3 40-50 delete failed
  *
- * The level is QUORUM unless it is said. `?` is an end that nobody heard: an uncertain outcome.
+ * The level defaults to QUORUM. An end time of `?` means no response, so the outcome is uncertain.
  */
 export function callsOf(lines: string): Call[] {
   return lines

@@ -1,14 +1,14 @@
 /**
- * Small histories whose verdict is known from elsewhere: textbook registers as checkers of
- * linearizability show them in their manuals, and anomalies as they were reported of stores that
- * were tested under faults. Each is told from its description. The form is that of `callsOf`.
+ * Small histories with known verdicts: textbook register examples from the manuals of
+ * linearizability checkers, and anomalies reported in fault-injection tests of other stores. Each
+ * is reconstructed from its description, in the format of `callsOf`.
  */
 export interface KnownHistory {
   readonly name: string;
   readonly lines: string;
-  /** Whether QUORUM and ALL explain it, by texts alone. */
+  /** Whether the calls at QUORUM and ALL are linearizable, ignoring versions. */
   readonly isLinearizable: boolean;
-  /** A word of each problem that is found, in order; none if the levels admit what is shown. */
+  /** A fragment of each expected violation, in order. Empty if the history is allowed. */
   readonly problems: readonly string[];
 }
 
@@ -26,7 +26,7 @@ export const knownHistories: readonly KnownHistory[] = [
     problems: [],
   },
   {
-    name: 'two gets during one put, the second of which goes back',
+    name: 'two gets during one put, of which the second returns the older value',
     lines: `
       a 0-100 put 200
       b 10-30 get 200
@@ -35,7 +35,7 @@ export const knownHistories: readonly KnownHistory[] = [
     problems: [contradiction],
   },
   {
-    name: 'two gets during one put that overlap each other may be the other way round',
+    name: 'two overlapping gets during one put may see the values in either order',
     lines: `
       a 0-100 put 200
       b 10-50 get 200
@@ -65,7 +65,7 @@ export const knownHistories: readonly KnownHistory[] = [
     problems: [contradiction],
   },
   {
-    name: 'a value that a put of the same moment leaves is seen at that moment',
+    name: 'a get that starts exactly when a put ends may miss it',
     lines: `
       a 0-10 put x
       b 10-20 get nothing`,
@@ -73,7 +73,7 @@ export const knownHistories: readonly KnownHistory[] = [
     problems: [],
   },
   {
-    name: 'a value whose last read begins when the put of the next one ends',
+    name: 'a read of the old value that starts exactly when the next put ends',
     lines: `
       a 0-10 put x
       b 15-20 put y
@@ -83,7 +83,7 @@ export const knownHistories: readonly KnownHistory[] = [
     problems: [],
   },
   {
-    name: 'a value whose last read begins after the put of the next one has ended',
+    name: 'a read of the old value that starts after the next put has ended',
     lines: `
       a 0-10 put x
       b 15-20 put y
@@ -93,7 +93,7 @@ export const knownHistories: readonly KnownHistory[] = [
     problems: [contradiction],
   },
   {
-    name: 'a delete that begins when a put ends whose value stays',
+    name: 'a value that survives a delete starting exactly when its put ends',
     lines: `
       a 0-10 put x
       b 10-20 delete
@@ -111,7 +111,7 @@ export const knownHistories: readonly KnownHistory[] = [
     problems: ['get QUORUM ok "1" v1 after', contradiction],
   },
   {
-    name: 'a stale read where no version is told',
+    name: 'a stale read without versions',
     lines: `
       w 0-10 put 1
       w 20-30 put 2
@@ -120,7 +120,7 @@ export const knownHistories: readonly KnownHistory[] = [
     problems: [contradiction],
   },
   {
-    name: 'an acknowledged write that the other side of a split forgets',
+    name: 'an acknowledged write lost in a network partition',
     lines: `
       w 0-10 put 1 v1
       w 20-30 put 2 v2
@@ -190,7 +190,7 @@ export const knownHistories: readonly KnownHistory[] = [
     problems: ['get QUORUM ok "1" v1 after', contradiction],
   },
   {
-    name: 'a write that was refused and is there',
+    name: 'a rejected write that becomes visible',
     lines: `
       w 0-10 put 1
       x 20-30 put 2 failed
@@ -199,7 +199,7 @@ export const knownHistories: readonly KnownHistory[] = [
     problems: ['its put failed', contradiction],
   },
   {
-    name: 'a text that nobody wrote',
+    name: 'a value that was never written',
     lines: `
       w 0-10 put 1
       r 40-50 get 3 ONE`,
@@ -207,7 +207,7 @@ export const knownHistories: readonly KnownHistory[] = [
     problems: ['nobody wrote that'],
   },
   {
-    name: 'a deleted value that comes back',
+    name: 'a resurrected value',
     lines: `
       w 0-10 put 1
       w 20-30 delete
@@ -217,7 +217,7 @@ export const knownHistories: readonly KnownHistory[] = [
     problems: [contradiction],
   },
   {
-    name: 'a delete of unknown outcome that happens between two reads, but once only',
+    name: 'one uncertain delete cannot explain two separate absences',
     lines: `
       w 0-10 put 1
       d 20-? delete
@@ -228,7 +228,7 @@ export const knownHistories: readonly KnownHistory[] = [
     problems: [contradiction],
   },
   {
-    name: 'two deletes of unknown outcome of which each explains one absence',
+    name: 'two uncertain deletes explain one absence each',
     lines: `
       w 0-10 put 1
       d 20-? delete
@@ -240,7 +240,7 @@ export const knownHistories: readonly KnownHistory[] = [
     problems: [],
   },
   {
-    name: 'an absence that a floor answers, long after the delete',
+    name: 'an absence reported with the GC threshold, long after the delete',
     lines: `
       w 0-10 put 1 v1-n
       d 20-30 delete v2-n
@@ -252,7 +252,7 @@ export const knownHistories: readonly KnownHistory[] = [
     problems: [],
   },
   {
-    name: 'a floor that hides what was written after it was raised',
+    name: 'a GC threshold that hides a later write',
     lines: `
       r 0-10 get nothing v5-!
       w 20-30 put 2 v6-n
@@ -261,7 +261,7 @@ export const knownHistories: readonly KnownHistory[] = [
     problems: ['absent v5-! after', contradiction],
   },
   {
-    name: 'a value that expires, and reads that disagree about it at that time',
+    name: 'reads that disagree near the expiry time',
     lines: `
       w 0-10 put 1 expires=1000
       r 100-110 get 1
@@ -274,7 +274,7 @@ export const knownHistories: readonly KnownHistory[] = [
     problems: [],
   },
   {
-    name: 'a value that is gone before its time',
+    name: 'a value that expires too early',
     lines: `
       w 0-10 put 1 expires=1000
       r 400-410 get nothing`,
@@ -282,7 +282,7 @@ export const knownHistories: readonly KnownHistory[] = [
     problems: [contradiction],
   },
   {
-    name: 'a value that is there after its time',
+    name: 'a value returned after its expiry',
     lines: `
       w 0-10 put 1 expires=1000
       r 1600-1610 get 1`,
@@ -290,7 +290,7 @@ export const knownHistories: readonly KnownHistory[] = [
     problems: ['it expired at 1000', contradiction],
   },
   {
-    name: 'an expired value that uncovers what it replaced',
+    name: 'an expiry that resurrects the previous value',
     lines: `
       w 0-10 put 1
       w 20-30 put 2 expires=1000
@@ -299,7 +299,7 @@ export const knownHistories: readonly KnownHistory[] = [
     problems: [contradiction],
   },
   {
-    name: 'a put of unknown outcome that nobody saw before it expired explains an absence',
+    name: 'an uncertain put that expires unread explains an absence',
     lines: `
       w 0-10 put 1
       x 20-? put 2 expires=1000
@@ -309,7 +309,7 @@ export const knownHistories: readonly KnownHistory[] = [
     problems: [],
   },
   {
-    name: 'a put of unknown outcome that expires explains an absence, but once only',
+    name: 'one uncertain expiring put cannot explain two separate absences',
     lines: `
       w 0-10 put 1
       x 20-? put 2 expires=1000
@@ -320,7 +320,7 @@ export const knownHistories: readonly KnownHistory[] = [
     problems: [contradiction],
   },
   {
-    name: 'a value that is gone at its time, and was so before it as well',
+    name: 'a value that is absent both near and long before its expiry time',
     lines: `
       w 0-10 put 1 expires=1000
       r 400-410 get nothing
@@ -343,7 +343,7 @@ export const knownHistories: readonly KnownHistory[] = [
     problems: [],
   },
   {
-    name: 'a weak put that is seen by some reads only later, like one of unknown outcome',
+    name: 'a weak put that becomes visible late, like an uncertain write',
     lines: `
       w 0-10 put 1 v1
       x 20-30 put 2 ONE v2
@@ -353,7 +353,7 @@ export const knownHistories: readonly KnownHistory[] = [
     problems: [],
   },
   {
-    name: 'a weak put that QUORUM has seen and then not',
+    name: 'a weak put that disappears after a QUORUM read returned it',
     lines: `
       w 0-10 put 1 v1
       x 20-30 put 2 ONE v2
@@ -363,7 +363,7 @@ export const knownHistories: readonly KnownHistory[] = [
     problems: ['get QUORUM ok "1" v1 after', contradiction],
   },
   {
-    name: 'a weak put that loses against an older one with a newer version',
+    name: 'a weak put that loses to an earlier put with a higher version',
     lines: `
       w 0-10 put 1 v2
       x 20-30 put 2 ONE v1
@@ -409,7 +409,7 @@ export const knownHistories: readonly KnownHistory[] = [
     problems: [],
   },
   {
-    name: 'one version with two texts',
+    name: 'one version with two values',
     lines: `
       w 0-10 put 1 v1
       x 0-10 put 2 v1

@@ -10,8 +10,8 @@ function contradiction(lines: string): string[] {
   return verdict.calls.map(({ client }) => client);
 }
 
-describe('what contradicts itself', () => {
-  it('is told in the fewest calls, from the shortest beginning that does', () => {
+describe('a counterexample', () => {
+  it('has the fewest calls from the shortest failing prefix', () => {
     const lines = `
       a 0-10 put one
       b 12-20 get one
@@ -35,7 +35,7 @@ describe('what contradicts itself', () => {
     assert.deepEqual(contradiction(lines), ['a', 'c']);
   });
 
-  it('leaves out the deletes that were overwritten', () => {
+  it('omits overwritten deletes', () => {
     const lines = `
       a 0-10 delete
       b 20-30 put one
@@ -47,7 +47,7 @@ describe('what contradicts itself', () => {
     assert.deepEqual(contradiction(lines), ['d', 'e']);
   });
 
-  it('leaves out no delete that a get needs which it keeps', () => {
+  it('keeps a delete that a retained get depends on', () => {
     const lines = `
       a 0-10 put one
       b 20-30 delete

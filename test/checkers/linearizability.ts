@@ -12,25 +12,25 @@ import type { Step } from './steps.ts';
 import { hasTornZone } from './zones.ts';
 
 /**
- * Whether what QUORUM and ALL showed of one key can be explained by a register that does one call
- * after the other, each between its beginning and its end. Only texts count, not versions.
+ * Whether the calls of one key are linearizable as a register. Only values are compared; versions
+ * are ignored.
  *
- * Judged are the gets that succeeded at QUORUM and ALL. Puts and deletes that succeeded there happen
- * between their beginning and their end; all others that did not fail, and all of level ONE, TWO and
- * THREE, happen at any time after their beginning, or never. An end and a beginning in the same
- * millisecond overlap.
+ * Only successful gets at QUORUM and ALL are checked. Writes that succeeded at those levels take
+ * effect between their start and end. Any other write that did not fail, including those at ONE,
+ * TWO and THREE, may take effect at any time after its start, or never. Two calls overlap if one
+ * starts in the millisecond in which the other ends.
  */
 export type Verdict =
   | { readonly kind: 'linearizable' }
   | { readonly kind: 'undecided' }
-  /** A few calls that contradict each other, taken from the shortest beginning that does. */
+  /** A small counterexample, taken from the shortest failing prefix of the history. */
   | { readonly kind: 'violated'; readonly calls: readonly Call[] };
 
-/** More are only needed where very many calls overlap. */
+/** Sufficient unless a very large number of calls overlap. */
 const statesMaxDefault = 200_000;
 const shrinkingsMax = 500;
 
-/** Judges the calls of one key, in any order. */
+/** Checks the calls of one key, which need not be sorted. */
 export function linearizabilityOf(
   calls: readonly Call[],
   statesMax: number = statesMaxDefault,
@@ -56,14 +56,14 @@ class History {
     assert.equal(new Set(texts).size, texts.length, 'each put writes a text of its own');
   }
 
-  /** Searches an order for what is known of some calls at a time: later ends are unknown. */
+  /** Searches for a linearization, treating calls that end after `untilMs` as unfinished. */
   search(calls: readonly Call[], untilMs: number): SearchOutcome {
     const register = registerOf(calls, this.#expiries, untilMs);
     const isTorn = hasTornZone({ ...register, steps: withFinds(register.steps) });
     return isTorn ? 'unexplained' : searchRegister(register, this.#statesMax);
   }
 
-  /** The earliest time at which no order is left. Once that is so, more calls do not help. */
+  /** Bisects for the end of the shortest failing prefix. Every longer prefix also fails. */
   shortestBeginning(): number {
     const endsMs = this.#calls.flatMap((call) => (isCertain(call) ? (call.endMs ?? []) : []));
     endsMs.sort((left, right) => left - right);
@@ -79,8 +79,9 @@ class History {
   }
 
   /**
-   * Leaves out what does not matter, in ever smaller pieces. A get can be left out, and so can a
-   * write that no other call can have seen: an order for all would be one for the others as well.
+   * Removes irrelevant calls in progressively smaller chunks. It is sound to remove a get, or a
+   * write that no remaining call can have observed: any linearization of the full set would also
+   * linearize the rest.
    */
   shrink(untilMs: number): readonly Call[] {
     let kept = this.#calls
@@ -129,7 +130,7 @@ class History {
   }
 }
 
-/** What a register has to explain of the calls of one key; ends after `untilMs` are unknown. */
+/** Builds the search input for one key. Calls that end after `untilMs` count as unfinished. */
 export function registerOf(
   calls: readonly Call[],
   expiries: ReadonlyMap<string, number> = expiriesOf(calls),
@@ -149,7 +150,7 @@ export function registerOf(
   return { steps, uncertain, expiries };
 }
 
-/** The steps, and a read for each conditional write: that is less than it means, but quick to check. */
+/** Adds a read for each conditional write. This ignores atomicity but is cheap to check. */
 function withFinds(steps: readonly Step[]): readonly Step[] {
   const finds = steps.flatMap(({ replaced, startMs, endMs }) =>
     replaced === undefined ? [] : [{ startMs, endMs, isWrite: false, text: replaced.text }],
@@ -157,7 +158,10 @@ function withFinds(steps: readonly Step[]): readonly Step[] {
   return finds.length === 0 ? steps : [...steps, ...finds];
 }
 
-/** The last beginning of writes that had ended before a time: older ones are overwritten by then. */
+/**
+ * The latest start of any write that ended before `timeMs`. Writes that ended before that start
+ * have been overwritten.
+ */
 function lastStartMs(writes: readonly Call[], timeMs: number): number {
   let lastMs = Number.NEGATIVE_INFINITY;
   for (const { startMs, endMs = timeMs } of writes) {
@@ -166,7 +170,7 @@ function lastStartMs(writes: readonly Call[], timeMs: number): number {
   return lastMs;
 }
 
-/** Whether a call is certain to have happened by a time. */
+/** Whether a call definitely took effect by `untilMs`. */
 function isKnown(call: Call, untilMs: number): boolean {
   return isCertain(call) && (call.endMs ?? untilMs) <= untilMs;
 }

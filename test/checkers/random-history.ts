@@ -3,42 +3,42 @@ import { consistencyLevels, isLinearizable } from '../../src/model/consistency-l
 import { expiriesOf } from './expiry.ts';
 import type { Call } from './history.ts';
 
-/** Times that are often equal. */
+/** Multiples of 100, so that times often coincide. */
 function hundreds(max: number): fc.Arbitrary<number> {
   return fc.nat({ max }).map((count) => count * 100);
 }
 
-/** What is tossed for a call of one key; times are small, so that calls overlap and expire. */
+/** Random parameters of one call. Times are small, so calls overlap and values expire. */
 const tossed = fc.record({
   kind: fc.constantFrom<Call['kind'] | 'forget'>('get', 'get', 'put', 'put', 'delete', 'forget'),
   level: fc.oneof(
     { weight: 3, arbitrary: fc.constant('QUORUM' as const) },
     { weight: 2, arbitrary: fc.constantFrom(...consistencyLevels) },
   ),
-  /** The ends of what happens late or never are not heard. */
+  /** The client gets no response for `late` and `never` writes. */
   fate: fc.constantFrom('in time', 'in time', 'in time', 'in time', 'late', 'never', 'failed'),
   startMs: fc.oneof(fc.nat({ max: 800 }), fc.nat({ max: 4_000 }), hundreds(12)),
   beforeMs: fc.oneof(fc.nat({ max: 400 }), hundreds(4)),
   afterMs: fc.oneof(fc.nat({ max: 400 }), hundreds(4)),
   ttlMs: fc.option(fc.integer({ min: 1, max: 2_000 }), { freq: 2, nil: undefined }),
-  /** By how much the clock that judges expiry is wrong. */
+  /** Skew of the clock that evaluates expiry. */
   skewMs: fc.integer({ min: -250, max: 250 }),
-  /** Whether a weak write gets a version that is already old. */
+  /** Whether a weak write gets an already superseded version. */
   isBehind: fc.boolean(),
-  /** Whether a write at QUORUM or ALL replaces only what is there. */
+  /** Whether a write at QUORUM or ALL is conditional on the current value. */
   isConditional: fc.boolean(),
 });
 
 type Tossed = typeof tossed extends fc.Arbitrary<infer Value> ? Value : never;
 
-/** What a register holds: nobody reads a text after its time. */
+/** The register's state. An expired value is never returned. */
 interface Held {
   readonly version: string;
   readonly text: string | undefined;
   readonly expireTimeMs?: number;
 }
 
-/** Calls of one key, and what a register holds after it did one after the other. */
+/** A valid history of one key, and the register's final state. */
 interface TrueHistory {
   readonly calls: readonly Call[];
   readonly held: Held;
@@ -48,10 +48,10 @@ export function trueHistories(constraints: fc.ArrayConstraints): fc.Arbitrary<Tr
   return fc.array(tossed, constraints).map(runRegister);
 }
 
-/** When nothing happens any more. */
+/** A time after every generated call has ended. */
 export const overMs = 10_000;
 
-/** Histories that mean nothing: a get may find the text of any put, or nothing. */
+/** Possibly invalid histories: each get returns the value of a random put, or absent. */
 export function anyHistories(constraints: fc.ArrayConstraints): fc.Arbitrary<readonly Call[]> {
   const picks = fc.infiniteStream(fc.nat({ max: 5 }));
   return fc.tuple(fc.array(tossed, constraints), picks).map(([all, numbers]) => {
@@ -95,7 +95,7 @@ class Register {
     return this.#held;
   }
 
-  /** What happens at one moment, as the client hears of it. */
+  /** Executes a call atomically at `atMs` and returns the client's view of it. */
   call(one: Tossed, name: string, atMs: number): Call[] {
     const { kind } = one;
     if (kind === 'forget') {
@@ -112,7 +112,7 @@ class Register {
     };
     const isConditional = one.isConditional && isLinearizable(one.level);
     const { text } = this.#get(one, atMs);
-    // What is absent cannot be deleted.
+    // A conditional delete requires an existing value.
     const isMet = text !== undefined || kind === 'put';
     const replaced = isConditional && isMet ? { replaced: { text } } : {};
     const call = { ...common, ...written, ...replaced, kind, version: '' };
@@ -142,7 +142,7 @@ class Register {
     return version;
   }
 
-  /** A floor takes the place of what was deleted or expired long ago. */
+  /** Models tombstone GC: a GC threshold replaces a deleted or long-expired value. */
   #forget(atMs: number): void {
     const { text, expireTimeMs = Number.POSITIVE_INFINITY } = this.#held;
     if (text !== undefined && expireTimeMs + 1_000 > atMs) return;

@@ -5,14 +5,14 @@ import { type Remaining, type Span, type Step, Steps, wantedBy } from './steps.t
 export interface Uncertain {
   readonly startMs: number;
   readonly text: string | undefined;
-  /** Of a conditional write: what has to be there directly before. */
+  /** The value that a conditional write expects. */
   readonly replaced?: { readonly text: string | undefined } | undefined;
 }
 
 export interface Register {
   readonly steps: readonly Step[];
   readonly uncertain: readonly Uncertain[];
-  /** Missing: never. */
+  /** Expiry time by value. Values without an entry never expire. */
   readonly expiries: ReadonlyMap<string, number>;
 }
 
@@ -24,46 +24,47 @@ interface ConditionalWrite extends Uncertain {
 
 export type SearchOutcome = 'explained' | 'unexplained' | 'undecided';
 
-/** A text that no read to come depends on. */
+/** Stands for any value that no remaining read depends on. */
 const useless = Symbol('useless');
 
 type State = string | undefined | typeof useless;
 
-/** How many of the reads of "absent" that are to come are right after a write. */
+/** How many of the remaining reads of "absent" a write can satisfy. */
 type Service = 'none' | 'some' | 'all';
 
 interface Configuration extends Remaining {
   readonly state: State;
   readonly deletesUsed: number;
-  /** The names of those uncertain writes used that could be of use again, in order. */
+  /** Sorted names of the consumed uncertain writes that could otherwise be chosen again. */
   readonly used: readonly string[];
 }
 
 /**
- * Whether there is an order of reads and writes of one register that explains all of them: the
- * search of Wing and Gong (1993) with the memory of Lowe ("Testing for linearizability", 2017).
+ * Searches for a linearization of one register, using the algorithm of Wing and Gong (1993) with
+ * Lowe's memoization ("Testing for linearizability", 2017).
  *
- * A configuration is the set of steps that were put in order and the text that they leave. Lowe
- * keeps the set as bits; here it is `next`, before which all steps are in order but the `open` ones,
- * which is the same and as short as the number of clients. Most choices are none:
+ * A configuration is the set of linearized steps and the resulting value. Lowe stores the set as a
+ * bitset. Here it is every step before `next` except the `open` ones, which is equivalent and needs
+ * space proportional to the number of clients. These rules eliminate most branching:
  *
- * - A read that is right now, and that no step has to come before, may as well come now.
- * - A text is written once, so all its reads come before the next write; if one cannot, this
- *   configuration leads nowhere.
- * - When nothing but a write can be next, those come first that no read depends on, neither on their
- *   text nor on their absence: in any order that works, each can be moved there.
- * - Of writes that are all as good as a delete, the one that ends first comes first.
- * - An {@link Uncertain} write comes directly before a read that is wrong without it. In any order
- *   that works it can be moved there, for it has no end, and dropped if there is no such read. So
- *   those whose text nobody found are left out, unless they can explain a read of "absent": deletes,
- *   and puts that expire. Uncertain deletes are all alike: only how many are used up counts, and
+ * - A read that matches the current value is taken immediately if no other step must precede it.
+ * - Values are unique, so all reads of a value precede the next write. If one cannot, the
+ *   configuration is a dead end.
+ * - When only a write can be next, unobserved writes go first: those whose value or absence no read
+ *   depends on. They can be moved there in any valid order.
+ * - Among writes equivalent to a delete, the one that ends first goes first.
+ * - An {@link Uncertain} write goes directly before a read that needs it. Because it has no end
+ *   time, any valid order can move it there, or drop it if no read needs it. Uncertain writes that
+ *   were never read are therefore ignored unless they can explain a read of "absent" (deletes and
+ *   expiring puts). Uncertain deletes are interchangeable: only the number consumed matters, and
  *   fewer is better.
  *
- * A conditional write is a read and a write in one: it can only come where it finds what it replaces.
- * So if a text is still to be replaced, that has to come next, once all its reads have; and nothing
- * may come first for being seen by nobody where a conditional write could be next.
+ * A conditional write is an atomic read and write, so it can be placed only where its expected
+ * value is current. If a remaining write expects the current value, it must directly follow the
+ * reads of that value. Unobserved writes are not moved forward while a conditional write could be
+ * next.
  *
- * @param statesMax after so many configurations the answer is "undecided".
+ * @param statesMax the number of configurations after which the result is "undecided".
  */
 export function searchRegister(register: Register, statesMax: number): SearchOutcome {
   return new Search(register).run(statesMax);
@@ -104,7 +105,7 @@ class Search {
   }
 
   run(statesMax: number): SearchOutcome {
-    /** How few uncertain deletes led to each configuration. */
+    /** The fewest uncertain deletes with which each configuration was reached. */
     const seen = new Map<string, number>();
     const stack: Configuration[] = [
       { next: 0, open: [], state: undefined, deletesUsed: 0, used: [] },
@@ -117,13 +118,13 @@ class Search {
       if ((seen.get(key) ?? Number.POSITIVE_INFINITY) <= settled.deletesUsed) continue;
       if (seen.size >= statesMax) return 'undecided';
       seen.set(key, settled.deletesUsed);
-      // What has to happen first is tried first, so it goes on top.
+      // Reversed, so that the choice that ends first is popped first.
       stack.push(...this.#choices(settled).reverse());
     }
     return 'unexplained';
   }
 
-  /** Puts in order all that needs no choice. Returns `undefined` if this leads nowhere. */
+  /** Linearizes every step that needs no branching. Returns `undefined` at a dead end. */
   #settle(from: Configuration): Configuration | undefined {
     let settled = from;
     while (true) {
@@ -180,7 +181,8 @@ class Search {
     });
     const found = new Set(wanted.flatMap(({ text }) => text ?? []));
     const absentEndsMs = wanted.flatMap((one) => (one.text === undefined ? one.endMs : []));
-    // Any of them may lead to what is wanted, over others.
+    // A chain of uncertain conditional writes may lead to a wanted value, so their expected values
+    // are wanted too.
     for (const { replaced } of this.#conditional) {
       if (replaced.text !== undefined) found.add(replaced.text);
       else absentEndsMs.push(Number.POSITIVE_INFINITY);
@@ -220,7 +222,7 @@ class Search {
   }
 
   #afterPut(from: Configuration, text: string | undefined): Configuration {
-    // Without conditions a text that never expires is of no use a second time.
+    // Without conditional writes, a non-expiring value is never chosen twice and needs no tracking.
     const mayReturn = this.#isConditional || (text !== undefined && this.#expiries.has(text));
     if (text === undefined || !mayReturn) return { ...from, state: text };
     return { ...from, state: text, used: [...from.used, text].sort() };
@@ -238,14 +240,17 @@ class Search {
     return state === text && mayBeThere(expireTimeMs, startMs);
   }
 
-  /** When "absent" still has to be found; an uncertain write may need it at any time. */
+  /**
+   * End times of the remaining steps that need an absent key. An uncertain create may need one at
+   * any time.
+   */
   #absentEndsOf(from: Configuration): Span {
     const ends = this.#steps.absentEndsOf(from);
     const isNeeded = this.#conditional.some(({ replaced }) => replaced.text === undefined);
     return isNeeded ? { ...ends, maxMs: Number.POSITIVE_INFINITY } : ends;
   }
 
-  /** Whether a conditional write may be next, for which the state has to stay as it is. */
+  /** Whether a conditional write that expects the current state could be next. */
   #mayBeReplaced(steps: readonly number[], endMs: number, state: State): boolean {
     if (!this.#isConditional || state === useless) return false;
     const isFound = ({ replaced }: ConditionalWrite) => this.#finds(replaced, state, endMs);
@@ -256,7 +261,7 @@ class Search {
     });
   }
 
-  /** Whether a conditional write that happens by a time finds what it replaces. */
+  /** Whether the condition can hold for a write that takes effect by `endMs`. */
   #finds(replaced: Uncertain['replaced'], state: State, endMs: number): boolean {
     if (replaced === undefined) return true;
     if (state === useless) return false;
@@ -265,7 +270,10 @@ class Search {
     return state === undefined || mayBeGone(this.#expiries.get(state), endMs);
   }
 
-  /** The service of a write; `undefined` if it is none, has a condition, or its text is asked for. */
+  /**
+   * The {@link Service} of a step. `undefined` for a read, a conditional write, or a write whose
+   * value is still needed.
+   */
   #serviceOf(from: Configuration, index: number, ends: Span): Service | undefined {
     const { isWrite, text, replaced } = this.#steps.at(index);
     if (!isWrite || replaced !== undefined) return undefined;
@@ -274,7 +282,10 @@ class Search {
     return this.#serviceOfText(text, ends);
   }
 
-  /** Without conditions whatever comes next takes the place of the state, so it does not matter. */
+  /**
+   * The memoization key. Without conditional writes it omits the state, which the next step
+   * overwrites anyway.
+   */
   #keyOf({ next, open, used, state }: Configuration): string {
     const key = `${next} ${open.join()} ${JSON.stringify(used)}`;
     return this.#isConditional ? `${key} ${String(state)}` : key;

@@ -7,35 +7,35 @@ export interface Step {
   readonly isWrite: boolean;
   /** `undefined` is "absent". Each text is written by one step or uncertain write at most. */
   readonly text: string | undefined;
-  /** Of a conditional write: what has to be there directly before. */
+  /** The value that a conditional write expects. */
   readonly replaced?: { readonly text: string | undefined } | undefined;
 }
 
-/** What a step has to find: a read its text, a conditional write what it replaces. */
+/** The value a step must observe: a read's result or a conditional write's expected value. */
 export function wantedBy(step: Step): { readonly text: string | undefined } | undefined {
   return step.isWrite ? step.replaced : step;
 }
 
-/** The steps that are not in order yet. */
+/** The steps that are not yet linearized. */
 export interface Remaining {
-  /** All from here on. */
+  /** Every step from this index on remains. */
   readonly next: number;
-  /** Those before `next`, in the order of their starts. */
+  /** The remaining steps before `next`, ordered by start time. */
   readonly open: readonly number[];
 }
 
 interface Candidates {
   readonly steps: readonly number[];
-  /** Before the end of each step that is still to come. */
+  /** The earliest end of any remaining step. */
   readonly endMs: number;
 }
 
-/** The steps that a search puts in order, numbered by their starts. */
+/** The steps to linearize, indexed in order of start time. */
 export class Steps {
   readonly #steps: readonly Step[];
-  /** By text the last step that has to find it. */
+  /** For each value, the last step that must observe it. */
   readonly #lastReads = new Map<string, number>();
-  /** For each step the ends of those reads of "absent" that are not before it. */
+  /** For each index, the span of end times of the reads of "absent" from that index on. */
   readonly #absentEnds: Span[];
 
   constructor(steps: readonly Step[]) {
@@ -68,7 +68,7 @@ export class Steps {
     return { next: step + 1, open: [...open, ...passed] };
   }
 
-  /** The steps that may be next: each begins before all others that are still to come end. */
+  /** The steps that may be next: those that start no later than every remaining step ends. */
   candidates({ next, open }: Remaining): Candidates {
     const steps: number[] = [];
     let endMs = Number.POSITIVE_INFINITY;
@@ -83,18 +83,18 @@ export class Steps {
     return { steps, endMs };
   }
 
-  /** Whether a step is still to come that has to find a text, apart from one. */
+  /** Whether any remaining step other than `except` must observe `text`. */
   isAskedFor({ next, open }: Remaining, text: string, except?: number): boolean {
     const last = this.#lastReads.get(text) ?? -1;
     if (last >= next && last !== except) return true;
     const isAsking = (index: number) => wantedBy(this.at(index))?.text === text;
     if (open.some((index) => index !== except && isAsking(index))) return true;
-    // The exception is the last of them: there may be others before it.
+    // `except` may be the last reader, so check the steps before it.
     for (let index = next; index < last; index++) if (isAsking(index)) return true;
     return false;
   }
 
-  /** The ends of the reads of "absent" that are still to come. */
+  /** The span of end times of the remaining reads of "absent". */
   absentEndsOf({ next, open }: Remaining): Span {
     return open.reduce(
       (span, index) => widened(span, this.at(index)),
@@ -103,7 +103,7 @@ export class Steps {
   }
 }
 
-/** The earliest and the latest of some times; none if the earliest is later. */
+/** A time range, empty if `minMs > maxMs`. */
 export interface Span {
   readonly minMs: number;
   readonly maxMs: number;
@@ -111,7 +111,7 @@ export interface Span {
 
 const noSpan: Span = { minMs: Number.POSITIVE_INFINITY, maxMs: Number.NEGATIVE_INFINITY };
 
-/** With the end of a step if it has to find nothing. */
+/** Extends the span to the step's end if the step must observe an absent key. */
 function widened({ minMs, maxMs }: Span, step: Step): Span {
   const wanted = wantedBy(step);
   if (wanted === undefined || wanted.text !== undefined) return { minMs, maxMs };

@@ -3,7 +3,10 @@ import { describe, it } from 'node:test';
 import { callsOf } from './known-calls.ts';
 import { type HeldCopy, lossesIn, type SurvivalOptions } from './survival.ts';
 
-/** Three replicas that hold what is said, such as `['x', 'v2']`; the last one for all that follow. */
+/**
+ * Checks three replicas with the given records, such as `['x', 'v2']`. The last entry also applies
+ * to any remaining replicas.
+ */
 function losses(
   lines: string,
   held: readonly (readonly [text: string | undefined, version: string])[],
@@ -22,8 +25,8 @@ function assertLoss(found: readonly string[], ...words: readonly string[]): void
     assert.ok(found[index]?.includes(some), found[index]);
 }
 
-describe('what replicas hold at the end', () => {
-  it('is the newest write that was acknowledged, or a newer one of unknown outcome', () => {
+describe('the final replica state', () => {
+  it('is the newest acknowledged write, or a newer uncertain one', () => {
     const lines = 'a 0-10 put x v1\nb 20-30 put y v2\nc 40-? put z';
     assert.deepEqual(losses(lines, [['y', 'v2']]), []);
     assert.deepEqual(losses(lines, [['z', 'v3']]), []);
@@ -31,12 +34,12 @@ describe('what replicas hold at the end', () => {
     assertLoss(losses(lines, [['x', 'v1']]), `n0 ${lost}`, `n1 ${lost}`, `n2 ${lost}`);
   });
 
-  it('is nothing if nothing was written or all of it failed', () => {
+  it('is empty if there were no writes or all failed', () => {
     assert.deepEqual(losses('a 0-10 put x failed', [[undefined, '']]), []);
     assert.deepEqual(losses('', [[undefined, '']]), []);
   });
 
-  it('is the same everywhere, its text too', () => {
+  it('has the same version and value on every replica', () => {
     const lines = 'a 0-10 put x v1\nb 20-? put y';
     const halves = losses(lines, [
       ['x', 'v1'],
@@ -52,7 +55,7 @@ describe('what replicas hold at the end', () => {
     assertLoss(mixed, 'n1 holds "y" as "v1", but n0', 'its version holds "x"');
   });
 
-  it('is nothing that failed or that nobody wrote', () => {
+  it('contains no failed or invented write', () => {
     const lines = 'a 0-10 put x v1\nb 20-30 put y failed';
     assert.deepEqual(
       new Set(losses(lines, [['y', 'v2']]).map((loss) => loss.slice(-14))),
@@ -69,7 +72,7 @@ describe('what replicas hold at the end', () => {
     );
   });
 
-  it('counts what was acknowledged at a weak level and what a weak get has shown', () => {
+  it('includes writes acknowledged or read at a weak level', () => {
     const put = 'a 0-10 put x v1\nb 20-30 put y ONE v2';
     const get = 'a 0-10 put x v1\nb 20-? put y\nc 30-40 get y ONE v2';
     for (const lines of [put, get]) {
@@ -77,7 +80,7 @@ describe('what replicas hold at the end', () => {
     }
   });
 
-  it('may be older where a disk was lost, if no other had it for certain', () => {
+  it('may miss a write that only a lost disk was known to hold', () => {
     const old = (line: string) =>
       losses(`a 0-10 put x v1\nb 15-? put y\n${line}`, [['x', 'v1']], { isDiskLost: true });
     for (const line of ['c 20-30 delete ONE v2', 'c 20-30 get y ONE v2', 'c 20-30 get y TWO v2']) {
@@ -88,7 +91,7 @@ describe('what replicas hold at the end', () => {
     }
   });
 
-  it('is no deleted value', () => {
+  it('contains no deleted value', () => {
     const lines = 'a 0-10 put x v1\nb 20-30 delete v2';
     assert.deepEqual(losses(lines, [[undefined, 'v2']]), []);
     assert.equal(losses(lines, [['x', 'v1']]).length, 3);
@@ -100,7 +103,7 @@ describe('what replicas hold at the end', () => {
     assertLoss(kept.slice(0, 3), 'n1 holds nothing', 'n2 holds nothing', 'is of a delete');
   });
 
-  it('may be a tombstone here and the floor that replaced it there', () => {
+  it('may be a tombstone on one replica and a GC threshold on another', () => {
     const lines = 'a 0-10 put x v1-n\nb 20-30 delete v2-n';
     const forgotten = [
       [undefined, 'v3-!'],
@@ -120,7 +123,7 @@ describe('what replicas hold at the end', () => {
     assertLoss(losses(lines, [[undefined, 'v1-!']]), 'n0', 'n1', 'n2');
   });
 
-  it('may be an expired value or nothing, but not what it replaced', () => {
+  it('may be an expired value or empty, but not the previous value', () => {
     const lines = 'a 0-10 put x v1-n\nb 20-30 put y v2-n expires=1000';
     assert.deepEqual(
       losses(lines, [

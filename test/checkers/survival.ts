@@ -4,32 +4,36 @@ import { expiriesOf } from './expiry.ts';
 import type { Call } from './history.ts';
 import { inventionsIn, isFloor } from './values.ts';
 
-/** What one replica holds of a key after all calls have ended and the replicas were healed. */
+/** One replica's copy of a key after all calls and repairs have finished. */
 export interface HeldCopy {
   readonly node: string;
-  /** That of a floor where the replica answers with one; empty if it has neither. */
+  /** The version of the record or GC threshold; empty if the replica has neither. */
   readonly version: string;
-  /** `undefined` for a tombstone or nothing. */
+  /** `undefined` for a tombstone or a missing record. */
   readonly text: string | undefined;
   readonly expireTimeMs?: number;
 }
 
 export interface SurvivalOptions {
-  /** When the replicas were looked at, on the clock of the history. */
+  /** When the replicas were inspected, on the history's clock. */
   readonly atMs: number;
-  /** Whether a disk was lost, and with it what only it had acknowledged at ONE, or shown. */
+  /**
+   * Whether a disk was lost. Writes that only that replica acknowledged or served may then be
+   * missing.
+   */
   readonly isDiskLost?: boolean;
 }
 
 /**
- * Whether what was acknowledged survives: all replicas of a key hold the same, and nothing older
- * than what any write was acknowledged with or any get has shown, of whatever level. So what was
- * deleted or has expired does not come back either. What they hold must have been written.
+ * Checks durability and convergence. All replicas of a key must hold the same record, which a
+ * client must have written. It must be at least as new as every acknowledged write and read result
+ * at any level, which also rules out resurrecting deleted or expired values.
  *
- * A tombstone below the floor of another replica is the same as that floor, and so is what expired.
+ * A tombstone or expired value below another replica's GC threshold (floor) is equivalent to that
+ * threshold.
  *
- * @param calls of one key.
- * @returns a sentence for each thing that is wrong.
+ * @param calls the calls of one key.
+ * @returns one message per violation.
  */
 export function lossesIn(
   calls: readonly Call[],
@@ -55,14 +59,14 @@ export function lossesIn(
     ...answers
       .filter(({ version }) => known !== undefined && version < known.version)
       .map((copy) => `${describe(copy)} after ${known && describeCall(known)}`),
-    // What an uncertain addition brought, nobody was told.
+    // Skip counters: the history does not contain the sum that an uncertain increment wrote.
     ...(calls.some(({ kind }) => kind === 'add')
       ? []
       : inventionsIn([...calls, ...copies], copies)),
   ];
 }
 
-/** What a get answers that asks this replica alone. */
+/** Represents a copy as a get served by that replica alone. */
 function asGet(copy: HeldCopy, atMs: number, expiries: ReadonlyMap<string, number>): Call {
   const { node, version, text } = copy;
   const expireTimeMs = copy.expireTimeMs ?? (text === undefined ? undefined : expiries.get(text));

@@ -3,17 +3,16 @@ import { expiriesOf, expiryGraceMs, mayBeGone, mayBeThere } from './expiry.ts';
 import type { Call } from './history.ts';
 
 /**
- * No get, of whatever level, shows what nobody wrote.
+ * Checks that no get, at any level, returns data that was never written.
  *
- * A text that is found was put, by a put that did not fail and that began before the get ended, and
- * has not expired. A version that is found belongs to one write only, and always shows the same:
- * its text; or that it is absent, if it is a floor, if a delete made it, or if its text expired.
- * An absence without a version says nothing here: it may be too old, which the order of versions
- * judges.
+ * A returned value must be unexpired and come from a put that did not fail and started before the
+ * get ended. A returned version must belong to one write and always carry the same value. It may
+ * read as absent only if it is a GC threshold, a tombstone or an expired value. An absence without
+ * a version may be stale, but that is left to the version order check.
  *
- * @param calls all of one key.
- * @param judged those of them that are looked at.
- * @returns a sentence for each that is wrong.
+ * @param calls all calls of one key.
+ * @param judged the subset to check.
+ * @returns one message per violation.
  */
 export function inventionsIn(calls: readonly Call[], judged: readonly Call[] = calls): string[] {
   const values = new Values(calls);
@@ -27,12 +26,12 @@ export function inventionsIn(calls: readonly Call[], judged: readonly Call[] = c
 class Values {
   readonly #puts = new Map<string, Call>();
   readonly #expiries: ReadonlyMap<string, number>;
-  /** By version the write that was told to have made it. */
+  /** The write that was acknowledged with each version. */
   readonly #writes = new Map<string, Call>();
-  /** By version the text that was found under it or written as it. */
+  /** The value read or written under each version. */
   readonly #texts = new Map<string, string>();
   readonly #versions = new Map<string, string>();
-  /** When the first delete began whose version nobody was told. */
+  /** The earliest start of a delete whose version is unknown. */
   readonly #untoldDeleteMs: number;
 
   constructor(calls: readonly Call[]) {
@@ -104,7 +103,7 @@ class Values {
     return isExplained ? [] : ['nobody deleted it'];
   }
 
-  /** Whether a put of which no version was told may have expired. */
+  /** Whether a put with an unknown version may have expired by `endMs`. */
   #mayBeUntoldPut(endMs: number): boolean {
     return [...this.#puts.values()].some(
       ({ text = '', startMs, outcome }) =>
@@ -116,7 +115,7 @@ class Values {
   }
 }
 
-/** Whether a version is that of a floor. */
+/** Whether a version denotes a GC threshold (floor) rather than a write. */
 export function isFloor(version: string): boolean {
   return version.endsWith('-!');
 }

@@ -5,25 +5,25 @@ import { backwardsIn } from './version-order.ts';
 
 const backwards = (lines: string) => backwardsIn(callsOf(lines));
 
-describe('the order of versions', () => {
-  it('lets a get show the version again that another has shown, and a write make none twice', () => {
+describe('the version order check', () => {
+  it('lets gets repeat a version, but not writes', () => {
     assert.deepEqual(backwards('a 0-10 put x v1\nb 20-30 get x v1\nc 40-50 get x v1'), []);
     assert.equal(backwards('a 0-10 delete v1\nb 20-30 delete v1').length, 1);
   });
 
-  it('names the newest call that had ended, for each that is older', () => {
+  it('reports a stale call with the newest call that preceded it', () => {
     const lines = 'a 0-10 put x v1\nb 0-15 put y v3\nc 0-12 put z v2\nd 20-30 get z v2';
     assert.deepEqual(backwards(lines), [
       'd 20–30 get QUORUM ok "z" v2 after b 0–15 put QUORUM ok "y" v3',
     ]);
   });
 
-  it('says nothing of calls that overlap, in the last millisecond even', () => {
+  it('ignores overlapping calls, even if they share only one millisecond', () => {
     assert.deepEqual(backwards('a 0-20 put x v2\nb 20-30 get nothing'), []);
     assert.equal(backwards('a 0-20 put x v2\nb 21-30 get nothing').length, 1);
   });
 
-  it('says nothing of weak levels, unknown outcomes and texts without a version', () => {
+  it('ignores weak levels, uncertain outcomes and unversioned values', () => {
     const after = (get: string) => backwards(`a 0-10 put x v2\nb 20-30 ${get}`);
     assert.deepEqual(after('get nothing ONE'), []);
     assert.deepEqual(after('get y'), []);
@@ -31,7 +31,7 @@ describe('the order of versions', () => {
     assert.deepEqual(backwards('a 0-? put x v2\nb 20-30 get nothing'), []);
   });
 
-  it('takes the version of a floor as that of absent', () => {
+  it('treats a GC threshold as the version of an absent key', () => {
     assert.deepEqual(backwards('a 0-10 delete v2-n\nb 20-30 get nothing v3-!'), []);
     assert.equal(backwards('a 0-10 put x v3-n\nb 20-30 get nothing v3-!').length, 1);
   });

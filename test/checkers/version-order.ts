@@ -3,11 +3,11 @@ import { describeCall } from './call-lines.ts';
 import type { Call } from './history.ts';
 
 /**
- * The check that is quick enough for any history: since versions are the order of the writes, what
- * QUORUM and ALL see or make is never older than what they had seen or made before. The version of
- * a floor is that of "absent".
+ * A check fast enough for histories of any size. Versions order the writes, so a call at QUORUM or
+ * ALL must never read or write an older version than an earlier call at those levels. A GC
+ * threshold counts as the version of an absent key.
  *
- * @returns a sentence for each call of one key that went back in time.
+ * @returns one message for each call of one key that went backwards.
  */
 export function backwardsIn(calls: readonly Call[]): string[] {
   const strong = calls.filter(({ level }) => isLinearizable(level));
@@ -16,15 +16,15 @@ export function backwardsIn(calls: readonly Call[]): string[] {
   );
 }
 
-/** Whether a call shows or makes too old a version for one that had ended before it began. */
+/** Whether the version of `later` is too old, given that `earlier` ended before it started. */
 export function isBehind(later: Call, earlier: Call): boolean {
   if (later.version === earlier.version) return later.kind !== 'get';
   return later.version < earlier.version;
 }
 
 /**
- * Goes through the calls that succeeded and told a version, in the order of their beginnings, and
- * compares each with the newest among those that had ended before: of all, or of each kind and level.
+ * Visits successful calls with a known version in start order. Compares each with the
+ * highest-versioned call that ended before it, either overall or per kind and level.
  */
 export function compareWithNewest<Result>(
   calls: readonly Call[],
@@ -46,7 +46,7 @@ export function compareWithNewest<Result>(
   });
 }
 
-/** A get that finds nothing may tell no version: it was never written. */
+/** Whether a call's version is known. An absent result with no version means never written. */
 function isTold({ kind, outcome, endMs, version, text, isVersionTold }: Call): boolean {
   if (outcome !== 'ok' || endMs === undefined || isVersionTold === false) return false;
   return version !== '' || (kind === 'get' && text === undefined);

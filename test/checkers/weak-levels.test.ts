@@ -8,7 +8,7 @@ function namesIn(lines: string): Anomaly['name'][] {
   return anomaliesIn(callsOf(lines)).map(({ name }) => name);
 }
 
-/** What is admitted of a kind of history, for each pair of levels of the two calls. */
+/** Tabulates whether a history is allowed for each pair of levels of its two calls. */
 function admitted(linesOf: (earlier: string, later: string) => string): string[] {
   return consistencyLevels.map((earlier) => {
     const words = consistencyLevels.map((later) => {
@@ -21,7 +21,7 @@ function admitted(linesOf: (earlier: string, later: string) => string): string[]
 }
 
 describe('an anomaly', () => {
-  it('is named by what the later call shows or makes', () => {
+  it('is classified by what the later call reads or writes', () => {
     assert.deepEqual(namesIn('a 0-10 put x ONE v2\nb 20-30 get nothing ONE'), ['staleRead']);
     assert.deepEqual(
       namesIn('a 0-90 put x ONE v2\nb 20-30 get x ONE v2\nc 40-50 get nothing ONE'),
@@ -39,7 +39,7 @@ describe('an anomaly', () => {
   });
 
   // Rows and columns: ONE, TWO, THREE, QUORUM, ALL.
-  it('is admitted for a get after a write unless one is at ALL or both are at QUORUM', () => {
+  it('is allowed for a get after a write unless one is at ALL or both are at QUORUM', () => {
     assert.deepEqual(
       admitted((write, get) => `a 0-10 put x ${write} v2\nb 20-30 get nothing ${get}`),
       [
@@ -52,7 +52,7 @@ describe('an anomaly', () => {
     );
   });
 
-  it('is admitted for a get after a get, and a write after a write, unless both are strong', () => {
+  it('is allowed between two gets or two writes unless both are linearizable', () => {
     const onlyStrong = [
       'ONE: yes yes yes yes yes',
       'TWO: yes yes yes yes yes',
@@ -68,7 +68,7 @@ describe('an anomaly', () => {
     assert.deepEqual(admitted(writes), onlyStrong);
   });
 
-  it('is admitted where a disk was lost if only that disk may have acknowledged the write', () => {
+  it('is allowed if a lost disk may have held the only acknowledged copy', () => {
     const missed = (level: string) => callsOf(`a 0-10 put x ${level} v2\nb 20-30 get nothing ALL`);
     assert.equal(brokenWeakPromisesIn(missed('ONE')).length, 1);
     assert.equal(brokenWeakPromisesIn(missed('ONE'), { isDiskLost: true }).length, 0);

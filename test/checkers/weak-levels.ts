@@ -4,14 +4,14 @@ import type { Call } from './history.ts';
 import { compareWithNewest, isBehind } from './version-order.ts';
 
 /**
- * What a history shows that one register would not, by pairs of calls of which the first had ended
- * before the second began, and which of it the levels of the two admit (docs/consistency.md).
+ * A pair of non-overlapping calls that a linearizable register could not produce. Whether it is
+ * allowed depends on their consistency levels (docs/consistency.md).
  *
- * - staleRead: a get shows an older version than a write that was acknowledged before.
- * - wentBack: a get shows an older version than another get before, whose write was acknowledged.
- * - flicker: the same while that write was in flight, or if its outcome is uncertain.
- * - lostUpdate: a write that was acknowledged got an older version than was seen or made before, so
- *   it is as if it had never been.
+ * - staleRead: a get returns an older version than a previously acknowledged write.
+ * - wentBack: a get returns an older version than an earlier get of an acknowledged write.
+ * - flicker: like wentBack, but the write is still in flight or its outcome is uncertain.
+ * - lostUpdate: an acknowledged write has an older version than an earlier call, so it has no
+ *   effect.
  */
 export interface Anomaly {
   readonly name: 'staleRead' | 'wentBack' | 'flicker' | 'lostUpdate';
@@ -20,11 +20,11 @@ export interface Anomaly {
 }
 
 export interface WeakLevelOptions {
-  /** Whether a disk was lost, and with it what only it had acknowledged at ONE. */
+  /** Whether a disk was lost. Writes acknowledged at ONE may then be missing. */
   readonly isDiskLost?: boolean;
 }
 
-/** Each call of one key with the newest that it should know, of every kind and level. */
+/** Compares each call of one key with the newest preceding call of every kind and level. */
 export function anomaliesIn(calls: readonly Call[]): Anomaly[] {
   const endsMs = new Map(
     calls.flatMap(({ kind, outcome, version, endMs }) =>
@@ -43,9 +43,9 @@ export function anomaliesIn(calls: readonly Call[]): Anomaly[] {
 }
 
 /**
- * Whether the levels admit it. QUORUM and ALL admit nothing among themselves. A write at ALL is
- * shown to every get, and every write that was acknowledged to a get at ALL. All else may happen
- * until the replicas agree.
+ * Whether the consistency levels allow an anomaly. None is allowed between calls at QUORUM or ALL.
+ * Every get must see a write at ALL, and a get at ALL must see every acknowledged write. Anything
+ * else is allowed until the replicas converge.
  */
 export function isAdmitted(
   { name, earlier, later }: Anomaly,
@@ -58,7 +58,7 @@ export function isAdmitted(
   return later.level !== 'ALL' || (isDiskLost && earlier.level === 'ONE');
 }
 
-/** A sentence for each anomaly of one key that is not admitted and has to do with a weak level. */
+/** One message for each forbidden anomaly of one key that involves a weak level. */
 export function brokenWeakPromisesIn(calls: readonly Call[], options?: WeakLevelOptions): string[] {
   return anomaliesIn(calls)
     .filter(({ earlier, later }) => [earlier, later].some(({ level }) => !isLinearizable(level)))

@@ -3,15 +3,15 @@ import type { Register } from './register-search.ts';
 import type { Step } from './steps.ts';
 
 /**
- * A quick look for contradictions between two texts: the zones of Gibbons and Korach ("Testing
- * shared memories", 1997). Since a text is written once, it is held without a break from its put to
- * the last read of it: for certain from the first end of these steps to their last beginning. In
- * that zone nothing else can be written, found or missed.
+ * A fast precheck using the zones of Gibbons and Korach ("Testing shared memories", 1997). Values
+ * are unique, so the register holds each one continuously from its put to its last read: at least
+ * from the earliest end of those steps to their latest start. Within that zone, no step can write
+ * or read another value, or find the key absent.
  *
- * The search finds all of that too, but needs long where many steps overlap. Only the search knows
- * what deletes can explain, and what was there at the beginning.
+ * The full search also finds these violations, but is slow when many steps overlap. Only the full
+ * search checks whether deletes or the initial state explain an absence.
  *
- * @returns whether there is such a contradiction.
+ * @returns whether any zone is violated.
  */
 export function hasTornZone(register: Register): boolean {
   const { steps, expiries } = register;
@@ -40,13 +40,13 @@ export function hasTornZone(register: Register): boolean {
 
 interface Zone {
   readonly text: string;
-  /** The first end of a step with this text. */
+  /** The earliest end of a step with this value. */
   heldMs: number;
-  /** The last beginning of one. */
+  /** The latest start of a step with this value. */
   untilMs: number;
 }
 
-/** The zones of all texts, or `undefined` if one was read before it was put. */
+/** The zone of each value, or `undefined` if a value was read before it was written. */
 function zonesOf({ steps, uncertain }: Register): Zone[] | undefined {
   const zones = new Map<string, Zone>();
   const writes = steps.filter(({ isWrite }) => isWrite);
@@ -65,7 +65,7 @@ function zonesOf({ steps, uncertain }: Register): Zone[] | undefined {
   return [...zones.values()];
 }
 
-/** The last zone that begins before a time. */
+/** The last zone that starts before `timeMs`. */
 function lastBefore(zones: readonly Zone[], timeMs: number): Zone | undefined {
   let low = 0;
   let high = zones.length;

@@ -12,15 +12,14 @@ import { fileURLToPath } from 'node:url';
 import type { Edit } from './mutants.ts';
 
 const compiled = join(dirname(fileURLToPath(import.meta.url)), '..', '..');
-/** Inside the checkout, so that its packages are found. */
+/** Inside the checkout, so that the copies resolve its node_modules. */
 const copies = join(compiled, '..', '.mutants');
 
 /**
- * Makes a copy of the compiled code with some changes; all other files are hard links.
+ * Copies the compiled code and applies `edits`. Unchanged files are hard links.
  *
- * @returns its folder, which {@link removeCopy} removes.
- * @throws Error if what is to be changed is not there exactly once: the product has moved on, and
- * the edit has to follow.
+ * @returns the directory, to be passed to {@link removeCopy}.
+ * @throws Error if a pattern does not match exactly once, which means the edit is out of date.
  */
 export function brokenCopy(name: string, edits: readonly Edit[]): string {
   const folder = join(copies, name.replace(/\W+/g, '-'));
@@ -36,7 +35,7 @@ export function brokenCopy(name: string, edits: readonly Edit[]): string {
     if (parts.length !== 2) {
       throw new Error(`"${name}": ${file} holds ${JSON.stringify(find)} ${parts.length - 1} times`);
     }
-    // A new file: the link goes, what it pointed to stays.
+    // Unlink first: writing through the hard link would change the original.
     rmSync(path);
     writeFileSync(path, parts.join(replace));
   }

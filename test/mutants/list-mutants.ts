@@ -1,7 +1,7 @@
 import type { Profile } from '../simulation/profile.ts';
 import { type Mutant, type ScenarioPlant, withCuts } from './mutants.ts';
 
-/** Bugs that could be in lists; see {@link Mutant}. */
+/** Mutants of the list operation; see {@link Mutant}. */
 
 const core = 'src/server/coordinator/list/list-core.js';
 
@@ -13,19 +13,19 @@ const listing: Partial<Profile> = {
   watchers: 0,
 };
 
-/** So many that a node misses the first write of some. */
+/** Enough keys that a node misses the first write to some of them. */
 const manyKeys = Array.from({ length: 60 }, (_, index) => index);
 
 export const listMutants: readonly Mutant[] = [
   {
-    name: 'lists what one replica holds, whatever the others say',
+    name: 'lists from one replica and ignores the witnesses',
     edits: [
       { file: core, find: 'return witnesses.every(', replace: 'return true || witnesses.every(' },
     ],
     profile: listing,
   },
   {
-    name: 'lists a value that only one replica holds, and does not finish it',
+    name: 'lists a partial write without completing it',
     edits: [
       {
         file: core,
@@ -36,7 +36,7 @@ export const listMutants: readonly Mutant[] = [
     profile: listing,
   },
   {
-    name: 'leaves out of a list what its source has missed',
+    name: 'omits keys that the source replica missed from a list',
     edits: [
       {
         file: core,
@@ -50,12 +50,12 @@ export const listMutants: readonly Mutant[] = [
 
 const everyKeyOnce = [
   'test/scenarios/lists.test.js',
-  'has every key once and in order, forwards and backwards',
+  'returns every key once and in order, in both directions',
 ] as const;
 
 export const listScenarioPlants: readonly ScenarioPlant[] = [
   {
-    name: 'shares with a list what was read before it began',
+    name: 'coalesces a list with a read that started earlier',
     edits: [
       {
         file: 'src/base/request-coalescer.js',
@@ -65,21 +65,21 @@ export const listScenarioPlants: readonly ScenarioPlant[] = [
     ],
     test: [
       'test/scenarios/lists.test.js',
-      'has what was acknowledged before it began, though another list is reading the same keys',
+      'includes all earlier acknowledged writes despite a concurrent list of the same keys',
     ],
   },
   {
-    name: 'takes a damaged record of a witness for none',
+    name: 'treats a corrupt record on a witness as absent',
     edits: [
       { file: core, find: '[source, ...witnesses].every(isWhole)', replace: 'isWhole(source)' },
     ],
     test: [
       'test/scenarios/lists.test.js',
-      'has what one replica has missed and the other holds in a damaged record',
+      'includes a key that is missing on one replica and corrupt on another',
     ],
   },
   {
-    name: 'merges what nodes have listed up to different keys',
+    name: 'merges list slices that end at different keys',
     edits: [
       { file: core, find: 'if (this.#slices.size === 0)', replace: 'if (false)' },
       { file: core, find: 'this.#slices.clear();', replace: '' },
@@ -87,7 +87,7 @@ export const listScenarioPlants: readonly ScenarioPlant[] = [
     test: everyKeyOnce,
   },
   {
-    name: 'begins each stretch of a list with the last key of the one before',
+    name: 'starts each list batch with the last key of the previous batch',
     edits: [
       {
         file: 'src/server/coordinator/list/list-operation.js',

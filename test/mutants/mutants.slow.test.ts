@@ -10,17 +10,17 @@ import { scenarioMutants, simulatorMutants } from './all-mutants.ts';
 import { brokenCopy, removeCopy } from './broken-copy.ts';
 import { blindness, type Edit, type Mutant, mutants } from './mutants.ts';
 
-/** A bug has to show within so many operations of its scenario. */
+/** The simulator must detect each mutant within this many operations. */
 const operationsMax = 100_000;
 
 interface Hunt {
   readonly operations: number;
-  /** The first seed that shows it; `undefined` if none did. */
+  /** The first failing seed, or `undefined` if the mutant survived. */
   readonly seed: number | undefined;
   readonly problem: string;
 }
 
-/** Runs the seeds of a scenario with broken code until one shows it. */
+/** Runs seeds against the mutated code until one fails or `limit` operations have run. */
 async function hunt(
   name: string,
   edits: readonly Edit[],
@@ -75,7 +75,7 @@ describe('a scenario finds a cluster that', () => {
     const [file, words] = test;
     it(name, () => {
       const folder = brokenCopy(name, edits);
-      // Without it the file would believe that it is run by the runner of this one.
+      // With this variable set, the child would report to this test runner instead of printing TAP.
       const { NODE_TEST_CONTEXT: _context, ...env } = process.env;
       const flags = ['--test-reporter=tap', `--test-name-pattern=${words}`];
       const run = spawnSync(process.execPath, [...flags, join(folder, file)], {
@@ -88,8 +88,8 @@ describe('a scenario finds a cluster that', () => {
   }
 });
 
-describe('without its checks the simulator', () => {
-  it('finds nothing where a quorum is one answer', async () => {
+describe('as a control, the simulator', () => {
+  it('misses a quorum of one when its checkers are disabled', async () => {
     const [{ edits, profile }] = mutants as readonly [Mutant];
     // Lists and watches have checks of their own.
     const quiet = { ...profile, listers: 0, watchers: 0 };
@@ -97,7 +97,7 @@ describe('without its checks the simulator', () => {
     assert.equal(blind.seed, undefined, blind.problem);
   });
 
-  it('finds nothing where there is nothing to find, with them', async () => {
+  it('reports nothing for unmutated code', async () => {
     const [{ profile }] = mutants as readonly [Mutant];
     const sound = await hunt('sound', [], profile, { limit: 8_000 });
     assert.equal(sound.seed, undefined, sound.problem);

@@ -2,8 +2,8 @@ import type { Mode } from '../simulation/modes.ts';
 import type { Profile } from '../simulation/profile.ts';
 
 /**
- * Bugs that could be in the product, each as a change of a line or two of the compiled code. The
- * simulator has to find every one; a bug that it does not find would be a hole in its checks.
+ * A plausible bug, injected by editing a line or two of compiled code. The simulator must detect
+ * every mutant: a survivor reveals a gap in its checks.
  */
 export interface Mutant {
   /** What the broken cluster does. */
@@ -11,14 +11,14 @@ export interface Mutant {
   readonly edits: readonly Edit[];
   /** `safety` by default. */
   readonly mode?: Mode | undefined;
-  /** The scenario in which it shows. */
+  /** The simulation settings that expose the bug. */
   readonly profile: Partial<Profile>;
-  /** Where the search begins: the seed that showed it last, for those that few seeds show. */
+  /** The first seed to try. For a rarely triggered bug, the seed that last exposed it. */
   readonly firstSeed?: number | undefined;
 }
 
 export interface Edit {
-  /** Below the compiled folder. */
+  /** Relative to the build output directory. */
   readonly file: string;
   /** Occurs exactly once in the file. */
   readonly find: string;
@@ -56,7 +56,7 @@ export const withCuts: Partial<Profile> = {
 
 const withHints: Partial<Profile> = { ...withCuts, mode: 'HINTED-HANDOFF' };
 
-/** The last write of a key is missed by a node, and nobody reads or writes it any more. */
+/** A node misses the last write to a key, and no client accesses the key again. */
 const missedWrites: Partial<Profile> = {
   ...busy,
   mode: 'HINTED-HANDOFF',
@@ -71,7 +71,7 @@ const missedWrites: Partial<Profile> = {
 
 const beyondTheLimit: Partial<Profile> = { ...missedWrites, hintLimits: { hintsPerTargetMax: 1 } };
 
-/** So many keys that a stale replica is seldom healed by a read. */
+/** Uses so many keys that reads rarely repair a stale replica. */
 const withLostDisk: Partial<Profile> = {
   ...missedWrites,
   mode: 'NONE',
@@ -91,7 +91,7 @@ const storage = 'src/server/storage/records/durable-storage.js';
 
 export const mutants: readonly Mutant[] = [
   {
-    name: 'takes one answer for a quorum',
+    name: 'treats one response as a quorum',
     edits: [
       {
         file: 'src/model/consistency-level.js',
@@ -102,7 +102,7 @@ export const mutants: readonly Mutant[] = [
     profile: busy,
   },
   {
-    name: 'answers a read with a version that one replica holds: no write-back',
+    name: 'skips the write-back of a version that only one replica holds',
     edits: [
       {
         file: read,
@@ -113,7 +113,7 @@ export const mutants: readonly Mutant[] = [
     profile: withCuts,
   },
   {
-    name: 'is content with replicas that hold at least the version',
+    name: 'counts stale replicas as holding the newest version',
     edits: [
       {
         file: read,
@@ -135,7 +135,7 @@ export const mutants: readonly Mutant[] = [
     profile: { ...busy, clockSkewMsMax: 240 },
   },
   {
-    name: 'does not let its clock follow the versions that it was told',
+    name: 'does not advance its hybrid clock past observed versions',
     edits: [
       {
         file: write,
@@ -196,7 +196,7 @@ export const mutants: readonly Mutant[] = [
     profile: { ...busy, faults: 8, faultKinds: ['full', 'kill'], faultMsMax: 2_000 },
   },
   {
-    name: 'says that a write was not applied when its link broke',
+    name: 'reports a write as not applied when its connection broke',
     edits: [
       {
         file: 'src/server/peers/open-requests.js',
@@ -204,7 +204,7 @@ export const mutants: readonly Mutant[] = [
         replace: 'this.end(id, notSent);',
       },
     ],
-    // With one replica a broken link is all that the coordinator learns.
+    // With one replica, the broken connection is the coordinator's only evidence.
     profile: { ...withCuts, replicationFactor: 1, nodes: 3, faultKinds: ['reset'], faults: 40 },
   },
   {
@@ -219,7 +219,7 @@ export const mutants: readonly Mutant[] = [
     profile: { ...withKills, faultKinds: ['kill-all'] },
   },
   {
-    name: 'says "already newer" before that is on the disk',
+    name: 'acknowledges a superseded write before the newer version is durable',
     edits: [
       {
         file: 'src/server/storage/records/record-writer.js',
@@ -230,7 +230,7 @@ export const mutants: readonly Mutant[] = [
     profile: { ...withKills, faultKinds: ['kill-all'], clients: 40 },
   },
   {
-    name: 'compares with what is on the disk alone, and lowers versions in flight',
+    name: 'ignores unflushed writes when comparing versions',
     edits: [
       {
         file: 'src/server/storage/records/record-writer.js',
@@ -241,7 +241,7 @@ export const mutants: readonly Mutant[] = [
     profile: { ...busy, flushMsMax: 25, clients: 24 },
   },
   {
-    name: 'takes an older version in place of a newer one',
+    name: 'overwrites a newer version with an older one',
     edits: [
       {
         file: 'src/server/storage/records/record-writer.js',
@@ -252,7 +252,7 @@ export const mutants: readonly Mutant[] = [
     profile: busy,
   },
   {
-    name: 'takes part in a question for the newest clock that has left before',
+    name: 'joins a clock query that was already sent',
     firstSeed: 420,
     edits: [
       {
@@ -275,7 +275,7 @@ export const mutants: readonly Mutant[] = [
     profile: { ...withKills, faultKinds: ['kill-all'], clients: 40 },
   },
   {
-    name: 'names the clock of the latest store, not the newest',
+    name: 'reports the timestamp of the last write instead of the highest',
     edits: [
       {
         file: 'src/server/storage/records/newest-clock.js',
@@ -286,7 +286,7 @@ export const mutants: readonly Mutant[] = [
     profile: { ...busy, clockSkewMsMax: 240, keys: [7, 8] },
   },
   {
-    name: 'deletes physically',
+    name: 'deletes without a tombstone',
     edits: [
       {
         file: 'src/server/storage/records/record-writer.js',
@@ -309,7 +309,7 @@ export const mutants: readonly Mutant[] = [
     profile: { ...busy, clients: 16, restMsMax: 5, durationMs: 1_000 },
   },
   {
-    name: 'goes on after a flush that failed',
+    name: 'ignores a failed flush',
     edits: [
       {
         file: 'src/server/storage/tables/group-commit.js',
@@ -326,7 +326,7 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
-    name: 'forgets hints before they are delivered',
+    name: 'removes hints before they are delivered',
     firstSeed: 12,
     edits: [
       {
@@ -344,7 +344,7 @@ export const mutants: readonly Mutant[] = [
     profile: { ...missedWrites, faultKinds: ['isolate', 'kill'] },
   },
   {
-    name: 'drops hints over the limit without a mark',
+    name: 'drops hints over the limit without marking tokens dirty',
     firstSeed: 56,
     edits: [
       {
@@ -356,7 +356,7 @@ export const mutants: readonly Mutant[] = [
     profile: beyondTheLimit,
   },
   {
-    name: 'keeps no hint for a replica that did not answer in time',
+    name: 'stores no hint for a replica that timed out',
     firstSeed: 14,
     edits: [
       {
@@ -376,7 +376,7 @@ export const mutants: readonly Mutant[] = [
     },
   },
   {
-    name: 'leaves no mark after an unclean stop',
+    name: 'marks no tokens dirty after a crash',
     firstSeed: 48,
     edits: [
       {
@@ -388,7 +388,7 @@ export const mutants: readonly Mutant[] = [
     profile: { ...withKills, mode: 'HINTED-HANDOFF', faultKinds: ['kill-all'] },
   },
   {
-    name: 'ends DIRTY marks before anything was copied',
+    name: 'clears dirty tokens without repairing them',
     firstSeed: 12,
     edits: [
       {
@@ -400,7 +400,7 @@ export const mutants: readonly Mutant[] = [
     profile: beyondTheLimit,
   },
   {
-    name: 'copies no tombstones',
+    name: 'streams no tombstones',
     firstSeed: 225,
     edits: [
       {
@@ -417,7 +417,7 @@ export const mutants: readonly Mutant[] = [
     profile: { ...beyondTheLimit, deletes: 0.8, faults: 6 },
   },
   {
-    name: 'compares replicas by their keys, whatever the versions',
+    name: 'ignores versions in anti-entropy digests',
     firstSeed: 530,
     edits: [
       {
@@ -429,7 +429,7 @@ export const mutants: readonly Mutant[] = [
     profile: beyondTheLimit,
   },
   {
-    name: 'lets a node vote that has lost its disk',
+    name: 'serves reads from a node that lost its disk',
     firstSeed: 6,
     edits: [
       {
@@ -441,7 +441,7 @@ export const mutants: readonly Mutant[] = [
     profile: withLostDisk,
   },
   {
-    name: 'answers for a damaged record as if there were none',
+    name: 'treats a corrupt record as absent',
     firstSeed: 76,
     edits: [
       {
@@ -474,7 +474,7 @@ export const mutants: readonly Mutant[] = [
     profile: { ...busy, expiring: 0.5, ttlMsMax: 300, writes: 0.1 },
   },
   {
-    name: 'forgets the deadline of a call',
+    name: 'overruns the deadline of a write',
     edits: [
       {
         file: write,
@@ -486,7 +486,7 @@ export const mutants: readonly Mutant[] = [
   },
 ];
 
-/** Conditional writes of few keys, by clients that often meet. */
+/** Contended conditional writes on few keys. */
 const voting: Partial<Profile> = {
   ...busy,
   nodes: 3,
@@ -521,7 +521,7 @@ const conditional = 'src/server/coordinator/cas/conditional-operation.js';
 const prepare = 'src/server/coordinator/cas/prepare-core.js';
 const voter = 'src/server/replica/key-acceptor.js';
 
-/** Mistakes in the protocol of conditional writes. */
+/** Mutants of the Paxos protocol behind conditional writes. */
 export const paxosMutants: readonly Mutant[] = [
   {
     name: 'gives every increment of a batch the final sum',
@@ -535,7 +535,7 @@ export const paxosMutants: readonly Mutant[] = [
     profile: { ...voting, counters: 1, clients: 24, restMsMax: 5, timeoutsMs: [500] },
   },
   {
-    name: 'gives a repeated request a new base although the first try may take effect',
+    name: 'rebases a retry although the first attempt may still apply',
     edits: [
       {
         file: conditional,
@@ -546,7 +546,7 @@ export const paxosMutants: readonly Mutant[] = [
     profile: votingWithCuts,
   },
   {
-    name: 'gives a conditional write a fresh version in place of the next',
+    name: 'gives a conditional write a fresh version instead of the successor of its base',
     edits: [
       {
         file: conditional,
@@ -557,7 +557,7 @@ export const paxosMutants: readonly Mutant[] = [
     profile: voting,
   },
   {
-    name: 'answers a conditional write from the last one though it came after that',
+    name: 'rejects a conditional write from a result cached before it arrived',
     edits: [
       {
         file: 'src/server/coordinator/cas/reject-from-last-write.js',
@@ -568,13 +568,13 @@ export const paxosMutants: readonly Mutant[] = [
     profile: voting,
   },
   {
-    name: 'answers a conditional write from the last one though a put has overtaken that',
+    name: 'rejects a conditional write from a cached result that a put has superseded',
     edits: [{ file: conditional, find: 'if (isNewest)', replace: 'if (true)' }],
     firstSeed: 304,
     profile: voting,
   },
   {
-    name: 'does not finish first what another one has begun',
+    name: 'does not complete an inherited proposal first',
     edits: [
       {
         file: prepare,
@@ -585,7 +585,7 @@ export const paxosMutants: readonly Mutant[] = [
     profile: votingWithCuts,
   },
   {
-    name: 'says "applied" before a majority has stored it',
+    name: 'reports a write as applied before a majority has stored it',
     firstSeed: 221,
     edits: [
       {
@@ -598,7 +598,7 @@ export const paxosMutants: readonly Mutant[] = [
     profile: votingWithCuts,
   },
   {
-    name: 'tells a replica that its vote decides although this node has not accepted',
+    name: 'marks a vote as decisive although the coordinator has not accepted',
     edits: [
       {
         file: 'src/server/coordinator/cas/acceptance.js',
@@ -616,7 +616,7 @@ export const paxosMutants: readonly Mutant[] = [
     profile: votingWithCuts,
   },
   {
-    name: 'lets reads see what is only accepted',
+    name: 'exposes uncommitted proposals to reads',
     edits: [
       {
         file: 'src/server/replica/replica-reads.js',
@@ -628,7 +628,7 @@ export const paxosMutants: readonly Mutant[] = [
     profile: votingWithCuts,
   },
   {
-    name: 'accepts where it holds something newer',
+    name: 'accepts a proposal older than its stored record',
     firstSeed: 155,
     edits: [
       {
@@ -640,7 +640,7 @@ export const paxosMutants: readonly Mutant[] = [
     profile: { ...votingWithCuts, conditional: 0.5 },
   },
   {
-    name: 'takes an earlier try for dead because something newer is there',
+    name: 'assumes an earlier attempt failed because a newer record exists',
     edits: [
       {
         file: prepare,
@@ -651,7 +651,7 @@ export const paxosMutants: readonly Mutant[] = [
     profile: votingWithCuts,
   },
   {
-    name: 'answers reads after a restart although it may have shown something newer before',
+    name: 'serves reads after a restart that may have lost a visible write',
     firstSeed: 18,
     edits: [
       {
@@ -663,7 +663,7 @@ export const paxosMutants: readonly Mutant[] = [
     profile: votingWithKills,
   },
   {
-    name: 'judges a condition after a restart by what may be older than it has shown',
+    name: 'evaluates conditions after a restart that may have lost a visible write',
     firstSeed: 45,
     edits: [
       { file: voter, find: 'if (condition && storage.isDoubted(key))', replace: 'if (false)' },
@@ -671,7 +671,7 @@ export const paxosMutants: readonly Mutant[] = [
     profile: votingWithKills,
   },
   {
-    name: 'trusts what it holds after a restart before its votes are finished',
+    name: 'trusts its records after a restart without Paxos repair',
     edits: [
       {
         file: 'src/server/repair/paxos-repair.js',
@@ -683,17 +683,17 @@ export const paxosMutants: readonly Mutant[] = [
   },
 ];
 
-/** Bugs of which a scenario of their own tells; a random history meets them too seldom. */
+/** A mutant that random histories trigger too rarely, so a specific test must detect it. */
 export interface ScenarioPlant {
   readonly name: string;
   readonly edits: readonly Edit[];
-  /** The compiled file, and the words of the test in it that fails. */
+  /** The compiled test file, and part of the name of the test that must fail. */
   readonly test: readonly [file: string, words: string];
 }
 
 export const scenarioPlants: readonly ScenarioPlant[] = [
   {
-    name: 'overlooks the second part of a range that differs',
+    name: 'skips the second differing subrange',
     edits: [
       {
         file: 'src/server/repair/range-comparison.js',
@@ -707,7 +707,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     ],
   },
   {
-    name: 'compares with digests from before the copy began',
+    name: 'uses digests computed before the repair started',
     edits: [
       {
         file: 'src/server/storage/records/shared-digests.js',
@@ -718,7 +718,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     test: ['test/server/repair/copy-rounds.test.js', 'deliver all earlier writes to every node'],
   },
   {
-    name: 'takes a copy for whole that has joined another one halfway',
+    name: 'treats a repair as complete after it joined another scan halfway',
     edits: [
       {
         file: 'src/server/repair/copy-rounds.js',
@@ -732,7 +732,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     ],
   },
   {
-    name: 'takes an earlier try for dead while its last votes are under way',
+    name: 'assumes an earlier attempt failed while its votes are in flight',
     edits: [{ file: prepare, find: "(isLost && known === 'acc", replace: "(known === 'acc" }],
     test: [
       'test/server/coordinator/cas/prepare-core.test.js',
@@ -740,7 +740,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     ],
   },
   {
-    name: 'acknowledges a proposal before it is on the disk',
+    name: 'acknowledges a proposal before it is durable',
     edits: [
       {
         file: voter,
@@ -754,7 +754,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     ],
   },
   {
-    name: 'says that a condition does not hold for what no majority has',
+    name: 'fails a condition based on a partial write',
     edits: [
       {
         file: conditional,
@@ -784,11 +784,11 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     ],
     test: [
       'test/scenarios/lost-disk.slow.test.js',
-      'holds what only one of the other replicas has',
+      'recovers writes that only one other replica has',
     ],
   },
   {
-    name: 'begins to rebuild while requests may count what was lost',
+    name: 'starts a rebuild while requests may count lost acknowledgements',
     edits: [
       {
         file: 'src/server/repair/rebuild.js',
@@ -796,10 +796,10 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'const beginMs = clock.monotonicMs();',
       },
     ],
-    test: ['test/scenarios/lost-disk.slow.test.js', 'does not copy while requests may live'],
+    test: ['test/scenarios/lost-disk.slow.test.js', 'delays the rebuild'],
   },
   {
-    name: 'lets tombstones go before all replicas have copied',
+    name: 'purges tombstones before all replicas are repaired',
     edits: [
       {
         file: 'src/server/gc/tombstone-gc.js',
@@ -807,10 +807,10 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'if (replicas.length === 0)',
       },
     ],
-    test: ['test/scenarios/tombstones.test.js', 'stay while a replica cannot tell what it holds'],
+    test: ['test/scenarios/tombstones.test.js', 'kept while a replica has a corrupt record'],
   },
   {
-    name: 'stores after the deadline, as a coordinator that was paused',
+    name: 'sends stores after the deadline when the coordinator was paused',
     edits: [
       {
         file: 'src/server/coordinator/quorum/write-operation.js',
@@ -818,10 +818,10 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'return false;',
       },
     ],
-    test: ['test/scenarios/held-up.test.js', 'answers a put at QUORUM WRITE_TIMEOUT'],
+    test: ['test/scenarios/held-up.test.js', 'a put at QUORUM with WRITE_TIMEOUT'],
   },
   {
-    name: 'sends again what was under way when its link broke',
+    name: 'resends in-flight requests after a connection breaks',
     edits: [
       {
         file: 'src/server/peers/open-requests.js',
@@ -835,7 +835,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     ],
   },
   {
-    name: 'knows a node that came back by its name alone',
+    name: 'ignores the incarnation of a restarted node',
     edits: [
       {
         file: 'src/server/membership/membership.js',
@@ -846,7 +846,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     test: ['test/server/membership/membership.test.js', 'tells of each new incarnation once'],
   },
   {
-    name: 'repairs only what a read has met',
+    name: 'read-repairs only the replicas that the read queried',
     edits: [
       {
         file: 'src/server/coordinator/read-repair/read-repair.js',
@@ -854,10 +854,10 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: ';',
       },
     ],
-    test: ['test/scenarios/healing.test.js', 'heals a restarted node by one read'],
+    test: ['test/scenarios/healing.test.js', 'repairs a restarted node on the first read'],
   },
   {
-    name: 'does not follow a replica that is ahead of what was read',
+    name: 'ignores a newer version found during read repair',
     edits: [
       {
         file: 'src/server/coordinator/read-repair/read-repair.js',
@@ -865,10 +865,10 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: ';',
       },
     ],
-    test: ['test/scenarios/healing.test.js', 'heals the stale replica that answered itself'],
+    test: ['test/scenarios/healing.test.js', 'repairs the stale replica that served'],
   },
   {
-    name: 'takes a version from the future on the word of one message',
+    name: 'accepts a future version from one unverified message',
     edits: [
       {
         file: 'src/server/replica/replica-writes.js',
@@ -876,10 +876,10 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: '',
       },
     ],
-    test: ['test/scenarios/false-messages.test.js', 'from a year ahead freezes no key'],
+    test: ['test/scenarios/false-messages.test.js', 'dated a year ahead'],
   },
   {
-    name: 'ends a node on the word of one message',
+    name: 'stops a node because of one unverified message',
     edits: [
       {
         file: 'src/server/node/engine-parts.js',
@@ -887,10 +887,10 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'compareFloors: async () => onOutdated(),',
       },
     ],
-    test: ['test/scenarios/false-messages.test.js', 'with a floor far in the future ends no node'],
+    test: ['test/scenarios/false-messages.test.js', 'far in the future stops no node'],
   },
   {
-    name: 'serves whoever says that he is a node',
+    name: 'serves any caller that claims to be a peer',
     edits: [
       { file: 'src/server/peers/link-set.js', find: 'if (isOwn)', replace: 'if (isOwn || true)' },
     ],
@@ -900,7 +900,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     ],
   },
   {
-    name: 'takes an old copy of a disk for the disk, once it was started often enough',
+    name: 'accepts a rolled-back disk after enough restarts',
     edits: [
       {
         file: 'src/server/peers/data-history.js',
@@ -911,7 +911,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     test: ['test/server/peers/data-history.test.js', 'is stale without the latest mark'],
   },
   {
-    name: 'founds a cluster while one that may have an identity is away',
+    name: 'generates a cluster id while a node that may have one is down',
     edits: [
       {
         file: 'src/server/peers/cluster-founding.js',
@@ -936,12 +936,12 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     test: ['test/server/paxos/paxos.test.js', 'inherits the value with the greatest ballot'],
   },
   {
-    name: 'counts the answer of a replica where the condition does not hold as a promise',
+    name: 'counts a failed-condition response as a promise',
     edits: [{ file: voter, find: 'isPromised: false,', replace: 'isPromised: true,' }],
     test: ['test/server/replica/key-acceptor.test.js', 'returns its record without a promise'],
   },
   {
-    name: 'answers a conditional write from the last one though it came after others had seen that',
+    name: 'rejects a conditional write from a result that was visible before it arrived',
     edits: [
       {
         file: 'src/server/coordinator/cas/cas-scheduler.js',
@@ -955,7 +955,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     ],
   },
   {
-    name: 'leaves no mark where a replica may have stored what nobody else has heard of',
+    name: 'marks no token dirty when a decisive reply is lost',
     edits: [
       {
         file: 'src/server/coordinator/cas/cas-scheduler.js',
@@ -980,7 +980,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     test: ['test/scenarios/hot-keys.test.js', 'applied exactly once'],
   },
   {
-    name: 'lets one vote decide long after it was asked for',
+    name: 'treats a vote as decisive long after it was requested',
     edits: [{ file: voter, find: '&& !isLate', replace: '' }],
     test: ['test/server/replica/key-acceptor.test.js', 'unless the request is too old'],
   },
@@ -996,7 +996,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     test: ['test/server/storage/records/votes.test.js', 'are acknowledged only once durable'],
   },
   {
-    name: 'rebuilds a disk without what the others have accepted',
+    name: 'rebuilds a disk without copying accepted proposals',
     edits: [
       {
         file: 'src/server/repair/rebuild.js',
@@ -1007,7 +1007,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     test: ['test/server/repair/rebuild.test.js', 'copies accepted proposals before records'],
   },
   {
-    name: 'forgets values that have expired by the clock of one replica',
+    name: 'hides expired records based on the clock of one replica',
     edits: [
       {
         file: 'src/server/replica/replica-reads.js',
@@ -1018,7 +1018,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     test: ['test/server/replica/replica.test.js', 'expired below the threshold as absent'],
   },
   {
-    name: 'raises floors before all have what was stored until the last seal',
+    name: 'raises GC thresholds before replicating all writes below the closed timestamp',
     edits: [
       {
         file: 'src/server/gc/tombstone-gc.js',
@@ -1029,7 +1029,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     test: ['test/scenarios/reclaim-rounds.test.js', 'loses none of them'],
   },
   {
-    name: 'does not note what is stored while it copies',
+    name: 'does not track writes during a GC round',
     edits: [
       {
         file: 'src/server/gc/gc-participant.js',
@@ -1040,7 +1040,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     test: ['test/scenarios/reclaim-rounds.test.js', 'loses none of them'],
   },
   {
-    name: 'names what is not on the disk yet',
+    name: 'reports tracked writes before they are durable',
     edits: [
       {
         file: 'src/server/gc/gc-participant.js',
@@ -1051,7 +1051,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     test: ['test/server/gc/gc-participant.test.js', 'lists only durable writes'],
   },
   {
-    name: 'cannot tell what became of a create that a floor has passed',
+    name: 'cannot resolve a create that the GC threshold has passed',
     edits: [
       {
         file: 'src/server/replica/key-acceptor.js',
@@ -1062,7 +1062,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     test: ['test/scenarios/reclaim-rounds.test.js', 'no create fails'],
   },
   {
-    name: 'refuses creates until a node is back that died after a seal',
+    name: 'blocks creates until a crashed GC participant returns',
     edits: [
       {
         file: 'src/server/gc/tombstone-gc.js',
@@ -1073,7 +1073,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     test: ['test/scenarios/reclaim-rounds.test.js', 'when replica1 dies'],
   },
   {
-    name: 'refuses creates until the leader of a round is back',
+    name: 'blocks creates until a crashed GC leader returns',
     edits: [
       {
         file: 'src/server/gc/gc-participant.js',
@@ -1084,7 +1084,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     test: ['test/scenarios/reclaim-rounds.test.js', 'when replica0 dies'],
   },
   {
-    name: 'takes its seal back although another replica has raised its floor',
+    name: 'revokes its closed timestamp after another replica raised its GC threshold',
     edits: [
       {
         file: 'src/server/gc/gc-participant.js',
@@ -1103,11 +1103,11 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: '',
       },
     ],
-    test: ['test/scenarios/expired-values.test.js', 'while any request may show it'],
+    test: ['test/scenarios/expired-values.test.js', 'while a request may still return it'],
   },
 ];
 
-/** The checks of histories, switched off. */
+/** Edits that disable the history checkers. */
 export const blindness: readonly Edit[] = [
   {
     file: 'test/simulation/run-seed.js',

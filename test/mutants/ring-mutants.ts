@@ -1,12 +1,12 @@
 import type { ScenarioPlant } from './mutants.ts';
 
 /**
- * Bugs that show only while the ring changes, which takes a moment for each token: random histories seldom meet
- * it, so each has a test that does.
+ * Mutants that matter only during a ring change. Each token moves so quickly that random histories
+ * rarely trigger them, so each names a specific test.
  */
 export const ringMutants: readonly ScenarioPlant[] = [
   {
-    name: 'answers what was planned before the token changed',
+    name: 'serves requests planned before the token moved',
     edits: [
       {
         file: 'src/server/replica/ring-fence.js',
@@ -44,11 +44,11 @@ export const ringMutants: readonly ScenarioPlant[] = [
     ],
     test: [
       'test/scenarios/ring-changes.test.js',
-      'leaves a token with its old replicas as long as the next ones cannot copy it',
+      'keeps a token on its old replicas until the new ones can stream it',
     ],
   },
   {
-    name: 'deletes what it has given away without asking those that hold it now',
+    name: 'deletes a moved range without handing it off',
     edits: [
       {
         file: 'src/server/topology/range-handoff.js',
@@ -58,11 +58,11 @@ export const ringMutants: readonly ScenarioPlant[] = [
     ],
     test: [
       'test/scenarios/ring-changes.test.js',
-      'holds a change up until the operator gives it up',
+      'blocks a ring change until the operator declares it lost',
     ],
   },
   {
-    name: 'lets a node leave that still keeps writes for others',
+    name: 'decommissions a node that still has a repair backlog',
     edits: [
       {
         file: 'src/server/topology/decommission.js',
@@ -72,11 +72,11 @@ export const ringMutants: readonly ScenarioPlant[] = [
     ],
     test: [
       'test/scenarios/leaving-nodes.test.js',
-      'stays until others have what only it had, and those it keeps writes for have got them',
+      'stays until it has handed off unreplicated writes and delivered its hints',
     ],
   },
   {
-    name: 'refuses old values while it copies the rest',
+    name: 'rejects write-backs of old values during bootstrap',
     edits: [
       {
         file: 'src/server/replica/replica-writes.js',
@@ -86,7 +86,7 @@ export const ringMutants: readonly ScenarioPlant[] = [
     ],
     test: [
       'test/scenarios/ring-changes.test.js',
-      'is read although who enters takes nothing that old, and another replica is down',
+      'stays readable below the closed timestamp while another replica is unreachable',
     ],
   },
 ];

@@ -1,7 +1,7 @@
 import type { Profile } from '../simulation/profile.ts';
 import type { Mutant, ScenarioPlant } from './mutants.ts';
 
-/** Bugs that only those notice who watch. */
+/** Mutants that only watch clients can observe. */
 
 const core = 'src/server/watch/feed-core.js';
 const coreTest = 'test/server/watch/feed-core.test.js';
@@ -29,7 +29,7 @@ const watched: Partial<Profile> = {
 
 export const watchMutants: readonly Mutant[] = [
   {
-    name: 'tells watchers only of what one replica stored as a new write',
+    name: 'emits watch events only for plain stores',
     edits: [
       {
         file: 'src/server/replica/replica-writes.js',
@@ -41,10 +41,10 @@ export const watchMutants: readonly Mutant[] = [
   },
 ];
 
-/** Those that random histories trigger too rarely. */
+/** Watch mutants that random histories trigger too rarely. */
 export const watchScenarioPlants: readonly ScenarioPlant[] = [
   {
-    name: 'sends watchers whatever a replica names, older than what they know or not',
+    name: 'emits stale and duplicate versions to watchers',
     edits: [
       {
         file: core,
@@ -60,7 +60,7 @@ export const watchScenarioPlants: readonly ScenarioPlant[] = [
     test: [coreTest, 'emits no duplicate or older version'],
   },
   {
-    name: 'tells watchers of a version that one replica alone has',
+    name: 'emits a version that only one replica holds',
     edits: [
       {
         file: core,
@@ -68,15 +68,15 @@ export const watchScenarioPlants: readonly ScenarioPlant[] = [
         replace: 'return by.length > 0;',
       },
     ],
-    test: [scenarios, 'tells of what one replica alone has got only when a majority holds it'],
+    test: [scenarios, 'reports a partial write only after a majority holds it'],
   },
   {
-    name: 'follows a replica from now on that was not followed before',
+    name: 'follows a new replica without an initial scan',
     edits: [{ file: follower, find: 'if (!(await this.#listAll()))', replace: 'if (false)' }],
-    test: [scenarios, 'finds what a replica stored before it restarted'],
+    test: [scenarios, 'finds a write whose only surviving replica has restarted'],
   },
   {
-    name: 'goes on in the changes of a replica that has restarted',
+    name: 'reuses a change position after a replica restarts',
     edits: [
       {
         file: changes,
@@ -84,10 +84,10 @@ export const watchScenarioPlants: readonly ScenarioPlant[] = [
         replace: 'return number >=',
       },
     ],
-    test: [scenarios, 'does not take the changes of a new process for those after the old ones'],
+    test: [scenarios, 'does not reuse a change position after a replica restarts'],
   },
   {
-    name: 'asks one replica what a client has missed',
+    name: 'catches up a watcher from only one replica',
     edits: [
       {
         file: feed,
@@ -95,10 +95,10 @@ export const watchScenarioPlants: readonly ScenarioPlant[] = [
         replace: 'const isCaughtUp = () => caughtUp.size > 0;',
       },
     ],
-    test: [scenarios, 'asks a majority what a client has missed'],
+    test: [scenarios, 'queries a majority for events that a client missed'],
   },
   {
-    name: 'takes for told what a replica has named',
+    name: 'advances a watch position past undelivered changes',
     edits: [
       {
         file: follower,
@@ -106,10 +106,10 @@ export const watchScenarioPlants: readonly ScenarioPlant[] = [
         replace: 'this.#received',
       },
     ],
-    test: [scenarios, 'goes on before what was named and not told yet'],
+    test: [scenarios, 'resumes from before any undelivered change'],
   },
   {
-    name: 'lets a client go on though the replicas have forgotten where it was',
+    name: 'resumes a watch from a position that the replicas no longer retain',
     edits: [
       {
         file: follower,
@@ -117,15 +117,15 @@ export const watchScenarioPlants: readonly ScenarioPlant[] = [
         replace: "if (reply?.outcome !== 'changes')",
       },
     ],
-    test: [scenarios, 'begins anew when the replicas have forgotten too much'],
+    test: [scenarios, 'restarts from the current state'],
   },
   {
-    name: 'does not look for what a replica has forgotten',
+    name: 'ignores keys that a replica no longer lists',
     edits: [{ file: follower, find: 'core.reportMissing(', replace: '(() => {})(' }],
-    test: [scenarios, 'takes a key for gone that no replica lists any more'],
+    test: [scenarios, 'reports a key as deleted once no replica lists it'],
   },
   {
-    name: 'never tells watchers that a value has expired',
+    name: 'emits no expiry events',
     edits: [
       {
         file: feed,
@@ -133,17 +133,17 @@ export const watchScenarioPlants: readonly ScenarioPlant[] = [
         replace: '',
       },
     ],
-    test: [scenarios, 'tells of puts, deletions and expiries'],
+    test: [scenarios, 'reports puts, deletes and expiries'],
   },
   {
-    name: 'forgets what expired while a client was between two nodes',
+    name: 'omits keys that expired while a watcher was disconnected',
     edits: [
       { file: feed, find: 'for (const mapKey of expired)', replace: 'for (const mapKey of [])' },
     ],
-    test: [scenarios, 'tells of what has expired while a client was between two nodes'],
+    test: [scenarios, 'reports keys that expired while the client was disconnected'],
   },
   {
-    name: 'follows the old replicas for ever when the ring changes',
+    name: 'keeps following the old replicas after a ring change',
     edits: [
       {
         file: 'src/server/watch/watches.js',
@@ -151,10 +151,10 @@ export const watchScenarioPlants: readonly ScenarioPlant[] = [
         replace: 'range.toString();',
       },
     ],
-    test: [scenarios, 'goes on when other nodes take over what it watches'],
+    test: [scenarios, 'continues when its keys move to other replicas'],
   },
   {
-    name: 'moves on though it has not found what a replica had named',
+    name: 'advances before a read has found the reported version',
     edits: [
       { file: core, find: 'if (compareVersions(newest, named) < 0)', replace: 'if (false)' },
       {
@@ -166,7 +166,7 @@ export const watchScenarioPlants: readonly ScenarioPlant[] = [
     test: [coreTest, 'until a read finds the reported version'],
   },
   {
-    name: 'sends newcomers what was read before they came',
+    name: 'sends a new watcher values read before it joined',
     edits: [
       {
         file: core,
@@ -177,7 +177,7 @@ export const watchScenarioPlants: readonly ScenarioPlant[] = [
     test: [coreTest, 'reads again for a watcher that joined meanwhile'],
   },
   {
-    name: 'keeps for watchers that read nothing whatever there is',
+    name: 'buffers events without limit for stalled watchers',
     edits: [
       {
         file: 'src/server/watch/watcher.js',

@@ -4,9 +4,9 @@ import type { ConsistencyLevel } from '../../src/model/consistency-level.ts';
 import type { SeededRandom } from '../support/simulated-time.ts';
 
 /**
- * Which node a careful application asks: the one with the fewest open calls, and none that has said
- * or shown by its silence that it cannot serve now. So few calls are lost with a node: while it
- * answers nothing it gets no more than the others have open.
+ * Client-side load balancing. Each request goes to the healthiest node with the fewest requests in
+ * flight. This limits the requests lost when a node fails: an unresponsive node accumulates no more
+ * than the other nodes have in flight.
  */
 export type Side = 'reads' | 'writes';
 
@@ -18,19 +18,21 @@ export interface Coordinator {
   standing: Standing;
 }
 
-/** From the best to the worst: `silent` may only be slow, `refusing` has said so itself. */
+/**
+ * Node health, best first. A `silent` node may just be slow; a `refusing` one returned an error.
+ */
 const standings = ['good', 'silent', 'refusing'] as const;
 type Standing = (typeof standings)[number];
 
-/** A node that has answered nothing for this long while it was asked is left alone. */
+/** A node is avoided after this long with a request in flight and no responses. */
 export const suspectAfterMs = 250;
-/** How long a connection may take that is not there yet. */
+/** Timeout for opening a connection. */
 const connectMsMax = 250;
 const probeEveryMs = 250;
-/** More would only wait inside the node, and be uncertain if it goes. */
+/** Further requests would only queue in the node and become uncertain if it failed. */
 const openMax: Readonly<Record<Side, number>> = { reads: 32, writes: 16 };
 const probeKey = Uint8Array.of(0, 0);
-/** What a node says of itself, not of the request. */
+/** Errors caused by the node rather than the request. */
 const ofOneNode: readonly QuorateErrorCode[] = [
   'CONNECTION_FAILED',
   'NODE_NOT_READY',
@@ -39,7 +41,7 @@ const ofOneNode: readonly QuorateErrorCode[] = [
 
 interface Waiting {
   readonly resolve: (coordinator: Coordinator) => void;
-  /** Whom it must not get. */
+  /** The coordinator to exclude. */
   readonly than: Coordinator | undefined;
 }
 
@@ -67,7 +69,7 @@ export class Coordinators {
     clearInterval(this.#timer);
   }
 
-  /** A coordinator with room, as soon as there is one. To be used with {@link ask} at once. */
+  /** Waits for a free slot on a coordinator. The caller must then call {@link ask} immediately. */
   first(side: Side): Promise<Coordinator> {
     return new Promise((resolve) => {
       this.#waiting[side].push({ resolve, than: undefined });
@@ -75,7 +77,7 @@ export class Coordinators {
     });
   }
 
-  /** Another than the one that failed, before those that wait for their first. */
+  /** Picks a different coordinator for a retry, ahead of queued first attempts. */
   other(side: Side, than: Coordinator): Promise<Coordinator> {
     return new Promise((resolve) => {
       this.#waiting[side].unshift({ resolve, than });
@@ -83,7 +85,7 @@ export class Coordinators {
     });
   }
 
-  /** Asks once. @throws QuorateError */
+  /** Makes one attempt and releases the slot. @throws QuorateError */
   async ask<Answer>(
     coordinator: Coordinator,
     side: Side,
@@ -94,10 +96,11 @@ export class Coordinators {
     const judge = () => {
       if (coordinator.lastAnswerMs < sentMs) this.#lower(coordinator, 'silent');
     };
-    // Answers that are here already, and were not read because this process was busy, count.
+    // setImmediate lets responses that arrived while this process was busy be read first.
     const slow = setTimeout(() => setImmediate(judge), suspectAfterMs);
     try {
-      // A call that fails for its connection is uncertain, one that was never sent is not.
+      // Connect first: a request that was never sent has definitely failed, whereas a connection
+      // error during the call leaves it uncertain.
       await coordinator.client.connect(connectMsMax);
       const answer = await send(coordinator.client);
       coordinator.lastAnswerMs = performance.now();
@@ -136,7 +139,7 @@ export class Coordinators {
     return this.#random.pick(from.filter(({ open }) => open[side] === least));
   }
 
-  /** Gives room to those that wait for it, in their order. */
+  /** Assigns free slots to waiters in queue order. */
   #serve(side: Side): void {
     const waiting = this.#waiting[side];
     for (let [next] = waiting; next !== undefined; [next] = waiting) {
@@ -148,7 +151,7 @@ export class Coordinators {
     }
   }
 
-  /** A node that answers a read at QUORUM in time can be asked again. */
+  /** Marks a node healthy again if it serves a QUORUM read in time. */
   async #probe(suspect: Coordinator): Promise<void> {
     try {
       await suspect.client.get(probeKey, { timeoutMs: suspectAfterMs });
@@ -161,7 +164,7 @@ export class Coordinators {
   }
 }
 
-/** Those with the best standing that any of them has. */
+/** The coordinators that are tied for the best health. */
 function bestOf(coordinators: readonly Coordinator[]): readonly Coordinator[] {
   const best = standings.find((one) => coordinators.some(({ standing }) => standing === one));
   return coordinators.filter(({ standing }) => standing === best);

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { SeededRandom } from '../support/simulated-time.ts';
 import type { NemesisCluster } from './nemesis-cluster.ts';
 
-/** What befalls one node, or ZooKeeper, and how that ends. */
+/** The default faults, each of which affects one node. */
 export const faultKinds = [
   'kill',
   'pause',
@@ -17,13 +17,13 @@ export type FaultKind =
   | (typeof faultKinds)[number]
   /** Needs ZooKeeper. */
   | 'ZooKeeper kill'
-  /** Nothing in memory outlives it: proves that losses are found. */
+  /** Loses data in an in-memory cluster, to prove that the checkers detect data loss. */
   | 'kill three';
 
-/** A fault whose chances have been drawn. */
+/** A fault with its random parameters chosen. */
 export interface Fault {
   readonly kind: FaultKind;
-  /** For people: whom it befalls, and how. */
+  /** Describes the target and parameters for the log. */
   readonly words: string;
   readonly begin: () => Promise<void> | void;
   readonly end: () => Promise<void> | void;
@@ -34,7 +34,7 @@ const delayMsMax = 300;
 const skewMsMin = 100;
 const skewMsMax = 3_000;
 
-/** Draws a fault of a kind. */
+/** Chooses a random target and parameters for a fault. */
 export function drawFault(kind: FaultKind, cluster: NemesisCluster, random: SeededRandom): Fault {
   const victim = random.pick(cluster.names);
   const { nodes, network } = cluster;
@@ -45,7 +45,7 @@ export function drawFault(kind: FaultKind, cluster: NemesisCluster, random: Seed
     end,
   });
   const heal = () => network.heal(victim);
-  /** What was held back arrives when the fault ends, or never. */
+  /** Chooses whether blocked traffic is delivered or dropped when the fault ends. */
   const drawHealing = () =>
     random.below(2) === 0
       ? { words: 'delivered later', end: heal }
@@ -128,7 +128,7 @@ export function drawFault(kind: FaultKind, cluster: NemesisCluster, random: Seed
   }
 }
 
-/** Kinds in rounds: each once, in another order each time. */
+/** Yields every fault kind once per round, reshuffling each round. */
 export function* kindsInRounds(
   kinds: readonly FaultKind[],
   random: SeededRandom,
@@ -139,7 +139,7 @@ export function* kindsInRounds(
   }
 }
 
-/** Milliseconds, at least and at most. */
+/** An inclusive range in milliseconds. */
 export type Range = readonly [min: number, max: number];
 
 /** Waits for a time drawn from a range. */

@@ -2,36 +2,36 @@ import type { Call } from '../checkers/history.ts';
 import type { SeededRandom } from '../support/simulated-time.ts';
 import type { Caller, Wish } from './caller.ts';
 
-/** So many calls a second, whatever becomes of them, and the history that they make. */
+/** Options of an open-loop load generator that records a history. */
 export interface LoadOptions {
-  /** Calls a second, from the end of the warm-up on. */
+  /** Calls per second after the warm-up. */
   readonly rate: number;
-  /** In this time the rate rises from nothing: code that has just started is slow. */
+  /** The rate ramps up from zero over this time, because newly started processes are slow. */
   readonly warmUpMs: number;
 }
 
-/** A call of the history. It was due at `dueMs`, from where its latency counts. */
+/** A recorded call. Latency is measured from its scheduled time, `dueMs`. */
 export interface TimedCall extends Call {
   readonly dueMs: number;
-  /** What the coordinators said that did not do it. */
+  /** The errors of failed attempts. */
   readonly errors: readonly string[];
 }
 
 const tickMs = 2;
 const keysCount = 300;
 const hotKeysCount = 4;
-/** How many calls of a hundred are of a hot key, are gets, and are puts; the others are deletes. */
+/** Percentages of calls on hot keys, of gets and of puts. The other calls are deletes. */
 const hotPercent = 20;
 const getPercent = 50;
 const putPercent = 40;
-/** How many calls of a hundred are at ALL, and at ONE; the others are at QUORUM. */
+/** Percentages of calls at ALL and at ONE. The rest use QUORUM. */
 const allPercent = 1;
 const onePercent = 2;
-/** Only one key of so many gets puts at ONE: the others promise more. */
+/** Only one key in this many is written at ONE, so the rest keep stronger guarantees. */
 const weakKeyEvery = 8;
-/** Of the keys that are neither hot nor get puts at ONE, a third of the puts are conditional. */
+/** Applies to puts on keys that are neither hot nor written at ONE. */
 const conditionalPercent = 33;
-/** One key of so many is a counter: it is only read and added to. */
+/** One key in this many is a counter, which is only read and incremented. */
 const counterEvery = 8;
 
 export class Load {
@@ -51,7 +51,7 @@ export class Load {
     this.#random = random;
     this.#caller = caller;
     this.#options = options;
-    // 151 has no factor in common with 256: neighbours in this list are not neighbours on the ring.
+    // 151 is coprime to 256, so consecutive keys are scattered around the ring.
     this.#keys = Array.from({ length: keysCount }, (_, index) =>
       Uint8Array.of((index * 151) % 256, 1 + (index >> 8), index % 256),
     );
@@ -68,7 +68,7 @@ export class Load {
     await Promise.all(this.#open);
   }
 
-  /** Reads every key at QUORUM, as part of the history. @returns which could not be read. */
+  /** Reads every key at QUORUM, as part of the history. @returns the unreadable keys. */
   async readAll(): Promise<readonly string[]> {
     const unread: string[] = [];
     for (const key of this.#keys) {
@@ -94,7 +94,7 @@ export class Load {
     }
   }
 
-  /** How long after the start a call is due, by its number. */
+  /** The scheduled time of call `index`, relative to the start. */
   #dueMs(index: number): number {
     const { rate, warmUpMs } = this.#options;
     const duringWarmUp = (rate * warmUpMs) / 2_000;
@@ -142,7 +142,7 @@ export class Load {
       ...(told.replaced && { replaced: told.replaced }),
     };
     this.calls.push(call);
-    // A client that never heard of its call makes no other.
+    // Retire the client id after an uncertain outcome, because its call is still open.
     if (isHeard) this.#idle.push(client);
     return call;
   }

@@ -9,7 +9,7 @@ import { startZookeeper } from '../support/zookeeper.ts';
 import type { FaultKind } from './faults.ts';
 import { PeerNetwork } from './peer-network.ts';
 
-/** Four nodes as processes, with a proxy on every way from one to another if there are to be faults. */
+/** Four node processes. If faults are enabled, each peer connection goes through a proxy. */
 export interface NemesisClusterOptions {
   readonly isDurable: boolean;
   /** Whether ZooKeeper keeps the membership. */
@@ -18,14 +18,14 @@ export interface NemesisClusterOptions {
 }
 
 const nodesCount = 4;
-/** Nodes that start under load share the machine with it. */
+/** Generous, because a starting node competes with the load for CPU. */
 const metMsMax = 60_000;
 
 export class NemesisCluster {
   readonly nodes: ProcessCluster;
   readonly network: PeerNetwork;
   readonly zookeeper: LocalZookeeper | undefined;
-  /** The nodes that are to be there. */
+  /** The nodes that are expected to be in the cluster. */
   #names: readonly string[];
 
   private constructor(
@@ -39,7 +39,7 @@ export class NemesisCluster {
     this.#names = nodes.names;
   }
 
-  /** Starts all. @throws Error if there should be a ZooKeeper and this machine has none. */
+  /** Starts the cluster. @throws Error if ZooKeeper is requested but not installed. */
   static async start(options: NemesisClusterOptions): Promise<NemesisCluster> {
     const ports = await freePorts(nodesCount);
     const network = new PeerNetwork(
@@ -71,7 +71,7 @@ export class NemesisCluster {
     return this.#names;
   }
 
-  /** Starts a further node, which owns nothing yet; the others reach it without a proxy. */
+  /** Starts an extra node that owns no tokens yet. Peers reach it without a proxy. */
   async join(name: string): Promise<void> {
     await this.nodes.join(name, this.names[0] ?? '');
     this.#names = [...this.names, name];
@@ -84,7 +84,7 @@ export class NemesisCluster {
     this.#names = this.names.filter((other) => other !== name);
   }
 
-  /** Ends a node for good, with its disk. */
+  /** Kills a node permanently and deletes its data. */
   async lose(name: string): Promise<void> {
     await this.nodes.kill(name);
     rmSync(this.nodes.directory(name), { recursive: true, force: true });
@@ -96,7 +96,7 @@ export class NemesisCluster {
     await this.nodes.untilMet(this.names, metMsMax);
   }
 
-  /** What nodes still owe each other. */
+  /** Describes the remaining repair backlog: hints and dirty tokens. */
   async owed(): Promise<readonly string[]> {
     const owed: string[] = [];
     for (const name of this.names) {
@@ -110,7 +110,7 @@ export class NemesisCluster {
     return owed;
   }
 
-  /** The keys that are not held by exactly their replicas in one version, and what each node holds. */
+  /** Describes each key that is misplaced or whose replicas hold different versions. */
   async differences(): Promise<readonly string[]> {
     const held = new Map<string, { readonly token: number; readonly by: Map<string, string> }>();
     let ranges: ClusterAnswer['tokenRanges'] = [];

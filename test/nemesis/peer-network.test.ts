@@ -4,11 +4,11 @@ import { afterEach, beforeEach, describe, it } from 'node:test';
 import { until } from '../support/processes.ts';
 import { PeerNetwork } from './peer-network.ts';
 
-describe('the way from node a to node b', () => {
+describe('the proxied link from node a to node b', () => {
   let server: Server;
   let network: PeerNetwork;
   let socket: Socket;
-  /** What b was told, and what a was answered: the same. */
+  /** The bytes that b received, and the echo that a received. */
   let told = '';
   let answered = '';
 
@@ -55,13 +55,13 @@ describe('the way from node a to node b', () => {
     return dialed;
   };
   const say = (text: string) => new Promise<void>((resolve) => socket.write(text, () => resolve()));
-  /** Long enough for what is not held back to arrive. */
+  /** Waits long enough for unblocked traffic to arrive. */
   const settle = async () => {
     const startMs = performance.now();
     await until('100 ms are over', () => performance.now() - startMs > 100);
   };
 
-  it('brings nothing to b while b hears nothing, and all in order afterwards', async () => {
+  it('buffers blocked inbound traffic and later delivers it in order', async () => {
     network.hold('b', 'in');
     await say('2');
     await say('3');
@@ -71,7 +71,7 @@ describe('the way from node a to node b', () => {
     await until('the answers', () => answered === '123');
   });
 
-  it('brings b all, and a no answer, while a hears nothing or b is not heard', async () => {
+  it('delivers requests but not responses while the return path is blocked', async () => {
     for (const [node, direction] of [
       ['a', 'in'],
       ['b', 'out'],
@@ -87,7 +87,7 @@ describe('the way from node a to node b', () => {
     }
   });
 
-  it('holds back the end of a connection as well', async () => {
+  it('also delays the close of a blocked connection', async () => {
     const closed = new Promise<void>((resolve) => {
       server.once('connection', (accepted: Socket) => accepted.once('close', () => resolve()));
     });
@@ -104,7 +104,7 @@ describe('the way from node a to node b', () => {
     await closed;
   });
 
-  it('leaves no connection behind that was beginning or ending when it was reset', async () => {
+  it('leaks no connection that was opening or closing during a reset', async () => {
     for (let round = 0; round < 20; round++) {
       await dial();
       network.reset('b');
@@ -119,7 +119,7 @@ describe('the way from node a to node b', () => {
     await until('all are closed', () => !process.getActiveResourcesInfo().some(isSocket));
   });
 
-  it('takes as long as it should each way, and no longer once healed', async () => {
+  it('delays both directions until the fault ends', async () => {
     network.delay('b', 60);
     const startMs = performance.now();
     await say('2');
@@ -130,7 +130,7 @@ describe('the way from node a to node b', () => {
     await until('the next answer', () => answered === '123');
   });
 
-  it('ends connections and refuses new ones, and loses what it held back', async () => {
+  it('closes connections, rejects new ones and drops buffered data while refusing', async () => {
     network.hold('b', 'in');
     await say('2');
     const closed = closeOf(socket);

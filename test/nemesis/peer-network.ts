@@ -3,9 +3,8 @@ import type { LinkConditions } from '../../src/testing/held-pipe.ts';
 import { ProxiedLink } from '../../src/testing/proxied-link.ts';
 
 /**
- * All that the nodes of one machine say to each other, through ports of this process: one for each
- * ordered pair, so that what a node says can be told from what it hears. Clients do not go through
- * here.
+ * Routes peer traffic through proxies in this process. There is one proxy per ordered pair of
+ * nodes, so inbound and outbound traffic can fail separately. Client traffic is not proxied.
  */
 export type Direction = 'both' | 'out' | 'in';
 
@@ -13,7 +12,7 @@ export class PeerNetwork {
   readonly #links: ReadonlyMap<string, ReadonlyMap<string, ProxiedLink>>;
   readonly #ports = new Map<ProxiedLink, number>();
 
-  /** @param ports where each node listens to the others. */
+  /** @param ports the peer port of each node. */
   constructor(ports: ReadonlyMap<string, number>) {
     const clock = new SystemClock();
     const linksFrom = (from: string) =>
@@ -35,7 +34,7 @@ export class PeerNetwork {
     return link && this.#ports.get(link);
   }
 
-  /** Holds back what a node says, what it hears, or both. */
+  /** Blocks and buffers a node's traffic in the given direction. */
   hold(node: string, direction: Direction): void {
     this.#change(node, direction, (weather) => {
       weather.isHeld = true;
@@ -48,7 +47,7 @@ export class PeerNetwork {
     });
   }
 
-  /** Ends the connections of a node and refuses new ones. */
+  /** Closes a node's connections and refuses new ones. */
   refuse(node: string): void {
     for (const { link } of this.#linksOf(node)) {
       link.isRefusing = true;
@@ -56,12 +55,12 @@ export class PeerNetwork {
     }
   }
 
-  /** Ends all connections of a node; what they hold never arrives. */
+  /** Closes a node's connections and drops their buffered data. */
   reset(node: string): void {
     for (const { link } of this.#linksOf(node)) link.reset();
   }
 
-  /** Lets everything through, at once; what was held back arrives now. */
+  /** Clears the faults on a node's links and delivers buffered data. */
   heal(node: string): void {
     for (const { link } of this.#linksOf(node)) link.isRefusing = false;
     this.#change(node, 'both', (weather) => {
@@ -84,7 +83,7 @@ export class PeerNetwork {
     }
   }
 
-  /** The links that a node has made, and those that others have made to it. */
+  /** A node's outgoing and incoming links. */
   #linksOf(node: string): readonly { readonly link: ProxiedLink; readonly isOwn: boolean }[] {
     return [...this.#links].flatMap(([from, links]) =>
       [...links]

@@ -5,9 +5,9 @@ import { type Caller, outcomeOf, type Told, type Wish, wordsOf } from './caller.
 import { type Coordinator, type Coordinators, suspectAfterMs } from './coordinators.ts';
 
 /**
- * As a client in any language can do it, with unary calls. One that certainly did nothing goes once
- * more, to one other coordinator; so does a read that has no answer after a while. A write with an
- * uncertain outcome is never sent again.
+ * Uses only unary calls, as a generated client in any language would. A call that definitely had no
+ * effect is retried once on another coordinator, and a slow read is hedged. A write with an
+ * uncertain outcome is never resent.
  */
 export class PlainCaller implements Caller {
   readonly #coordinators: Coordinators;
@@ -75,12 +75,12 @@ function textIn({ value, version }: GetResult): Pick<Told, 'text' | 'version'> {
   return { text: value?.kind === 'text' ? value.text : undefined, version };
 }
 
-/** The outcome of a second attempt, and the story of both. */
+/** The second attempt's outcome, with the first start time and the errors of both. */
 function joined(first: Told, second: Told): Told {
   return { ...second, startMs: first.startMs, errors: [...first.errors, ...second.errors] };
 }
 
-/** Settles with the first that is ok, else when both have failed. */
+/** Resolves with the first success, or with a failure once both attempts have failed. */
 async function bestOf(first: Promise<Told>, second: Promise<Told>): Promise<Told> {
   const orBoth = async (told: Promise<Told>, other: Promise<Told>) => {
     const one = await told;
@@ -89,7 +89,7 @@ async function bestOf(first: Promise<Told>, second: Promise<Told>): Promise<Told
   return Promise.race([orBoth(first, second), orBoth(second, first)]);
 }
 
-/** What a promise settles with, or `undefined` if that takes longer. */
+/** The promise's result, or `undefined` after `ms`. */
 async function withinMs<Value>(promise: Promise<Value>, ms: number): Promise<Value | undefined> {
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<undefined>((resolve) => {

@@ -1,22 +1,22 @@
 import { formatTable } from '../../src/cli/framework/table.ts';
 import type { TimedCall } from './load.ts';
 
-/** What a run came to: one row for each kind of time, all figures of calls at QUORUM. */
+/** Outcome counts and latencies for a group of calls. */
 export interface Row {
   readonly calls: number;
-  /** Answered, by the first coordinator or by one other. */
+  /** Calls that succeeded, possibly after a retry. */
   readonly ok: number;
-  /** Writes that may have happened; no success. */
+  /** Writes that may have been applied. They do not count as successes. */
   readonly uncertain: number;
   readonly failed: number;
   readonly successPercent: number;
-  /** Of the calls that are ok, from when they were due. */
+  /** Latency of successful calls, measured from their scheduled time. */
   readonly p50Ms: number;
   readonly p99Ms: number;
   readonly maxMs: number;
 }
 
-/** A time in which something was going on. */
+/** The time span of a fault, an operator action or the warm-up. */
 export interface Phase {
   readonly kind: string;
   readonly startMs: number;
@@ -24,38 +24,38 @@ export interface Phase {
   readonly cause: Cause;
 }
 
-/** Why something goes on: a node or ZooKeeper is faulty, or an operator wants it and no call may be lost. */
+/** The reason for a phase. No call may fail during an `operator` phase. */
 export type Cause = 'fault' | 'operator' | 'start';
 
 export interface Report {
   readonly seed: number;
   readonly seconds: number;
   readonly membership: 'static' | 'zookeeper';
-  /** How often each kind of fault befell the cluster. */
+  /** The number of injected faults of each kind. */
   readonly faults: Readonly<Record<string, number>>;
-  /** By kind of fault; `healthy` is the rest of the time. */
+  /** Calls at QUORUM by kind of phase; `healthy` covers the rest of the time. */
   readonly rows: Readonly<Record<string, Row>>;
-  /** Calls at QUORUM while a node was faulty, those that were open when it began included. */
+  /** Calls at QUORUM during a fault, including those in flight when it started. */
   readonly whileFaulty: Row;
-  /** Calls while operators restarted all nodes in turn, or changed the ring. */
+  /** Calls at QUORUM during rolling restarts and ring changes. */
   readonly whileOperated: Row;
   readonly atOtherLevels: Row;
-  /** Why calls at QUORUM had no success: what the coordinators said, and how often. */
+  /** Counts of unsuccessful calls at QUORUM, by error. */
   readonly losses: Readonly<Record<string, number>>;
   readonly all: Row;
-  /** What nodes still owed each other at the end. */
+  /** The repair backlog at the end of the run. */
   readonly owed: readonly string[];
-  /** Keys that were not the same on all their replicas at the end. */
+  /** Keys whose replicas had not converged at the end. */
   readonly differing: readonly string[];
   readonly unread: readonly string[];
   readonly violations: readonly string[];
 }
 
-/** A call that never ended was open for about so long. */
+/** The assumed duration of a call with no end time. */
 const openMsOfUncertain = 2_000;
 const sentencesShown = 20;
 
-/** Counts the calls of each phase. A call that two phases touch counts in the first of them. */
+/** Groups calls by phase. A call that overlaps two phases counts toward the first. */
 export function rowsOf(calls: readonly TimedCall[], phases: readonly Phase[]) {
   const atQuorum = calls.filter(({ level }) => level === 'QUORUM');
   const byKind = new Map<string, TimedCall[]>([['healthy', []]]);
@@ -105,7 +105,7 @@ function rounded(ms: number): number {
   return Math.round(ms * 10) / 10;
 }
 
-/** What is wrong with a run, a sentence each. */
+/** One message for each reason that the run failed. */
 export function problemsOf(report: Report, successPercentMin: number): readonly string[] {
   const { whileFaulty, whileOperated, violations, owed, differing, unread } = report;
   const problems: string[] = [];
@@ -128,7 +128,7 @@ export function problemsOf(report: Report, successPercentMin: number): readonly 
   return problems;
 }
 
-/** For people. */
+/** Formats the report for the terminal. */
 export function formatReport(report: Report): string {
   const { rows, faults, violations, owed, differing } = report;
   const line = (name: string, row: Row) => [
@@ -169,7 +169,7 @@ export function formatReport(report: Report): string {
   ].join('\n');
 }
 
-/** Down, so that 99.9 is not said of less. */
+/** Rounds down, so a rate below 99.9 never prints as 99.9. */
 function percent({ successPercent }: Row): string {
   return (Math.floor(successPercent * 1_000) / 1_000).toFixed(3);
 }

@@ -7,10 +7,10 @@ import type { SeededRandom } from '../support/simulated-time.ts';
 import type { NemesisCluster } from './nemesis-cluster.ts';
 import type { Cause } from './report.ts';
 
-/** What an operator can do to the ring while it serves. */
+/** An operator action on the ring of a live cluster. */
 export type RingStep = 'join' | 'leave' | 'replace' | 'move' | 'abort';
 
-/** From four nodes to six, and whatever else can happen to a ring. */
+/** Grows the cluster from four nodes to six, then runs every other kind of change. */
 export const allRingSteps: readonly RingStep[] = [
   'join',
   'join',
@@ -20,14 +20,14 @@ export const allRingSteps: readonly RingStep[] = [
   'abort',
 ];
 
-/** Does something of a kind, and notes when. */
+/** Runs an action and records its time span. */
 type Phase = (kind: string, cause: Cause, run: () => Promise<void>) => Promise<void>;
 
 const changedMsMax = 180_000;
 const lookEveryMs = 200;
 const tokensMoved = 16;
 
-/** Changes the ring of a cluster as operators do. The random numbers say whom it befalls. */
+/** Changes the ring as an operator would, choosing the affected nodes at random. */
 export class RingOperator {
   readonly #cluster: NemesisCluster;
   readonly #random: SeededRandom;
@@ -45,7 +45,7 @@ export class RingOperator {
   async take(step: RingStep): Promise<void> {
     const { nodes } = await this.#describe();
     const owners = nodes.filter(({ tokensOwned }) => tokensOwned > 0).map(({ name }) => name);
-    // The first node is the one that operators talk to.
+    // The first node serves the admin requests, so it is never the victim.
     const [first = '', ...others] = owners;
     const victim = this.#random.pick(others);
     switch (step) {
@@ -102,7 +102,7 @@ export class RingOperator {
     return this.#client.describeCluster();
   }
 
-  /** Starts a node that nobody has heard of. */
+  /** Starts a node with a new name. */
   async #newcomer(): Promise<string> {
     const name = `newcomer${this.#newcomers++}`;
     await this.#cluster.join(name);
@@ -119,7 +119,7 @@ export class RingOperator {
     await this.#client.changeRing(action, { ...wish, planId });
   }
 
-  /** Waits for something of the change that is under way. */
+  /** Polls until the ring change status satisfies `holds`. */
   #until(what: string, holds: (change: ClusterAnswer['ringChange']) => boolean): Promise<void> {
     const look = async () => {
       await sleep(lookEveryMs);

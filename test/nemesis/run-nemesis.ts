@@ -12,40 +12,37 @@ import { RingOperator, type RingStep } from './ring-operator.ts';
 import { TypedCaller } from './typed-caller.ts';
 
 /**
- * Real nodes under a steady load, one fault after the other, and what the clients saw.
+ * Runs real nodes under steady load, injects one fault at a time, and checks the client history.
  *
- * The faults and what the clients ask follow from the seed; when a process does what, does not.
+ * The seed determines the faults and requests, but not process scheduling.
  */
 export interface NemesisOptions extends NemesisClusterOptions {
   readonly seed: number;
-  /** How long faults go on; the last one and what comes after it take longer. */
+  /** How long new faults are injected. The last fault and the final checks take extra time. */
   readonly durationMs: number;
-  /** Calls a second. */
+  /** Calls per second. */
   readonly rate: number;
-  /**
-   * Through which client: the published one, `typed`, or `plain` calls of single nodes, of which a
-   * call makes two at most.
-   */
+  /** `typed` uses the published client; `plain` uses unary calls with at most two attempts. */
   readonly client: 'typed' | 'plain';
   /** How long the rate rises before the first fault. */
   readonly warmUpMs: number;
-  /** How long a fault lasts, at least and at most. */
+  /** The duration of each fault. */
   readonly faultMs: Range;
-  /** How long all is well between two faults. */
+  /** The pause between faults. */
   readonly quietMs: Range;
-  /** Whether all nodes are restarted in turn, before the faults. */
+  /** Whether to do a rolling restart before the faults. */
   readonly rolling: boolean;
-  /** How an operator changes the ring, after that. */
+  /** Ring changes to make after the rolling restart. */
   readonly ringSteps?: readonly RingStep[];
-  /** Told what happens, a line each. */
+  /** Receives progress messages. */
   readonly log: (line: string) => void;
 }
 
-/** How long calls wait. */
+/** The timeout of each call. */
 const timeoutMs = 2_000;
-/** Each finds out by itself which nodes are there. */
+/** Each client discovers the nodes independently. */
 const typedClients = 4;
-/** Hints go out when their target is back; copies of dirty tokens may take a few rounds. */
+/** Hints are replayed when their target returns; dirty tokens may need several repair rounds. */
 const settledMsMax = 60_000;
 
 /** Starts a cluster, runs it, checks it and stops it. */
@@ -147,7 +144,7 @@ class NemesisRun {
     this.#phases.push({ kind, cause, startMs, endMs: performance.now() });
   }
 
-  /** All is well again, and nobody writes. */
+  /** Runs the final checks, after faults and load have stopped. */
   async #conclude(): Promise<Report> {
     const { seed, zookeeper } = this.#options;
     await this.#cluster.untilWhole();
@@ -178,7 +175,7 @@ class NemesisRun {
   }
 }
 
-/** @returns what was found last: nothing, or what did not go away in time. */
+/** Polls until `find` returns nothing or time runs out, and returns its last result. */
 async function untilEmpty(find: () => Promise<readonly string[]>): Promise<readonly string[]> {
   const endMs = performance.now() + settledMsMax;
   let found = await find();

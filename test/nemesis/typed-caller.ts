@@ -10,7 +10,7 @@ import { SystemRandom } from '../../src/runtime/system-random.ts';
 import { type Caller, outcomeOf, type Told, type Wish, wordsOf } from './caller.ts';
 
 export interface TypedCallerOptions {
-  /** How many clients take turns; each finds out by itself which nodes are there. */
+  /** The number of clients, used round-robin. Each discovers the nodes independently. */
   readonly clients: number;
   readonly timeoutMs: number;
 }
@@ -20,7 +20,7 @@ interface Client {
   readonly view: KeyView<string>;
 }
 
-/** As applications do it: the published client finds the nodes, and knows what to try again. */
+/** Sends requests through the published client, which handles discovery and retries. */
 export class TypedCaller implements Caller {
   readonly #clients: readonly Client[];
   readonly #timeoutMs: number;
@@ -32,7 +32,7 @@ export class TypedCaller implements Caller {
     this.#clients = clients.map((calls) => ({ calls, view: new ClientKeyView(calls, init) }));
   }
 
-  /** @param addresses some nodes, as `host:port`. */
+  /** @param addresses seed nodes, as `host:port`. */
   static async connect(
     addresses: readonly string[],
     { clients, timeoutMs }: TypedCallerOptions,
@@ -84,7 +84,7 @@ export class TypedCaller implements Caller {
   }
 }
 
-/** Reads a key, and puts only if nobody else has written it since. */
+/** Reads a key and then replaces it with a compare-and-set. */
 async function replace(
   { key, text, level: consistency }: Wish,
   view: KeyView<string>,

@@ -7,8 +7,8 @@ import type { Handlers } from '../../src/server/api/request/engine.ts';
 import { keyHandlers } from '../../src/server/handlers/key-handlers.ts';
 import { SimulatedCluster } from '../support/simulated-cluster.ts';
 
-describe('what clients ask of a cluster', () => {
-  it('is known to every node, whichever they ask', async () => {
+describe('cluster request activity', () => {
+  it('is known to every node, whichever node coordinates', async () => {
     const cluster = await SimulatedCluster.start({ nodes: 4 });
     const doors = cluster.names.map((name) => {
       const host = cluster.host(name);

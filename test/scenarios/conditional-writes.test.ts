@@ -20,7 +20,7 @@ function add(by: number): ConditionalChange {
   return { kind: 'add', by: BigInt(by) };
 }
 
-/** The text that a write stored, or `not: ` and what is there instead. */
+/** The stored text, or `not: ` and the current text if the condition failed. */
 function told(result: ConditionalResult): string {
   const { value } = (result.isApplied ? result.record : result.current.record) ?? {};
   const text = value === undefined ? 'nothing' : textOf(value);
@@ -33,7 +33,7 @@ function versionIn(result: ConditionalResult): Version {
 }
 
 describe('a conditional write', () => {
-  it('creates a key once, through whatever node', async () => {
+  it('creates a key only once, through any node', async () => {
     const cluster = await SimulatedCluster.start();
     assert.equal(told(await cluster.writeIf('replica0', key, create('one'))), 'one');
     assert.equal(told(await cluster.writeIf('replica3', key, create('two'))), 'not: one');
@@ -42,7 +42,7 @@ describe('a conditional write', () => {
     assert.equal(told(await cluster.writeIf('replica3', key, create('three'))), 'three');
   });
 
-  it('replaces a version, and no other', async () => {
+  it('replaces only the expected version', async () => {
     const cluster = await SimulatedCluster.start();
     const { version } = await cluster.put('replica0', key, 'one');
     const second = await cluster.writeIf('replica1', key, replace(version, 'two'));
@@ -55,7 +55,7 @@ describe('a conditional write', () => {
     assert.equal(told(late), 'not: four');
   });
 
-  it('adds up what many clients add at once', async () => {
+  it('applies every concurrent increment', async () => {
     const cluster = await SimulatedCluster.start();
     const sums = await cluster.time.settle(
       Promise.all(
@@ -70,7 +70,7 @@ describe('a conditional write', () => {
     assert.equal(await cluster.get('replica0', key), String((40 * 41) / 2));
   });
 
-  it('through many nodes takes turns with the others, and nobody runs out of time', async () => {
+  it('does not time out under contention between coordinators', async () => {
     const cluster = await SimulatedCluster.start({ isDurable: true, flushMs: () => 3 });
     const untilMs = cluster.time.nowMs + 4_000;
     let sum = 0;
@@ -84,7 +84,7 @@ describe('a conditional write', () => {
     assert.equal(await cluster.get('replica0', key), String(sum));
   });
 
-  it('goes on without a turn when the node that gives them says nothing', async () => {
+  it('proceeds without an advisory lease when the granting node is unresponsive', async () => {
     const cluster = await SimulatedCluster.start({ isDurable: true });
     const write = (node: string) => cluster.startWriteIf(node, key, add(1), { timeoutMs: 2_000 });
     const nodes = ['replica1', 'replica2', 'replica1', 'replica2'];
@@ -94,7 +94,7 @@ describe('a conditional write', () => {
     assert.deepEqual(sums.map(told).sort(), ['5', '6', '7', '8']);
   });
 
-  it('that fails disturbs nobody, and costs what a get costs', async () => {
+  it('costs one read and leaves no proposal when its condition fails', async () => {
     const cluster = await SimulatedCluster.start({ isDurable: true });
     await cluster.writeIf('replica0', key, create('lock'));
     const startMs = cluster.time.nowMs;
@@ -104,7 +104,7 @@ describe('a conditional write', () => {
     for (const node of cluster.names) assert.equal(proposalsOn(cluster, node), 0);
   });
 
-  it('that was in line when another took effect hears of that one at once', async () => {
+  it('is rejected immediately when queued behind a conflicting write', async () => {
     const cluster = await SimulatedCluster.start({ isDurable: true });
     const startMs = cluster.time.nowMs;
     const lock = (_: unknown, index: number) =>
@@ -115,14 +115,14 @@ describe('a conditional write', () => {
     assert.ok(tookMs < 20, `${tookMs} ms`);
   });
 
-  it('that came later asks, since another node may have written the key', async () => {
+  it('reads the replicas if it arrives after the previous write completed', async () => {
     const cluster = await SimulatedCluster.start({ isDurable: true });
     await cluster.writeIf('replica0', key, create('one'));
     await cluster.put('replica3', key, 'two');
     assert.equal(told(await cluster.writeIf('replica0', key, create('x'))), 'not: two');
   });
 
-  it('takes three round trips, and two with the ballot of the last one, as a put does', async () => {
+  it('takes three round trips, or two with a cached ballot', async () => {
     const cluster = await SimulatedCluster.start({ isDurable: true, flushMs: () => 10 });
     cluster.network.delayMs = () => 100;
     const roundTrips = async (write: () => Promise<unknown>) => {
@@ -137,7 +137,7 @@ describe('a conditional write', () => {
     assert.equal(await roundTrips(write), 2);
   });
 
-  it('through a replica takes one round trip less and one flush more: two replicas vote in turn', async () => {
+  it('trades one round trip for one flush when a replica coordinates it', async () => {
     const cluster = await SimulatedCluster.start({ isDurable: true, flushMs: () => 10 });
     cluster.network.delayMs = () => 100;
     const write = () => cluster.writeIf('replica0', key, add(1));
@@ -147,7 +147,7 @@ describe('a conditional write', () => {
     assert.equal(cluster.time.nowMs - startMs, 220);
   });
 
-  it('outlives its replicas although it was stored without a flush', async () => {
+  it('survives a crash of all replicas before the record is flushed', async () => {
     const cluster = await SimulatedCluster.start({ isDurable: true });
     for (let sum = 1; sum <= 3; sum++) {
       assert.equal(told(await cluster.writeIf('replica0', key, add(1))), String(sum));
@@ -160,7 +160,7 @@ describe('a conditional write', () => {
     }
   });
 
-  it('outlives a restart of one replica while the record of the other is damaged', async () => {
+  it('survives a restart of one replica while the other has a corrupt record', async () => {
     const cluster = await SimulatedCluster.start({ isDurable: true, nodes: 2 });
     const { version } = await cluster.put('replica0', key, 'one');
     assert.equal(told(await cluster.writeIf('replica0', key, replace(version, 'two'))), 'two');
@@ -172,7 +172,7 @@ describe('a conditional write', () => {
     assert.equal(await cluster.get('replica1', key), 'two');
   });
 
-  it('is finished by the next one if its coordinator died after the vote', async () => {
+  it('is completed by the next write if its coordinator crashed after the accept phase', async () => {
     const cluster = await SimulatedCluster.start({ isDurable: true });
     const { version } = await cluster.put('replica0', key, 'one');
     await accept(cluster, ['replica0', 'replica1'], version, 'begun');
@@ -181,7 +181,7 @@ describe('a conditional write', () => {
     assert.equal(await cluster.get('replica2', key), 'begun');
   });
 
-  it('is finished in time if there is no next one', async () => {
+  it('is completed by Paxos repair if no other write follows', async () => {
     const cluster = await SimulatedCluster.start({ isDurable: true });
     const { version } = await cluster.put('replica0', key, 'one');
     await accept(cluster, ['replica0', 'replica1'], version, 'begun');
@@ -192,11 +192,11 @@ describe('a conditional write', () => {
     for (const node of cluster.names) assert.equal(proposalsOn(cluster, node), 0);
   });
 
-  it('never takes effect twice when it is repeated', async () => {
+  it('is applied at most once when retried', async () => {
     const cluster = await SimulatedCluster.start({ isDurable: true });
     await cluster.writeIf('replica0', key, add(1));
     await cluster.time.advance(200);
-    // The vote goes through, and then the coordinator cannot reach anybody.
+    // The proposal is accepted, then the coordinator is isolated.
     const lost = cluster.startWriteIf('replica3', key, add(1), { timeoutMs: 500 });
     const uncertain = lost.then(
       () => undefined,
@@ -215,7 +215,7 @@ describe('a conditional write', () => {
     assert.equal(await cluster.get('replica0', key), '3');
   });
 
-  it('waits for its turn, and not longer than it may', async () => {
+  it('times out while queued behind other writes', async () => {
     const cluster = await SimulatedCluster.start({ isDurable: true, flushMs: () => 100 });
     const outcomes = await cluster.time.settle(
       Promise.allSettled(
@@ -233,7 +233,7 @@ describe('a conditional write', () => {
     assert.ok(sum >= 5 - failed.length && sum <= 5 - failed.length + uncertain);
   });
 
-  it('ends early at a node that is cut off, with what another one needs to go on', async () => {
+  it('fails early on an isolated node and can be retried on another', async () => {
     const cluster = await SimulatedCluster.start({ isDurable: true });
     const { version } = await cluster.put('replica0', key, 'one');
     await cluster.time.advance(1_000);
@@ -248,7 +248,7 @@ describe('a conditional write', () => {
     assert.equal(told(repeated), 'two');
   });
 
-  it('waits for replicas that are slow for a moment, as any other write does', async () => {
+  it('waits for temporarily slow replicas', async () => {
     const cluster = await SimulatedCluster.start();
     cluster.network.delayMs = () => 700;
     await cluster.time.advance(1_000);
@@ -256,7 +256,7 @@ describe('a conditional write', () => {
     assert.equal(told(await cluster.time.settle(slow)), 'one');
   });
 
-  it('that only a silent replica can tell about holds up no other one', async () => {
+  it('does not block later writes when its outcome depends on an unresponsive replica', async () => {
     const cluster = await SimulatedCluster.start({ isDurable: true, flushMs: () => 3 });
     await cluster.writeIf('replica0', key, add(1));
     cluster.host('replica1').pause();
@@ -269,14 +269,14 @@ describe('a conditional write', () => {
     assert.ok((await cluster.time.settle(overtaken)) instanceof QuorateError);
   });
 
-  it('adds to nothing but whole numbers', async () => {
+  it('refuses to increment a non-integer value', async () => {
     const cluster = await SimulatedCluster.start();
     await cluster.put('replica0', key, 'seven');
     await assert.rejects(cluster.writeIf('replica1', key, add(1)), { code: 'NOT_A_NUMBER' });
     assert.equal(await cluster.get('replica2', key), 'seven');
   });
 
-  it('creates anew what has expired', async () => {
+  it('recreates an expired key', async () => {
     const cluster = await SimulatedCluster.start();
     const lock = (text: string): ConditionalChange => ({ ...create(text), ttlMs: 5_000 });
     assert.equal(told(await cluster.writeIf('replica0', key, lock('a'))), 'a');
@@ -292,7 +292,7 @@ function proposalsOn(cluster: SimulatedCluster, node: string): number {
   return cluster.engine(node).storage.proposalCount();
 }
 
-/** Has some replicas accept the next record, as for a coordinator that dies then. */
+/** Simulates a coordinator that crashes after `nodes` have accepted its proposal. */
 async function accept(
   cluster: SimulatedCluster,
   nodes: readonly string[],

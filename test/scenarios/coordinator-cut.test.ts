@@ -3,10 +3,10 @@ import { describe, it } from 'node:test';
 import { SimulatedCluster, textValue } from '../support/simulated-cluster.ts';
 import type { FlushMs } from '../support/simulated-disk.ts';
 
-/** Key 7 is held by the nodes 0, 1 and 2 of four. */
+/** Key 7 is replicated on nodes 0, 1 and 2 of the four. */
 const key = 7;
 
-/** Which of the two files is flushed first must not matter. */
+/** The result must not depend on which of the two files is flushed first. */
 const disks: readonly FlushMs[] = [
   () => 10,
   (file) => (file === 'tables' ? 30 : 5),
@@ -17,10 +17,10 @@ function start(flushMs: FlushMs = () => 10): Promise<SimulatedCluster> {
   return SimulatedCluster.start({ mode: 'HINTED-HANDOFF', isDurable: true, flushMs });
 }
 
-describe('a coordinator whose power is cut while a replica misses its put', () => {
+describe('a coordinator that loses power while a replica misses its put', () => {
   for (const isStopped of [false, true]) {
-    const how = isStopped ? 'while it stops in order' : 'without a word';
-    it(`leaves no replica behind for good, at whatever moment it ends ${how}`, async () => {
+    const how = isStopped ? 'during a graceful shutdown' : 'without warning';
+    it(`leaves no replica stale, at whatever point it crashes ${how}`, async () => {
       for (const flushMs of disks) {
         for (let cutAfterMs = 0; cutAfterMs <= 120; cutAfterMs += 4) {
           const held = await heldAfterCut(await start(flushMs), cutAfterMs, isStopped);
@@ -30,7 +30,7 @@ describe('a coordinator whose power is cut while a replica misses its put', () =
     });
   }
 
-  it('makes no version twice, though its clock is set back by as much as it was away', async () => {
+  it('never reuses a version, even if its clock is set back by the downtime', async () => {
     for (const backMs of [0, 20, 100, 200]) {
       const cluster = await start();
       const first = await cluster.put('replica0', key, 'first');
@@ -39,14 +39,14 @@ describe('a coordinator whose power is cut while a replica misses its put', () =
       await cluster.time.advance(10);
       const skewMs = firstMs - cluster.time.nowMs - backMs;
       await cluster.time.settle(cluster.boot('replica0', skewMs));
-      // Of another key no replica can tell it which version it has given out.
+      // Use another key, so the coordinator cannot learn its previous version from that record.
       const second = await cluster.put('replica0', 200, 'second');
       assert.ok(second.version.clock > first.version.clock, `set back by ${backMs} ms`);
     }
   });
 });
 
-/** What the replicas hold in the end. */
+/** Returns each replica's value after repair has finished. */
 async function heldAfterCut(
   cluster: SimulatedCluster,
   cutAfterMs: number,

@@ -9,10 +9,10 @@ import {
   textValue,
 } from '../support/simulated-cluster.ts';
 
-/** Tokens 0 to 63 are held by the nodes 0, 1 and 2 of four. */
+/** Tokens 0 to 63 are replicated on nodes 0, 1 and 2 of the four. */
 const holders = ['replica0', 'replica1', 'replica2'] as const;
 const alarm = 'corrupt record: its key is not served here until repaired from all other replicas';
-/** Long before this the scrub finds nothing. */
+/** A scrub period so long that the scrub finds nothing during a test. */
 const neverMs = 1e9;
 
 async function start(options: SimulatedClusterOptions = {}) {
@@ -47,8 +47,8 @@ function healed(cluster: SimulatedCluster): number {
   return counts.reduce((sum, count) => sum + count);
 }
 
-describe('damaged records', () => {
-  it('are never served, never counted as absent, and all healed after reads or the scrub', async () => {
+describe('corrupt records', () => {
+  it('are never served or treated as absent, and are repaired after a read or scrub', async () => {
     const { cluster, alarms } = await start({ scrubPassMs: 120_000 });
     const keys = Array.from({ length: 400 }, (_, index) => keyOf(index));
     await cluster.time.settle(Promise.all(keys.map((key) => put(cluster, key, `value of ${key}`))));
@@ -87,7 +87,7 @@ describe('damaged records', () => {
     }
   });
 
-  it('are healed from ALL other replicas, not from those that happen to be there', async () => {
+  it('are repaired only when all other replicas are reachable', async () => {
     const { cluster } = await start();
     const key = Uint8Array.of(7);
     await cluster.put('replica3', 7, 'old', 'ALL');
@@ -107,7 +107,7 @@ describe('damaged records', () => {
     assert.equal(cluster.held('replica0', 7), 'new');
   });
 
-  it('keep what is stored over them, and stay silent until they are healed, over a restart too', async () => {
+  it('accept overwrites but stay unreadable until repaired, even across a restart', async () => {
     const { cluster, alarms } = await start();
     const key = Uint8Array.of(7);
     await cluster.put('replica3', 7, 'old', 'ALL');
@@ -124,11 +124,11 @@ describe('damaged records', () => {
     assert.equal(cluster.held('replica0', 7), 'new');
   });
 
-  it('are not healed while requests may live that count what this replica had acknowledged', async () => {
+  it('are not repaired while in-flight requests may count the lost acknowledgement', async () => {
     const { cluster } = await start();
     const { network, time } = cluster;
     await cluster.put('replica3', 7, 'old', 'ALL');
-    // The stores of a put reach replica0 soon, replica1 after some seconds and replica2 never.
+    // The put reaches replica0 quickly, replica1 after a few seconds, and never replica2.
     network.delayMs = (from) => (from === 'replica3' ? 10 : 1);
     const write = cluster.startWrite('replica3', 7, textValue('new'), 'QUORUM', 30_000);
     await time.advance(5);
@@ -150,7 +150,7 @@ describe('damaged records', () => {
     assert.equal(cluster.held('replica0', 7), 'new');
   });
 
-  it('stay damaged where there is no other replica', async () => {
+  it('stay corrupt if there is no other replica', async () => {
     const { cluster } = await start({ replicationFactor: 1 });
     await cluster.put('replica3', 7, 'only', 'ONE');
     cluster.disk('replica0').flipRecord(Uint8Array.of(7), 1);
@@ -159,7 +159,7 @@ describe('damaged records', () => {
     assert.equal(damaged(cluster), 1);
     await assert.rejects(cluster.get('replica0', 7, 'ONE'), { code: 'REPLICA_FAILURE' });
   });
-  it('of which another replica lost its disk hold up one key, until an operator gives them up', async () => {
+  it('block only their key after another replica loses its disk, until the loss is accepted', async () => {
     let accepting = '';
     const { cluster } = await start({ acceptsLoss: (node) => node === accepting });
     const { time } = cluster;
@@ -194,10 +194,10 @@ describe('damaged records', () => {
   });
 });
 
-describe('damaged keys', () => {
+describe('corrupt keys', () => {
   for (const at of [0, 1] as const) {
-    const where = at === 0 ? 'that give another token' : 'that keep the token';
-    it(`${where} are found by the scrub, and the lost keys come back`, async () => {
+    const where = at === 0 ? 'that map to another token' : 'that keep their token';
+    it(`${where} are found by the scrub, and the original keys are restored`, async () => {
       const { cluster, alarms } = await start({ scrubPassMs: 60_000 });
       const keys = Array.from({ length: 20 }, (_, index) => keyOf(index));
       const writes = keys.map((key) => put(cluster, key, `value of ${key}`));

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import { consistencyLevels } from '../../src/model/consistency-level.ts';
 import { SimulatedCluster, textOf, textValue } from '../support/simulated-cluster.ts';
 
-/** Key 7 is held by the nodes 0, 1 and 2 of four. */
+/** Key 7 is replicated on nodes 0, 1 and 2 of the four. */
 const holders = ['replica0', 'replica1', 'replica2'] as const;
 const key = Uint8Array.of(7);
 const text = 'x'.repeat(500);
@@ -14,8 +14,8 @@ const start = () => SimulatedCluster.start({ mode: 'BOTH', isDurable: true });
 const heldBytes = (cluster: SimulatedCluster) =>
   holders.map((node) => cluster.engine(node).storage.get(key)?.value?.bytes.length);
 
-describe('the value of a record that has expired', () => {
-  it('stays on the disks while any request may show it, and leaves them soon after', async () => {
+describe('an expired value', () => {
+  it('stays on disk while a request may still return it, and is dropped soon after', async () => {
     const cluster = await start();
     await cluster.putFor(60_000, 'replica3', 7, text, 'ALL');
     await cluster.time.advance(59_000);
@@ -32,7 +32,7 @@ describe('the value of a record that has expired', () => {
     }
   });
 
-  it('makes no difference to what replicas compare, copy and write back', async () => {
+  it('can be dropped without affecting read repair, hints or write-back', async () => {
     const cluster = await start();
     const { version } = await cluster.putFor(1_000, 'replica3', 7, text, 'ALL');
     const full = cluster.engine('replica0').storage.get(key);
@@ -40,7 +40,8 @@ describe('the value of a record that has expired', () => {
     const { storage } = cluster.engine('replica0');
     await cluster.time.settle(storage.dropValues([{ key, version }]));
     assert.equal((await cluster.read('replica3', 7, 'ALL')).explanation?.repairsStarted, 0);
-    // One that missed the write gets what is left of it, and one that has it keeps it.
+    // A replica that missed the write receives the emptied record. A hint does not restore a
+    // dropped value.
     assert.ok(full !== undefined);
     await cluster.time.settle(cluster.engine('replica1').storage.remove([{ key, version }]));
     const spread = { operation: 'spread', key, record: full } as const;
@@ -51,7 +52,7 @@ describe('the value of a record that has expired', () => {
     assert.deepEqual(storage.get(key)?.value?.bytes.length, 0);
   });
 
-  it('is absent for good, even if all clocks are set back', async () => {
+  it('stays absent even if all clocks are set back', async () => {
     const cluster = await start();
     await cluster.putFor(1_000, 'replica3', 7, text, 'ALL');
     await cluster.time.until(() => heldBytes(cluster).join() === '0,0,0', 200_000, 500);
@@ -60,7 +61,7 @@ describe('the value of a record that has expired', () => {
     assert.equal(await cluster.get('replica3', 7), undefined);
   });
 
-  it('can still be replaced by its version, and is nothing to a create or an addition', async () => {
+  it('can be replaced by version, and counts as absent for a create or increment', async () => {
     const cluster = await start();
     const putOld = async () => {
       const { version } = await cluster.putFor(1_000, 'replica3', 7, text, 'ALL');

@@ -8,25 +8,25 @@ import { SimulatedCluster, textValue } from '../support/simulated-cluster.ts';
 const hourMs = 3_600_000;
 const skewed = { code: 'CLOCK_SKEW' };
 
-/** Key 7 is held by the nodes 0, 1 and 2 of four. */
+/** Key 7 is replicated on nodes 0, 1 and 2 of the four. */
 function heldRecord(cluster: SimulatedCluster, node: string, key = 7) {
   return cluster.engine(node).storage.get(Uint8Array.of(key));
 }
 
-/** The time by a clock that is right. */
+/** The node's wall-clock time without its skew. */
 function trueTimeMs(cluster: SimulatedCluster, node: string): number {
   const host = cluster.host(node);
   return host.realtimeMs() - host.skewMs;
 }
 
-/** Makes a clock wrong and waits until the others have judged it. */
+/** Skews a node's clock and waits until its peers have measured the skew. */
 async function setClock(cluster: SimulatedCluster, node: string, skewMs: number): Promise<void> {
   cluster.host(node).skewMs = skewMs;
   await cluster.time.advance(2_000);
 }
 
-describe('a value that expires', () => {
-  it('is there before its time and absent after it, at every level and for every node', async () => {
+describe('a value with a TTL', () => {
+  it('is present before expiry and absent after it, at every level and node', async () => {
     const cluster = await SimulatedCluster.start();
     for (const [key, level] of consistencyLevels.entries()) {
       await cluster.putFor(5_000, 'replica0', key, level, level);
@@ -45,7 +45,7 @@ describe('a value that expires', () => {
     assert.deepEqual(await answers(), [undefined]);
   });
 
-  it('is gone from its time of expiry on, and its version stays to be seen', async () => {
+  it('disappears exactly at its expiry time, but keeps its version', async () => {
     const cluster = await SimulatedCluster.start();
     const { version } = await cluster.putFor(2_000, 'replica0', 7, 'x');
     const { expireTimeMs = 0, record } = await cluster.read('replica0', 7, 'ONE');
@@ -58,7 +58,7 @@ describe('a value that expires', () => {
     assert.equal(expired.expireTimeMs, expireTimeMs);
   });
 
-  it('lives on for ever after a put without ttl, and anew after one with another', async () => {
+  it('has its TTL cleared or replaced by a later put', async () => {
     const cluster = await SimulatedCluster.start();
     for (const key of [7, 8, 9]) await cluster.putFor(1_000, 'replica0', key, 'short');
     await cluster.put('replica1', 7, 'for ever');
@@ -75,7 +75,7 @@ describe('a value that expires', () => {
     assert.equal(await cluster.get('replica0', 8, 'ALL'), 'back');
   });
 
-  it('does not uncover what it replaced on a node that missed it', async () => {
+  it('does not resurrect the previous value on a replica that missed it', async () => {
     const cluster = await SimulatedCluster.start({ mode: 'HINTED-HANDOFF' });
     await cluster.put('replica0', 7, 'old', 'ALL');
     cluster.network.isolate('replica1');
@@ -96,7 +96,7 @@ describe('a value that expires', () => {
     }
   });
 
-  it('is as absent, or as present, after a restart of all that hold it', async () => {
+  it('keeps its expiry time across a restart of all replicas', async () => {
     const disks = new Map<string, MemoryTables>();
     const cluster = await SimulatedCluster.start({
       diskOf: (node, clock) => {
@@ -122,7 +122,7 @@ describe('a value that expires', () => {
     assert.equal(await cluster.get('replica3', 8, 'ONE'), undefined);
   });
 
-  it('is healed after its time like any other, by read repair and by write-back', async () => {
+  it('is still propagated by read repair and write-back after it expires', async () => {
     for (const mode of ['READ-REPAIR', 'NONE'] as const) {
       const cluster = await SimulatedCluster.start({ mode });
       await cluster.put('replica0', 7, 'old', 'ALL');
@@ -144,8 +144,8 @@ describe('a value that expires', () => {
   });
 });
 
-describe('clocks and values that expire', () => {
-  it('make reads disagree within 500 ms of the time of expiry, and nowhere else', async () => {
+describe('expiry under clock skew', () => {
+  it('lets reads disagree only within 500 ms of the expiry time', async () => {
     const cluster = await SimulatedCluster.start();
     cluster.host('replica0').skewMs = -200;
     await setClock(cluster, 'replica1', 200);
@@ -163,7 +163,7 @@ describe('clocks and values that expire', () => {
   });
 
   for (const skewMs of [hourMs, -hourMs]) {
-    it(`are judged by no node that is ${skewMs} ms off, and its copy counts`, async () => {
+    it(`is not evaluated by a node skewed by ${skewMs} ms, which still serves as a replica`, async () => {
       const cluster = await SimulatedCluster.start();
       await cluster.putFor(60_000, 'replica1', 7, 'x', 'ALL');
       await cluster.put('replica1', 8, 'lasting', 'ALL');
@@ -173,7 +173,7 @@ describe('clocks and values that expire', () => {
         assert.equal(await cluster.get('replica0', 8, level), 'lasting');
         assert.equal(await cluster.get('replica0', 9, level), undefined);
       }
-      // Only the copy of the node with the wrong clock can be reached.
+      // Only the replica with the skewed clock is reachable.
       cluster.network.isolate('replica1');
       cluster.network.isolate('replica2');
       await cluster.time.advance(2_000);
@@ -183,7 +183,7 @@ describe('clocks and values that expire', () => {
     });
   }
 
-  it('wait after a step of the clock until it was compared again, at QUORUM too', async () => {
+  it('blocks TTL requests after a clock step until the clock is rechecked, even at QUORUM', async () => {
     const cluster = await SimulatedCluster.start();
     await cluster.putFor(60_000, 'replica0', 7, 'x');
     cluster.host('replica0').skewMs = 100;
@@ -196,7 +196,7 @@ describe('clocks and values that expire', () => {
     await cluster.putFor(1_000, 'replica0', 8, 'y');
   });
 
-  it('store nothing if the clock is stepped between the version query and the store', async () => {
+  it('stores nothing if the clock is stepped between the version query and the store', async () => {
     const cluster = await SimulatedCluster.start();
     const request = { key: Uint8Array.of(7), level: 'QUORUM', timeoutMs: 1_000 } as const;
     const put = cluster.engine('replica0').coordinator.write({

@@ -9,10 +9,10 @@ import type { SimulatedDisk } from '../support/simulated-disk.ts';
 const victim = 'replica0';
 const operations = 100;
 const keys = [1, 2, 3, 70, 130, 131, 200, 201, 202];
-/** No key of the script, held by the victim too. */
+/** A key that the victim replicates and the script does not use. */
 const otherKey = 4;
 
-/** Puts and deletes, one after the other, through all nodes that run. */
+/** A fixed sequence of puts and deletes that rotates through the running nodes. */
 class Script {
   readonly cluster: SimulatedCluster;
   readonly #recorder: CallRecorder;
@@ -42,7 +42,7 @@ class Script {
     }
   }
 
-  /** Waits until nobody owes anything, and compares all that is held with what was acknowledged. */
+  /** Waits for the repair backlog to drain, then checks the replicas against the history. */
   async check(): Promise<void> {
     await this.cluster.time.until(() => this.cluster.owesNothing(), 60_000);
     for (const key of keys) {
@@ -69,7 +69,7 @@ const files = {
   },
 } as const;
 
-/** How many flushes of the victim the script takes while nothing fails. */
+/** Counts the victim's flushes in a fault-free run of the script. */
 async function flushesOf(file: keyof typeof files): Promise<number> {
   const script = await Script.begin();
   const disk = script.cluster.disk(victim);
@@ -81,7 +81,7 @@ async function flushesOf(file: keyof typeof files): Promise<number> {
 
 describe('a disk that fails', () => {
   for (const file of ['tables', 'state'] as const) {
-    it(`at any flush of its ${file} ends its node, and costs no acknowledgement`, async (t) => {
+    it(`at any flush of its ${file} stops the node and loses no acknowledged write`, async (t) => {
       const flushes = await flushesOf(file);
       assert.ok(flushes > (file === 'tables' ? 50 : 3), `only ${flushes} flushes`);
       for (let nth = 1; nth <= flushes; nth++) {
@@ -103,8 +103,8 @@ describe('a disk that fails', () => {
   }
 });
 
-describe('a disk that is full for a while', () => {
-  it('from any flush on costs no acknowledgement; its node reads, and takes what it missed', async (t) => {
+describe('a temporarily full disk', () => {
+  it('fails no write whenever it fills, and its node serves reads and later catches up', async (t) => {
     const flushes = await flushesOf('tables');
     for (let nth = 1; nth <= flushes; nth++) {
       const script = await Script.begin();
@@ -124,7 +124,7 @@ describe('a disk that is full for a while', () => {
     t.diagnostic(`full from each of ${flushes} flushes on`);
   });
 
-  it('is named where too few others have room, with nothing written and reads as before', async () => {
+  it('causes DISK_FULL if too few replicas have space, while reads continue', async () => {
     const { cluster } = await Script.begin();
     await cluster.put('replica3', 1, 'before');
     for (const node of ['replica0', 'replica1']) cluster.disk(node).tables.isFull = true;
@@ -145,19 +145,19 @@ describe('a disk that is full for a while', () => {
   });
 });
 
-/** Whether the victim, as another node hears, takes writes. */
+/** Whether another node considers the victim writable. */
 async function takesWrites(cluster: SimulatedCluster): Promise<boolean> {
   const { explanation } = await cluster.put('replica3', otherKey, 'x');
   return explanation?.replicas.find(({ node }) => node === victim)?.state !== 'down';
 }
 
 describe('a coordinator whose own disk is full', () => {
-  it('gets what that did not take once there is room, with no client traffic', async () => {
+  it('recovers the missed write once space is available, without client traffic', async () => {
     const { cluster } = await Script.begin();
     const { tables } = cluster.disk(victim);
     const { time, network } = cluster;
     await cluster.put('replica1', 1, 'before', 'ALL');
-    // The write ends at its deadline, when there is room again: then a hint can be kept.
+    // Space is available again by the write's deadline, so the coordinator can store a hint.
     network.isolate('replica2');
     tables.isFull = true;
     await cluster.put(victim, 1, 'while it was full', 'ONE');

@@ -9,10 +9,10 @@ import { SimulatedCluster, textValue } from '../support/simulated-cluster.ts';
 
 const dayMs = 24 * 60 * 60 * 1_000;
 const key = Uint8Array.of(7);
-/** They hold key 7; replica3 says what is not true. */
+/** The replicas of key 7. The forged messages come from replica3. */
 const holders = ['replica0', 'replica1', 'replica2'] as const;
 
-describe('a false message', () => {
+describe('a forged peer message', () => {
   let outdated: string[];
   let warnings: string[];
   let cluster: SimulatedCluster;
@@ -38,7 +38,7 @@ describe('a false message', () => {
     );
   };
 
-  it('from a year ahead freezes no key', async () => {
+  it('dated a year ahead does not block writes', async () => {
     const record = { version: { clock: aheadBy(365 * dayMs), node: 'x' }, value: textValue('z') };
     for (const node of holders) {
       const reply = await send(node, { operation: 'spread', key, record });
@@ -53,7 +53,7 @@ describe('a false message', () => {
     ['far in the future', 365 * dayMs],
     ['of a minute ago', -60_000],
   ] as const) {
-    it(`with a floor ${when} ends no node`, async () => {
+    it(`with a GC threshold ${when} stops no node`, async () => {
       const clock = aheadBy(ms);
       const version = thresholdVersion(clock);
       assert.ok(version !== undefined);
@@ -73,7 +73,7 @@ describe('a false message', () => {
 });
 
 describe('a node whose clock is two days behind', () => {
-  it('still takes what its peers hold', async () => {
+  it('still receives writes through hinted handoff', async () => {
     const cluster = await SimulatedCluster.start({ mode: 'HINTED-HANDOFF' });
     cluster.host('replica0').skewMs = -2 * dayMs;
     await cluster.time.advance(3_000);

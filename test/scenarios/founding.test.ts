@@ -5,14 +5,14 @@ import { SeededRandom } from '../support/simulated-time.ts';
 
 const seeds = 60;
 
-/** The identities that the nodes have on their disks. */
+/** The distinct cluster ids stored on the nodes' disks. */
 function identities(cluster: SimulatedCluster): ReadonlySet<string> {
   const ids = cluster.names.map((node) => cluster.disk(node).stateFile.read().provenance.clusterId);
   return new Set(ids.filter((id) => id !== ''));
 }
 
 describe('a new cluster', () => {
-  it('has one identity, whenever its nodes start, die and lose their disks while they found it', async () => {
+  it('agrees on one cluster id despite crashes and disk loss during formation', async () => {
     let foundedEarly = 0;
     for (let seed = 0; seed < seeds; seed++) {
       const random = new SeededRandom(seed);
@@ -47,7 +47,7 @@ describe('a new cluster', () => {
     assert.ok(foundedEarly > 0 && foundedEarly < 4 * seeds, 'some died before, some after it');
   });
 
-  it('serves nobody while a node is missing that may know of an older one', async () => {
+  it('serves no requests while a missing node may have an existing cluster id', async () => {
     const cluster = new SimulatedCluster({ clusterId: '' });
     for (const node of cluster.names.slice(1)) void cluster.boot(node);
     await cluster.time.advance(20_000);

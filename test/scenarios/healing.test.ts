@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import { SimulatedCluster } from '../support/simulated-cluster.ts';
 
 describe('hinted handoff', () => {
-  it('brings a missed put to the restarted node within 5 s and without any traffic', async () => {
+  it('delivers a missed put to a restarted node within 5 s, without client traffic', async () => {
     const cluster = await SimulatedCluster.start({ mode: 'HINTED-HANDOFF' });
     cluster.kill('replica1');
     await cluster.time.advance(2_000);
@@ -27,7 +27,7 @@ describe('hinted handoff', () => {
 });
 
 describe('read repair', () => {
-  /** A cluster whose replica1 came back and lacks key 7. */
+  /** A cluster in which replica1 has restarted and is missing key 7. */
   const withStaleReplica = async () => {
     const cluster = await SimulatedCluster.start({ mode: 'READ-REPAIR' });
     cluster.kill('replica1');
@@ -39,7 +39,7 @@ describe('read repair', () => {
     return cluster;
   };
 
-  it('heals a restarted node by one read, and not before', async () => {
+  it('repairs a restarted node on the first read, and not before', async () => {
     for (const level of ['ONE', 'QUORUM'] as const) {
       const cluster = await withStaleReplica();
       assert.equal(await cluster.get('replica0', 7, level), 'hello');
@@ -48,17 +48,18 @@ describe('read repair', () => {
     }
   });
 
-  it('heals the stale replica that answered itself, with what the others hold', async () => {
+  it('repairs the stale replica that served the read', async () => {
     const cluster = await withStaleReplica();
     assert.equal(await cluster.get('replica1', 7, 'ONE'), undefined);
     await cluster.time.advance(500);
     assert.equal(cluster.held('replica1', 7), 'hello');
   });
 
-  it('asks a node nothing more once that has stopped', async () => {
+  it('does not access storage after the node has stopped', async () => {
     const cluster = await withStaleReplica();
     await cluster.get('replica1', 7, 'ONE');
-    // The others have said that they hold more, and this node is to be compared with them.
+    // The other replicas have reported a newer version, and a follow-up check of this node is
+    // pending.
     await cluster.time.advance(150);
     const engine = cluster.engine('replica1');
     await cluster.time.settle(engine.drain());

@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { SimulatedCluster, textValue } from '../support/simulated-cluster.ts';
 
-describe('a coordinator that was held up past a deadline', () => {
+describe('a coordinator paused past a deadline', () => {
   for (const level of ['QUORUM', 'THREE'] as const) {
-    it(`answers a put at ${level} WRITE_TIMEOUT, not that replicas failed`, async () => {
+    it(`fails a put at ${level} with WRITE_TIMEOUT, not REPLICA_FAILURE`, async () => {
       const cluster = await SimulatedCluster.start({ nodes: 3 });
       const put = cluster.startWrite('replica0', 7, textValue('a'), level, 100);
       cluster.host('replica0').pause();
@@ -13,7 +13,7 @@ describe('a coordinator that was held up past a deadline', () => {
     });
   }
 
-  it('answers a get READ_TIMEOUT, not that replicas failed', async () => {
+  it('fails a get with READ_TIMEOUT, not REPLICA_FAILURE', async () => {
     const cluster = await SimulatedCluster.start({ nodes: 3 });
     const get = cluster.startRead('replica0', 7, 'QUORUM', 100);
     cluster.host('replica0').pause();
@@ -22,9 +22,9 @@ describe('a coordinator that was held up past a deadline', () => {
   });
 });
 
-describe('gets of large values at a node that is no replica', () => {
+describe('gets of large values through a non-replica coordinator', () => {
   for (const level of ['ONE', 'QUORUM'] as const) {
-    it(`at ${level}: 100 at once, all are answered while all nodes are up`, async () => {
+    it(`all succeed at ${level} with 100 in flight`, async () => {
       const cluster = await SimulatedCluster.start({ nodes: 4 });
       const value = { kind: 'bytes', bytes: new Uint8Array(1024 * 1024) } as const;
       await cluster.write('replica0', 70, value, 'ALL', 2_000);
@@ -41,7 +41,7 @@ describe('gets of large values at a node that is no replica', () => {
 });
 
 describe('a node that is stopped while it starts', () => {
-  it('takes no requests afterwards', async () => {
+  it('accepts no requests afterwards', async () => {
     const cluster = new SimulatedCluster({ nodes: 1 });
     const started = cluster.boot('replica0');
     await cluster.time.advance(100);

@@ -5,7 +5,7 @@ import { formatVersion } from '../../src/model/version.ts';
 import type { Storage } from '../../src/server/storage/records/storage.ts';
 import { SimulatedCluster, textValue } from '../support/simulated-cluster.ts';
 
-/** By key the version that a node holds. */
+/** The stored version of each key. */
 function versionsIn(storage: Storage): ReadonlyMap<string, string> {
   const all = { start: new Uint8Array(), limit: 10_000, bytesMax: 2 ** 30 };
   return new Map(
@@ -16,7 +16,7 @@ function versionsIn(storage: Storage): ReadonlyMap<string, string> {
 }
 
 describe('a hint cap of 1,000 with 5,000 missed keys', () => {
-  it('fails no put, marks the rest DIRTY, and a copy makes all replicas equal', async () => {
+  it('fails no put, marks tokens dirty on overflow, and converges through repair', async () => {
     const cluster = await SimulatedCluster.start({
       mode: 'HINTED-HANDOFF',
       hintLimits: { hintsPerTargetMax: 1_000 },
@@ -45,8 +45,8 @@ describe('a hint cap of 1,000 with 5,000 missed keys', () => {
   });
 });
 
-describe('hints whose holder loses its power', () => {
-  it('arrive when both are back, without any traffic, those that were durable', async () => {
+describe('hints whose holder loses power', () => {
+  it('are delivered without client traffic once both nodes restart', async () => {
     const cluster = await SimulatedCluster.start({ mode: 'HINTED-HANDOFF', isDurable: true });
     cluster.kill('replica1');
     await cluster.time.advance(2_000);
@@ -63,8 +63,8 @@ describe('hints whose holder loses its power', () => {
   });
 });
 
-describe('hints dropped by hand', () => {
-  it('leave DIRTY tokens, and a copy brings what was in them', async () => {
+describe('hints dropped by an operator', () => {
+  it('leave dirty tokens, and repair delivers the missed writes', async () => {
     const cluster = await SimulatedCluster.start({ mode: 'HINTED-HANDOFF' });
     cluster.kill('replica1');
     await cluster.time.advance(2_000);
@@ -79,8 +79,8 @@ describe('hints dropped by hand', () => {
   });
 });
 
-describe('a coordinator that died between its answer and its hints', () => {
-  it('has its tokens copied by all their replicas, itself included', async () => {
+describe('a coordinator that crashed after responding but before storing hints', () => {
+  it('has its tokens repaired on all their replicas, including itself', async () => {
     const cluster = await SimulatedCluster.start({ mode: 'HINTED-HANDOFF', isDurable: true });
     cluster.network.isolate('replica3');
     await cluster.put('replica3', 200, 'x', 'ONE');
@@ -100,7 +100,7 @@ describe('a coordinator that died between its answer and its hints', () => {
 });
 
 describe('hints for a node that was paused', () => {
-  it('are replayed as soon as it is heard again, before the sweep', async () => {
+  it('are replayed as soon as it responds again, before the periodic sweep', async () => {
     const cluster = await SimulatedCluster.start({ mode: 'HINTED-HANDOFF' });
     await cluster.time.advance(5_000);
     cluster.host('replica1').pause();

@@ -15,7 +15,7 @@ async function filled(nodes: number): Promise<SimulatedCluster> {
 const hasLeft = (cluster: SimulatedCluster, node: string) =>
   cluster.ring.change === undefined && !cluster.ring.nodes.includes(node);
 
-/** Looks whether exactly the replicas of each key hold it. */
+/** Asserts that each key is stored on exactly its replicas. */
 async function checkKeys(cluster: SimulatedCluster): Promise<void> {
   const { names, ring, time } = cluster;
   await time.until(() => cluster.isRingSettled(), 60_000, 100);
@@ -28,7 +28,7 @@ async function checkKeys(cluster: SimulatedCluster): Promise<void> {
 }
 
 describe('a node that leaves the ring', () => {
-  it('leaves its data with the others, down to the last node', async () => {
+  it('hands off its data, until only one node remains', async () => {
     const cluster = await filled(4);
     const { time } = cluster;
     for (const node of ['replica2', 'replica3', 'replica1']) {
@@ -41,7 +41,7 @@ describe('a node that leaves the ring', () => {
     assert.deepEqual(cluster.ring.nodes, ['replica0']);
   });
 
-  it('stays until others have what only it had, and those it keeps writes for have got them', async () => {
+  it('stays until it has handed off unreplicated writes and delivered its hints', async () => {
     const cluster = await filled(5);
     const { time } = cluster;
     // Key 101 is held by replicas 1, 2 and 3. This write at ONE has reached replica 2 alone.
@@ -60,7 +60,7 @@ describe('a node that leaves the ring', () => {
     assert.equal(await cluster.get('replica0', 101), 'mine');
   });
 
-  it('is not waited for when the operator says that it is gone for good', async () => {
+  it('is skipped once the operator declares it lost', async () => {
     const cluster = await filled(4);
     const { time } = cluster;
     await time.settle(cluster.leave('replica0', 'replica3'));
@@ -73,7 +73,7 @@ describe('a node that leaves the ring', () => {
     for (const key of keys) assert.equal(await cluster.get('replica0', key), `value of ${key}`);
   });
 
-  it('does not wait for another one that is gone for good', async () => {
+  it('does not wait for another node that is declared lost', async () => {
     const cluster = await filled(5);
     const { time } = cluster;
     await time.settle(cluster.leave('replica0', 'replica2'));

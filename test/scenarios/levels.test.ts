@@ -10,7 +10,7 @@ const outcomeOf = (promise: Promise<unknown>) =>
     (error: QuorateError) => error.code,
   );
 
-/** Levels that can never be met, by the number of replicas that keys have. */
+/** Unreachable consistency levels, by replica count. */
 const unreachable: Readonly<Record<number, readonly string[]>> = {
   1: ['TWO', 'THREE'],
   2: ['THREE'],

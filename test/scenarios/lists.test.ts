@@ -62,8 +62,8 @@ const many = Array.from({ length: 3_000 }, (_, index) => `k${String(index).padSt
 
 for (const partitioner of [hashPartitioner, byteOrderedPartitioner]) {
   for (const nodes of [3, 4, 7]) {
-    describe(`a list of ${nodes} nodes with the ${partitioner.name} partitioner`, () => {
-      it('has every key once and in order, forwards and backwards, up to its limit', async () => {
+    describe(`a list on ${nodes} nodes with the ${partitioner.name} partitioner`, () => {
+      it('returns every key once and in order, in both directions, up to its limit', async () => {
         const cluster = await SimulatedCluster.start({ nodes, partitioner });
         const keys = [...many, '7', '70', '255', 'a', 'z'].sort();
         await putAll(cluster, keys);
@@ -90,7 +90,7 @@ for (const partitioner of [hashPartitioner, byteOrderedPartitioner]) {
 }
 
 describe('a list', () => {
-  it('leaves out what was deleted or has expired; the records have it', async () => {
+  it('omits deleted and expired keys, which a record scan includes', async () => {
     const cluster = await SimulatedCluster.start();
     await putAll(cluster, ['a', 'b', 'c']);
     await cluster.time.settle(put(cluster, 'b', undefined));
@@ -106,7 +106,7 @@ describe('a list', () => {
     assert.deepEqual(textsOf(records), ['a=of a', 'b=deleted', 'c=of c', 'd=soon']);
   });
 
-  it('passes by thousands of deleted keys quickly, however few keys are wanted', async () => {
+  it('skips thousands of tombstones quickly, even with a small limit', async () => {
     const cluster = await SimulatedCluster.start();
     const deleted = many.slice(0, 2_000);
     await putAll(cluster, [...deleted, 'last']);
@@ -116,13 +116,13 @@ describe('a list', () => {
     assert.ok(cluster.time.nowMs - startMs < 100, `${cluster.time.nowMs - startMs} ms`);
   });
 
-  it('has no values if only keys are asked for', async () => {
+  it('omits values in keys-only mode', async () => {
     const cluster = await SimulatedCluster.start();
     await putAll(cluster, ['a', 'b']);
     assert.deepEqual(textsOf(await list(cluster, { isKeysOnly: true })), ['a=', 'b=']);
   });
 
-  it('finishes a half-written value before it shows it', async () => {
+  it('completes a partial write before returning it', async () => {
     const cluster = await SimulatedCluster.start({ mode: 'NONE' });
     await putAll(cluster, many.slice(0, 50));
     const key = encodeText('k00007');
@@ -139,7 +139,7 @@ describe('a list', () => {
     assert.ok(held.length >= 2, `held by ${held}`);
   });
 
-  it('has what one of the replicas that it asks has missed', async () => {
+  it('includes keys that one of the queried replicas missed', async () => {
     const cluster = await SimulatedCluster.start({ nodes: 3, mode: 'NONE' });
     cluster.kill('replica0');
     await cluster.time.advance(2_000);
@@ -155,7 +155,7 @@ describe('a list', () => {
     assert.deepEqual(keysOf(await list(cluster, { isReverse: true })), many.toReversed());
   });
 
-  it('has what one replica has missed and the other holds in a damaged record', async () => {
+  it('includes a key that is missing on one replica and corrupt on another', async () => {
     const cluster = await SimulatedCluster.start({ nodes: 3, mode: 'NONE', isDurable: true });
     cluster.network.isolate('replica0');
     await cluster.time.advance(3_000);
@@ -166,7 +166,7 @@ describe('a list', () => {
     assert.deepEqual(textsOf(await list(cluster)), ['\u0007=x']);
   });
 
-  it('has what was acknowledged before it began, though another list is reading the same keys', async () => {
+  it('includes all earlier acknowledged writes despite a concurrent list of the same keys', async () => {
     const cluster = await SimulatedCluster.start({ nodes: 3 });
     const { coordinator } = cluster.engine('replica0');
     cluster.network.delayMs = (from, to) => (from === 'replica0' || to === 'replica0' ? 10 : 1);
@@ -177,7 +177,7 @@ describe('a list', () => {
     await cluster.time.settle(first);
   });
 
-  it('goes on where it was when a node dies, is paused or comes back on the way', async () => {
+  it('continues when a node crashes, pauses or restarts', async () => {
     const cluster = await SimulatedCluster.start({ partitioner: hashPartitioner });
     await putAll(cluster, many);
     const { coordinator } = cluster.engine('replica0');
@@ -199,7 +199,7 @@ describe('a list', () => {
     assert.deepEqual(keysOf(found), many);
   });
 
-  it('says what is missing where fewer nodes are up than its level needs', async () => {
+  it('fails with NOT_ENOUGH_REPLICAS if too few nodes are up for its level', async () => {
     const cluster = await SimulatedCluster.start();
     await putAll(cluster, ['a']);
     for (const node of ['replica1', 'replica2']) cluster.kill(node);
@@ -209,7 +209,7 @@ describe('a list', () => {
     await assert.rejects(list(cluster, { level: 'THREE' }), { code: 'NOT_ENOUGH_REPLICAS' });
   });
 
-  it('reads values of any size a few at a time', async () => {
+  it('reads large values in small batches', async () => {
     const cluster = await SimulatedCluster.start();
     const keys = many.slice(0, 24);
     const text = 'x'.repeat(1024 * 1024);
@@ -227,7 +227,7 @@ describe('a list', () => {
     assert.ok(Math.max(...sizes) <= 2, `${sizes}`);
   });
 
-  it('ends when its client is gone, not only at the next key that has a value', async () => {
+  it('stops on cancellation even while skipping tombstones', async () => {
     const cluster = await SimulatedCluster.start({ nodes: 3 });
     const deleted = many.slice(0, 2_000);
     await putAll(cluster, [...deleted, 'last']);
@@ -242,7 +242,7 @@ describe('a list', () => {
     assert.deepEqual(await cluster.time.settle(entries), []);
   });
 
-  it('comes past many deleted keys, however many lists are open', async () => {
+  it('makes progress through tombstones with many concurrent lists', async () => {
     const cluster = await SimulatedCluster.start({ nodes: 3 });
     await putAll(cluster, many);
     const deleted = many.slice(0, 1_200);

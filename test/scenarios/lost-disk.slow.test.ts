@@ -5,7 +5,7 @@ import { problemsOf } from '../checkers/check-history.ts';
 import { CallRecorder } from '../support/call-recorder.ts';
 import { SimulatedCluster, textValue } from '../support/simulated-cluster.ts';
 
-/** Key 7 is held by the nodes 0, 1 and 2 of four. */
+/** Key 7 is replicated on nodes 0, 1 and 2 of the four. */
 const holders = ['replica0', 'replica1', 'replica2'] as const;
 
 function start(mode: RepairMode = 'NONE', seed = 1): Promise<SimulatedCluster> {
@@ -24,7 +24,7 @@ function isRebuilding(cluster: SimulatedCluster, node: string): boolean {
 }
 
 describe('a node that lost its disk', () => {
-  it('takes writes at once, answers no read before 31 s have passed, and then holds everything', async () => {
+  it('accepts writes immediately, serves no reads for 31 s, and then has all its data', async () => {
     const cluster = await start();
     for (const key of [7, 8, 9]) await cluster.put('replica3', key, `old ${key}`);
     await cluster.delete('replica3', 9);
@@ -47,7 +47,7 @@ describe('a node that lost its disk', () => {
     assert.equal(explanation?.received, 3);
   });
 
-  it('holds what only one of the other replicas has, whichever it is', async () => {
+  it('recovers writes that only one other replica has', async () => {
     const cluster = await start();
     for (const [key, node] of [
       [7, 'replica1'],
@@ -65,7 +65,7 @@ describe('a node that lost its disk', () => {
     assert.equal(cluster.held('replica0', 8), 'missed by replica2');
   });
 
-  it('makes no quorum with one other that is left', async () => {
+  it('does not count toward a read quorum while rebuilding', async () => {
     const cluster = await start();
     await cluster.put('replica3', 7, 'x');
     await loseDisk(cluster, 'replica0');
@@ -80,7 +80,7 @@ describe('a node that lost its disk', () => {
     assert.equal(cluster.held('replica0', 7), 'x');
   });
 
-  it('goes on where it was when its process ends, and is whole then', async () => {
+  it('resumes and completes the rebuild after a crash', async () => {
     const cluster = await start();
     const keys = Array.from({ length: 3_000 }, (_, index) => Uint8Array.of(7, index >> 8, index));
     const clock = BigInt(cluster.host('replica1').realtimeMs()) << 16n;
@@ -102,11 +102,11 @@ describe('a node that lost its disk', () => {
     assert.equal(cluster.engine('replica0').rebuild, undefined);
   });
 
-  it('does not copy while requests may live that count what the lost disk had acknowledged', async () => {
+  it('delays the rebuild while in-flight requests may count its lost acknowledgements', async () => {
     const cluster = await start();
     const { network, time } = cluster;
     await cluster.put('replica3', 7, 'old', 'ALL');
-    // The stores of a put reach replica0 soon, replica1 after 4 s and replica2 never.
+    // The put reaches replica0 quickly, replica1 after 4 s, and never replica2.
     network.delayMs = (from) => (from === 'replica3' ? 10 : 1);
     const put = cluster.startWrite('replica3', 7, textValue('new'), 'QUORUM', 30_000);
     await time.advance(5);
@@ -135,7 +135,7 @@ describe('a node that lost its disk', () => {
     assert.equal(await cluster.get('replica3', 7), 'new');
   });
 
-  it('marks all that others hold as DIRTY, its hints being lost, and they copy it when it is whole', async () => {
+  it('compensates for its lost hints by marking the tokens of its peers dirty', async () => {
     const cluster = await start('HINTED-HANDOFF');
     await cluster.put('replica0', 7, 'old', 'ALL');
     cluster.network.isolate('replica1');
@@ -159,17 +159,17 @@ describe('a node that lost its disk', () => {
   });
 
   for (const mode of ['NONE', 'BOTH'] as const) {
-    it(`is never counted too early (${mode})`, async () => {
+    it(`never counts toward a quorum too early (${mode})`, async () => {
       assert.deepEqual(await historyWithLostDisks(mode, 1), []);
     });
   }
 });
 
 /**
- * Clients while one replica after the other loses its disk. There are so many keys that most are
- * touched once in a while only: then nothing but the rebuild brings them back.
+ * Runs clients while the replicas lose their disks one at a time. Most keys are rarely accessed, so
+ * only the rebuild can restore them.
  *
- * @returns what is wrong with what they saw.
+ * @returns the consistency violations in the history.
  */
 async function historyWithLostDisks(mode: RepairMode, seed: number): Promise<readonly string[]> {
   const cluster = await start(mode, seed);
@@ -214,7 +214,7 @@ async function historyWithLostDisks(mode: RepairMode, seed: number): Promise<rea
   let lostDisks = 0;
   const losses = async () => {
     while (time.nowMs < endMs) {
-      // Reads need this time to find what a rebuild has missed.
+      // Give reads time to expose any key that the previous rebuild missed.
       await sleep(15_000 + random.below(5_000));
       const victim = random.pick(holders);
       await reboot(victim, true);

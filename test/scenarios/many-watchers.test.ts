@@ -7,7 +7,7 @@ import { SimulatedCluster, textOf, textValue } from '../support/simulated-cluste
 const puts = 1_000;
 const watchers = 100;
 
-/** How long each watcher waits for each value after its put was acknowledged, in milliseconds. */
+/** Measures the delay in ms from each put's acknowledgement to its delivery to each watcher. */
 async function measure(cluster: SimulatedCluster): Promise<readonly number[]> {
   const { names, time } = cluster;
   const acknowledgedMs = new Map<string, number>();
@@ -39,7 +39,7 @@ async function measure(cluster: SimulatedCluster): Promise<readonly number[]> {
   return heard.map(({ text, atMs }) => atMs - (acknowledgedMs.get(text) ?? atMs));
 }
 
-it('tells 100 watchers of 1,000 writes a second within 50 ms, each of every one', async (context) => {
+it('delivers 1,000 writes per second to each of 100 watchers with p99 below 50 ms', async (context) => {
   const cluster = await SimulatedCluster.start({ isDurable: true, flushMs: () => 3 });
   const delaysMs = [...(await measure(cluster))].sort((left, right) => left - right);
   const at = (share: number) => delaysMs[Math.floor(delaysMs.length * share)] ?? Number.NaN;

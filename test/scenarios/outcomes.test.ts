@@ -28,7 +28,7 @@ describe('a put that cannot succeed', () => {
     assert.equal(cluster.hints('replica0', 'replica1'), 0);
   });
 
-  it('certainly did not happen when the versions were not named in time', async () => {
+  it('is definitely not applied if the version query times out', async () => {
     const cluster = await SimulatedCluster.start();
     cluster.host('replica1').pause();
     cluster.host('replica2').pause();
@@ -47,7 +47,7 @@ describe('a put that cannot succeed', () => {
     for (const node of cluster.names) assert.equal(cluster.held(node, 7), undefined);
   });
 
-  it('says so in half of its time where the coordinator is cut off, so that another may be asked', async () => {
+  it('fails within half its timeout on an isolated coordinator, leaving time to retry', async () => {
     const cluster = await SimulatedCluster.start();
     await cluster.time.advance(1_000);
     cluster.network.isolate('replica0');
@@ -57,7 +57,7 @@ describe('a put that cannot succeed', () => {
     assert.ok(cluster.time.nowMs - startMs <= 1_010);
   });
 
-  it('may have happened when stores were sent and not acknowledged in time', async () => {
+  it('may have been applied if its stores were sent but timed out', async () => {
     const cluster = await SimulatedCluster.start({ mode: 'HINTED-HANDOFF' });
     cluster.host('replica1').pause();
     cluster.host('replica2').pause();
@@ -74,7 +74,7 @@ describe('a put that cannot succeed', () => {
     }
   });
 
-  it('ends at once, not at its deadline, when the links break under it', async () => {
+  it('fails immediately when its peer connections break', async () => {
     const cluster = await SimulatedCluster.start();
     cluster.host('replica1').pause();
     cluster.host('replica2').pause();
@@ -90,10 +90,10 @@ describe('a put that cannot succeed', () => {
     assert.ok(cluster.time.nowMs - startMs < 100);
   });
 
-  it('is refused by all replicas for its clock and leaves nothing, not even a hint', async () => {
+  it('leaves no record or hint when all replicas reject its timestamp', async () => {
     const cluster = await SimulatedCluster.start({ mode: 'HINTED-HANDOFF' });
-    // replica3 holds no copy of the key. Its clock drifts between two pings, unseen by the step
-    // detection, which looks at its own clock only when it is asked.
+    // replica3 is not a replica of the key. The skew appears between two pings, and step detection
+    // misses it because it examines only the local clock.
     for (const node of ['replica0', 'replica1', 'replica2']) cluster.host(node).skewMs = -600;
     const error = await errorOf(cluster.put('replica3', 7, 'x', 'ONE'));
     assert.equal(error.code, 'REPLICA_FAILURE');
@@ -109,7 +109,7 @@ describe('a put that cannot succeed', () => {
     const cluster = await SimulatedCluster.start();
     const put = cluster.startWrite('replica3', 7, textValue('x'), 'QUORUM', 500);
     put.catch(() => undefined);
-    // One hop: the version queries have arrived, the answers are on their way.
+    // After one hop, the version queries have arrived and the responses are in flight.
     await cluster.time.advance(1);
     cluster.host('replica3').pause();
     await cluster.time.advance(1_000);
@@ -123,7 +123,7 @@ describe('a put that cannot succeed', () => {
 });
 
 describe('a get that cannot succeed', () => {
-  it('says by its deadline who answered and who did not', async () => {
+  it('reports by its deadline which replicas responded', async () => {
     const cluster = await SimulatedCluster.start({ mode: 'HINTED-HANDOFF' });
     cluster.host('replica1').pause();
     cluster.host('replica2').pause();
@@ -137,7 +137,7 @@ describe('a get that cannot succeed', () => {
     assert.ok(cluster.time.nowMs - startMs <= 301);
   });
 
-  it('ends when its caller has gone', async () => {
+  it('stops when its caller cancels', async () => {
     const cluster = await SimulatedCluster.start();
     cluster.host('replica1').pause();
     cluster.host('replica2').pause();
@@ -158,7 +158,7 @@ describe('a get that cannot succeed', () => {
 });
 
 describe('a node', () => {
-  it('takes no request before it is ready and none while it drains', async () => {
+  it('rejects requests before it is ready and while it drains', async () => {
     const cluster = new SimulatedCluster({ nodes: 1 });
     const boot = cluster.boot('replica0');
     await cluster.time.advance(1);
@@ -170,7 +170,7 @@ describe('a node', () => {
     assert.equal((await errorOf(cluster.read('replica0', 7, 'ONE'))).code, 'NODE_NOT_READY');
   });
 
-  it('is over its limit of load before it is out of memory', async () => {
+  it('sheds load before it runs out of memory', async () => {
     const cluster = await SimulatedCluster.start();
     cluster.host('replica1').pause();
     cluster.host('replica2').pause();

@@ -5,7 +5,7 @@ import { problemsOf } from '../checkers/check-history.ts';
 import { CallRecorder } from '../support/call-recorder.ts';
 import { SimulatedCluster, textValue } from '../support/simulated-cluster.ts';
 
-/** A version that one replica alone holds, as a write that died half-way leaves it. */
+/** Simulates a partial write: a version stored on only one replica. */
 async function mutant(cluster: SimulatedCluster, node: string, key: number, text: string) {
   const clock = (BigInt(Math.floor(cluster.host(node).realtimeMs())) << 16n) + 9n;
   const record = { version: { clock, node: 'replica9' }, value: textValue(text) };
@@ -14,7 +14,7 @@ async function mutant(cluster: SimulatedCluster, node: string, key: number, text
 
 describe('a get at QUORUM', () => {
   for (const mode of repairModes) {
-    it(`spreads a half-written value before it answers (${mode})`, async () => {
+    it(`writes back a partial write before responding (${mode})`, async () => {
       const cluster = await SimulatedCluster.start({ mode });
       await cluster.put('replica0', 7, 'old', 'ALL');
       await mutant(cluster, 'replica0', 7, 'half');
@@ -27,19 +27,19 @@ describe('a get at QUORUM', () => {
       assert.equal(await cluster.get('replica3', 7), 'half');
     });
 
-    it(`never goes back in time while nodes are paused and cut off (${mode})`, async () => {
+    it(`stays linearizable under pauses and partitions (${mode})`, async () => {
       for (const seed of [1, 2, 3]) assert.deepEqual(await historyUnderFaults(mode, seed), []);
     });
   }
 
-  it('answers with a value that its nearest replica does not hold', async () => {
+  it('returns a value that the nearest replica is missing', async () => {
     const cluster = await SimulatedCluster.start({ mode: 'NONE' });
     await cluster.put('replica0', 7, 'old', 'ALL');
     await mutant(cluster, 'replica1', 7, 'newer');
     assert.equal(await cluster.get('replica0', 7), 'newer');
   });
 
-  it('asks one replica more when an answer is slow', async () => {
+  it('hedges to another replica when a response is slow', async () => {
     const cluster = await SimulatedCluster.start({ mode: 'HINTED-HANDOFF' });
     await cluster.put('replica0', 7, 'hello');
     cluster.host('replica1').pause();
@@ -49,7 +49,7 @@ describe('a get at QUORUM', () => {
   });
 });
 
-/** Clients on one key while nodes are paused and cut off. Returns what is wrong with what they saw. */
+/** Runs clients on one key under pauses and partitions, and returns the violations. */
 async function historyUnderFaults(mode: RepairMode, seed: number): Promise<string[]> {
   const cluster = await SimulatedCluster.start({ mode, seed });
   const { random, time, network } = cluster;

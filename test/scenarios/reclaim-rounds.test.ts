@@ -6,7 +6,7 @@ import { compareVersions, thresholdVersion, type Version } from '../../src/model
 import { SimulatedCluster, textOf, textValue } from '../support/simulated-cluster.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 
-/** Keys that begin with 7 are held by the nodes 0, 1 and 2 of four. */
+/** Keys that begin with 7 are replicated on nodes 0, 1 and 2 of the four. */
 const holders = ['replica0', 'replica1', 'replica2'] as const;
 
 interface Created {
@@ -15,7 +15,7 @@ interface Created {
   readonly version: Version;
 }
 
-/** A cluster that has floors, and tombstones that let the next round begin soon. */
+/** Starts a cluster that has completed one GC round and has a tombstone almost due for the next. */
 async function startWithFloors(flushMsMax = 1, release?: Release): Promise<SimulatedCluster> {
   const random = new SeededRandom(1);
   const cluster = await SimulatedCluster.start({
@@ -32,7 +32,7 @@ async function startWithFloors(flushMsMax = 1, release?: Release): Promise<Simul
   return cluster;
 }
 
-/** Creates new keys of a group all the time until a condition holds. */
+/** Continuously creates keys in `group` until `isOver` returns true. */
 async function createUntil(cluster: SimulatedCluster, group: number, isOver: () => boolean) {
   const created: Created[] = [];
   const failures: string[] = [];
@@ -61,10 +61,10 @@ async function createUntil(cluster: SimulatedCluster, group: number, isOver: () 
   return { created, failures };
 }
 
-describe('a round that raises floors, while new keys are created all the time', () => {
-  it('ends, loses none of them, and no create fails', async () => {
+describe('a GC round with concurrent creates', () => {
+  it('completes, loses none of them, and no create fails', async () => {
     const cluster = await startWithFloors(40);
-    // One replica misses all that is written.
+    // One replica misses every write.
     cluster.network.cut('replica3', 'replica2');
     const before = cluster.gcThresholdOf('replica0', 7);
     const isRaised = () => holders.every((node) => cluster.gcThresholdOf(node, 7) > before);
@@ -90,7 +90,7 @@ describe('a round that raises floors, while new keys are created all the time', 
     ['replica0', unannouncedRelease],
     ['replica1', unannouncedRelease],
   ] as const) {
-    it(`refuses creates for some seconds at most when ${victim} dies in it, ${release ? 'without' : 'with'} a vote`, async () => {
+    it(`blocks creates for only a few seconds when ${victim} dies, ${release ? 'without' : 'with'} a vote`, async () => {
       let interrupted = 0;
       for (let delayMs = 0; delayMs < 12; delayMs += 3) {
         const cluster = await startWithFloors(1, release);

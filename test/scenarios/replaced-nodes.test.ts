@@ -13,7 +13,7 @@ async function filled(nodes = 4, replicationFactor = 3): Promise<SimulatedCluste
   return cluster;
 }
 
-/** Waits for the end of the change, and looks whether exactly the replicas of each key hold it. */
+/** Waits for the ring to settle and asserts that each key is on exactly its replicas. */
 async function checkKeys(cluster: SimulatedCluster): Promise<void> {
   await cluster.time.until(() => cluster.isRingSettled(), 120_000, 100);
   for (const key of keys) {
@@ -23,8 +23,8 @@ async function checkKeys(cluster: SimulatedCluster): Promise<void> {
   }
 }
 
-describe('a newcomer', () => {
-  it('takes an equal part, although it dies while it copies', async () => {
+describe('a new node', () => {
+  it('takes an equal share of tokens despite crashing during bootstrap', async () => {
     const cluster = await filled();
     const { time } = cluster;
     await time.settle(cluster.join('replica4', 'replica1'));
@@ -37,7 +37,7 @@ describe('a newcomer', () => {
     assert.equal(cluster.ring.tokensOwned('replica4'), 51);
   });
 
-  it('takes the place of a node that is gone for good, with its disk', async () => {
+  it('replaces a node that was lost with its disk', async () => {
     const cluster = await filled();
     const { time } = cluster;
     cluster.kill('replica2');
@@ -54,7 +54,7 @@ describe('a newcomer', () => {
       owned,
     );
     await time.until(() => cluster.owesNothing(), 60_000, 100);
-    // Whoever starts now waits for nobody who is gone.
+    // A restarting node must not wait for the replaced node.
     cluster.kill('replica0');
     await time.settle(cluster.boot('replica0'));
     await checkKeys(cluster);
@@ -62,7 +62,7 @@ describe('a newcomer', () => {
 });
 
 describe('nodes whose disks were lost, one after the other', () => {
-  /** A new disk takes the place of the one that a node had, and gets everything. */
+  /** Wipes a node's disk and waits for the rebuild to finish. */
   async function rebuild(cluster: SimulatedCluster, node: string): Promise<void> {
     const { time } = cluster;
     cluster.kill(node);
@@ -72,7 +72,7 @@ describe('nodes whose disks were lost, one after the other', () => {
     await time.until(() => rebuilt?.status().isOver === true, 120_000, 100);
   }
 
-  it('let a machine take the place of another one that is gone for good', async () => {
+  it('can still replace a lost node', async () => {
     const cluster = await filled(3);
     const { time } = cluster;
     await rebuild(cluster, 'replica1');
@@ -87,7 +87,7 @@ describe('nodes whose disks were lost, one after the other', () => {
     assert.deepEqual(cluster.ring.nodes, ['replica0', 'replica1', 'replica4']);
   });
 
-  it('decide on changes of the ring as before', async () => {
+  it('can still agree on ring changes', async () => {
     const cluster = await filled(3);
     const { time } = cluster;
     for (const node of cluster.names) await rebuild(cluster, node);
@@ -97,7 +97,7 @@ describe('nodes whose disks were lost, one after the other', () => {
   });
 });
 
-describe('two machines that are gone for good, of five that all hold everything', () => {
+describe('two lost nodes out of five, with replication factor 5', () => {
   it('are replaced one after the other', async () => {
     const cluster = await filled(5, 5);
     const { time } = cluster;

@@ -15,7 +15,7 @@ import {
   textValue,
 } from '../support/simulated-cluster.ts';
 
-/** Each node takes the place of one that is two further, so that most replicas are others. */
+/** Rotates ownership by two nodes, so most replicas of each token change. */
 const turned = evenOwners(['replica3', 'replica4', 'replica0', 'replica1', 'replica2']);
 const keys = Array.from({ length: 32 }, (_, index) => index * 8);
 
@@ -33,7 +33,7 @@ async function filled(
   return cluster;
 }
 
-/** Waits until the ring has changed and nothing is left over, and looks for every key. */
+/** Waits for the ring change and handoff to finish, then checks every key. */
 async function checkSettled(cluster: SimulatedCluster): Promise<void> {
   const { time, names } = cluster;
   await time.until(() => names.every((node) => cluster.isUp(node)), 60_000, 100);
@@ -45,7 +45,7 @@ async function checkSettled(cluster: SimulatedCluster): Promise<void> {
   }
 }
 
-/** A value that a node has written just now. */
+/** A record versioned with the node's current time. */
 function recordOf(cluster: SimulatedCluster, node: string, text: string): VersionedValue {
   const clock = BigInt(Math.floor(cluster.host(node).realtimeMs())) << 16n;
   return { version: { clock, node }, value: textValue(text) };
@@ -54,15 +54,15 @@ function recordOf(cluster: SimulatedCluster, node: string, text: string): Versio
 const begin = (cluster: SimulatedCluster) =>
   cluster.time.settle(cluster.changeRing('replica1', () => turned));
 
-describe('a ring that changes', () => {
-  it('takes the data along, and leaves each key on exactly its replicas', async () => {
+describe('a ring change', () => {
+  it('moves the data and leaves each key on exactly its replicas', async () => {
     const cluster = await filled();
     await begin(cluster);
     await checkSettled(cluster);
     assert.deepEqual(cluster.ring.owners, turned);
   });
 
-  it('leaves hardly any conditional write in doubt, though puts overtake many of them', async () => {
+  it('leaves at most 0.1% of writes uncertain when puts race with conditional writes', async () => {
     const doubted: string[] = [];
     let writes = 0;
     for (const seed of [1, 2, 3, 4]) {
@@ -90,11 +90,12 @@ describe('a ring that changes', () => {
       isOver = true;
       await time.settle(Promise.all(clients));
     }
-    // Who enters a token does not know what was decided there long before; 56 seeds had 0.1 to 0.4 in 1,000.
+    // A joining replica does not know a token's older Paxos decisions. Over 56 seeds, 0.1 to 0.4
+    // writes per 1,000 were uncertain.
     assert.ok(doubted.length * 1_000 <= writes, `${doubted.length} of ${writes}: ${doubted}`);
   });
 
-  it('is as before when the change is aborted halfway', async () => {
+  it('restores the original ring when aborted halfway', async () => {
     const cluster = await filled();
     await begin(cluster);
     await cluster.time.until(() => cluster.ring.epoch >= 6, 30_000, 50);
@@ -105,11 +106,11 @@ describe('a ring that changes', () => {
   });
 
   for (const [who, nodes] of [
-    ['the node that drives it dies', ['replica0']],
-    ['a node that enters tokens dies, and comes back', ['replica3']],
-    ['all nodes die at once', ['replica0', 'replica1', 'replica2', 'replica3', 'replica4']],
+    ['the node driving it crashes', ['replica0']],
+    ['a bootstrapping node crashes and restarts', ['replica3']],
+    ['all nodes crash at once', ['replica0', 'replica1', 'replica2', 'replica3', 'replica4']],
   ] as const) {
-    it(`goes on when ${who}`, async () => {
+    it(`continues when ${who}`, async () => {
       const cluster = await filled();
       await begin(cluster);
       await cluster.time.until(() => cluster.ring.epoch >= 4, 30_000, 10);
@@ -121,11 +122,11 @@ describe('a ring that changes', () => {
     });
   }
 
-  it('goes on while ZooKeeper is lost', async () => {
+  it('continues while ZooKeeper is unavailable', async () => {
     const membershipOf = (ring: RingView) => {
       const known = new StaticMembership(ring);
       const view = () => ({ ...known.view(), kind: 'zookeeper', state: 'lost' }) as const;
-      // Nobody registers and nobody is seen to come back.
+      // No registrations or recovery notifications arrive.
       return { view, onRecovered: () => undefined, reportIncarnation: () => undefined };
     };
     const cluster = await filled(1, { membershipOf });
@@ -135,7 +136,7 @@ describe('a ring that changes', () => {
   });
 
   for (const afterMs of [1, 3, 5, 8]) {
-    it(`has begun to change or has not when the node dies ${afterMs} ms after the operator's command`, async () => {
+    it(`starts atomically if the node crashes ${afterMs} ms after the operator's command`, async () => {
       const cluster = await filled();
       cluster.changeRing('replica1', () => turned).catch(() => undefined);
       await cluster.time.advance(afterMs);
@@ -149,7 +150,7 @@ describe('a ring that changes', () => {
     });
   }
 
-  it('leaves a token with its old replicas as long as the next ones cannot copy it', async () => {
+  it('keeps a token on its old replicas until the new ones can stream it', async () => {
     const cluster = await filled();
     const { network, time } = cluster;
     // Key 8 goes from replicas 0, 1 and 2 to 3, 4 and 0, which has missed this write.
@@ -165,7 +166,7 @@ describe('a ring that changes', () => {
     assert.equal(await cluster.get('replica2', 8), 'newest');
   });
 
-  it('lets a node stop that waits for the old replicas of what it enters', async () => {
+  it('lets a bootstrapping node shut down while it waits for the old replicas', async () => {
     const cluster = await filled();
     const { time } = cluster;
     // Key 8 goes from replicas 0, 1 and 2 to 3, 4 and 0.
@@ -174,18 +175,18 @@ describe('a ring that changes', () => {
     await time.until(() => cluster.engine('replica3').ring.current.jointTokens.has(8), 30_000, 10);
     await cluster.put('replica3', 8, 'newest', 'ONE');
     await time.until(() => cluster.hints('replica3', 'replica3') > 0, 10_000, 10);
-    // By then it has begun to bring itself what it has missed.
+    // Wait until the node has started replaying its hints to itself.
     await time.advance(12_000);
     await time.settle(cluster.stopNode('replica3'), 8_000);
   });
 
-  it('finds what only a node has that slept through all of it', async () => {
+  it('preserves a write whose only replica is partitioned during the change', async () => {
     const cluster = await filled();
-    // It has a write that nobody else has heard of: key 7 leaves replica 1.
+    // Only replica 1 has this write, and key 7 moves away from replica 1.
     await cluster.give('replica1', Uint8Array.of(7), recordOf(cluster, 'replica1', 'mine'));
     await begin(cluster);
     const others = cluster.names.filter((node) => node !== 'replica1');
-    // The copies that begin now cannot have it.
+    // The streams that start now cannot include the write.
     const { network, time } = cluster;
     for (const node of others) network.cut('replica1', node);
     await time.advance(5_000);
@@ -194,14 +195,14 @@ describe('a ring that changes', () => {
     assert.equal(await cluster.get('replica4', 7), 'mine');
   });
 
-  describe('and turns back, with a record on a damaged one at a node that had entered', () => {
-    /** Replica 3 has a write of key 7 that nobody else has heard of, and is no replica any more. */
+  describe('aborted after a joining replica overwrote a corrupt record', () => {
+    /** Leaves replica 3, no longer a replica of key 7, with the only copy of a write. */
     async function turnedBack() {
       const cluster = await filled();
       const { network, time } = cluster;
       await cluster.put('replica0', 7, 'old');
       await begin(cluster);
-      // So the tokens stay joint.
+      // The cut keeps the tokens joint.
       network.cut('replica1', 'replica4');
       await time.until(() => cluster.held('replica3', 7) === 'old', 10_000, 10);
       cluster.disk('replica3').flipRecord(Uint8Array.of(7), 1);
@@ -213,18 +214,18 @@ describe('a ring that changes', () => {
       return cluster;
     }
 
-    it('gives the others that record, and keeps nothing', async () => {
+    it('hands off that record and deletes the local copy', async () => {
       const cluster = await turnedBack();
       cluster.network.heal();
       await checkSettled(cluster);
       assert.equal(await cluster.get('replica1', 7), 'mine');
     });
 
-    it('begins with nothing when that node enters again', async () => {
+    it('discards that record when the node bootstraps the token again', async () => {
       const cluster = await turnedBack();
       const { network, time } = cluster;
       await time.until(() => cluster.ring.change === undefined, 60_000, 100);
-      // As when the key was deleted meanwhile, and that has been forgotten.
+      // Simulate a delete whose tombstone has since been garbage-collected.
       for (const node of ['replica0', 'replica1', 'replica2']) {
         const { storage } = cluster.engine(node);
         const key = Uint8Array.of(7);
@@ -240,7 +241,7 @@ describe('a ring that changes', () => {
     });
   });
 
-  it('leaves nothing on a node that was comparing its keys when they left it', async () => {
+  it('leaves no keys on a former replica that was running anti-entropy', async () => {
     const cluster = await filled();
     const { time } = cluster;
     const { streamer, ring } = cluster.engine('replica1');
@@ -265,14 +266,14 @@ describe('a ring that changes', () => {
     assert.ok(cluster.isRingSettled());
   });
 
-  it('has a node that enters heal its damaged records from the old replicas', async () => {
+  it('lets a joining replica repair corrupt records from the old replicas', async () => {
     const cluster = await filled();
     const { network, time } = cluster;
     await begin(cluster);
-    // So the tokens stay joint.
+    // The cut keeps the tokens joint.
     network.cut('replica1', 'replica4');
     await time.until(() => cluster.held('replica3', 8) === 'value of 8', 10_000, 10);
-    // By then it has all of them, and copies nothing any more.
+    // Wait until replica 3 has finished streaming.
     await time.advance(2_000);
     cluster.disk('replica3').flipRecord(Uint8Array.of(8), 1);
     assert.throws(() => cluster.held('replica3', 8), { code: 'RECORD_DAMAGED' });
@@ -282,7 +283,7 @@ describe('a ring that changes', () => {
     assert.equal(cluster.held('replica3', 8), 'value of 8');
   });
 
-  it('copies what was still on its way to a disk when the token changed', async () => {
+  it('streams writes that were not yet flushed when the token moved', async () => {
     const cluster = await filled(40);
     const write = cluster.startWrite(
       'replica0',
@@ -296,15 +297,15 @@ describe('a ring that changes', () => {
   });
 });
 
-describe('an old replica that is gone for good', () => {
+describe('a permanently lost old replica', () => {
   /** Replica 4 takes the place of replica 1 for key 101, which replicas 2 and 3 keep. */
   const moved = ({ owners }: Ring) =>
     owners.map((owner, token) => (token === 101 ? 'replica4' : owner));
 
-  it('holds a change up until the operator gives it up', async () => {
+  it('blocks a ring change until the operator declares it lost', async () => {
     const cluster = await filled();
     const { time } = cluster;
-    // Writes at ONE that nobody else has heard of; it keeps key 101, and key 7 goes to replica 4.
+    // Writes at ONE that reached only replica 2. It keeps key 101; key 7 moves to replica 4.
     const record = recordOf(cluster, 'replica2', 'mine');
     for (const key of [7, 101]) await cluster.give('replica2', Uint8Array.of(key), record);
     cluster.kill('replica2');
@@ -318,7 +319,7 @@ describe('an old replica that is gone for good', () => {
       .ringChanges.decide((ring) => resumeChange(ring, 'replica2'));
     await time.settle(resumed);
     await time.until(() => cluster.ring.change === undefined, 60_000, 100);
-    // Should it come back after all, nothing is lost that only it has.
+    // If the node does return, its unreplicated writes must survive.
     await time.settle(cluster.boot('replica2'));
     await time.until(() => cluster.held('replica4', 101) === 'mine', 60_000, 100);
     await time.until(() => cluster.held('replica2', 7) === undefined, 60_000, 100);
@@ -328,7 +329,7 @@ describe('an old replica that is gone for good', () => {
 });
 
 describe('a node that joins a cluster', () => {
-  it('coordinates requests while it holds nothing, and takes tokens like any other', async () => {
+  it('coordinates requests before it owns tokens, and can then be assigned some', async () => {
     const cluster = await filled();
     const { time } = cluster;
     await time.settle(cluster.join('replica5', 'replica1'));
@@ -336,13 +337,13 @@ describe('a node that joins a cluster', () => {
     await cluster.put('replica5', 8, 'value of 8');
     assert.equal(cluster.held('replica5', 8), undefined);
     const wide = evenOwners(cluster.names);
-    // It has no vote, and carries an operator's wish to those that have one.
+    // The new node is not an acceptor, but can propose the operator's change to the acceptors.
     await time.settle(cluster.changeRing('replica5', () => wide));
     await checkSettled(cluster);
     assert.deepEqual(cluster.ring.owners, wide);
   });
 
-  it('leaves a change that is under way as it is', async () => {
+  it('does not disturb a ring change in progress', async () => {
     const cluster = await filled();
     const { time } = cluster;
     await begin(cluster);
@@ -353,7 +354,7 @@ describe('a node that joins a cluster', () => {
     assert.deepEqual(cluster.ring.owners, turned);
   });
 
-  it('is found by a node that was away, and by all after a restart', async () => {
+  it('is discovered by a node that was down, and by all nodes after a restart', async () => {
     const cluster = await filled();
     const { time } = cluster;
     cluster.kill('replica2');
@@ -368,12 +369,12 @@ describe('a node that joins a cluster', () => {
   });
 });
 
-describe('an old value of a token that is being copied', () => {
-  it('is read although who enters takes nothing that old, and another replica is down', async () => {
+describe('an old value of a token being streamed', () => {
+  it('stays readable below the closed timestamp while another replica is unreachable', async () => {
     const cluster = await filled();
     const { floors } = cluster.engine('replica0');
     const { time, network } = cluster;
-    // As after a round that forgot old deletes: everything that is there is below the seals.
+    // Simulate a completed GC round: every record is below the closed timestamp (seal).
     const clock = BigInt(Math.floor(cluster.host('replica0').realtimeMs())) << 16n;
     assert.equal(floors.closedTimestampOf(8), 0n);
     for (const node of cluster.names) {

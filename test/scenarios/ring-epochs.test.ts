@@ -17,11 +17,11 @@ async function makeJoint(cluster: SimulatedCluster): Promise<void> {
   await ringChanges.decide((ring) => advanceChange(ring, tokenCount, () => false));
 }
 
-describe('a request that meets a newer ring', () => {
-  it('reads from the replicas that the key has now', async () => {
+describe('a request that encounters a newer ring epoch', () => {
+  it('reads from the current replicas of the key', async () => {
     const cluster = await start();
     await cluster.put('replica0', 7, 'one');
-    // The questions are on their way when the ring changes, and arrive after the news.
+    // The requests are in flight during the change and arrive after the new ring.
     cluster.network.delayMs = (from) => (from === 'replica4' ? 150 : 1);
     const read = cluster.startRead('replica4', 7, 'QUORUM', 2_000);
     const [{ record, explanation }] = await cluster.time.settle(
@@ -32,12 +32,12 @@ describe('a request that meets a newer ring', () => {
     assert.equal(explanation.replicas.length, 5);
   });
 
-  it('stores what it has begun to store under the same version', async () => {
+  it('retries a started write with the same version', async () => {
     const cluster = await start();
     await cluster.put('replica4', 7, 'one');
     const { time, network } = cluster;
     const questionsAtMs = time.nowMs;
-    // The stores leave some milliseconds after the questions, and take longer.
+    // Delay only the stores, which are sent a few milliseconds after the version queries.
     network.delayMs = (from) => (from === 'replica4' && time.nowMs > questionsAtMs ? 150 : 1);
     const wrote = cluster.startWrite('replica4', 7, textValue('two'), 'QUORUM', 2_000);
     await time.advance(10);
@@ -50,7 +50,7 @@ describe('a request that meets a newer ring', () => {
     }
   });
 
-  it('makes a conditional write once, whoever promised what before', async () => {
+  it('applies a conditional write once, regardless of earlier promises', async () => {
     const cluster = await start();
     const add = { kind: 'add', by: 1n } as const;
     for (let count = 0; count < 3; count++) await cluster.writeIf('replica4', 7, add);

@@ -7,8 +7,8 @@ import { SimulatedCluster, textValue } from '../support/simulated-cluster.ts';
 const minuteMs = 60_000;
 const everyMs = 1_000;
 
-describe('keys that live for some seconds', () => {
-  it('take no more room after an hour than after a quarter of one, while new ones come', async () => {
+describe('a steady stream of short-lived keys', () => {
+  it('uses about as many records after an hour as after 15 minutes', async () => {
     const cluster = await SimulatedCluster.start({ isDurable: true, nodes: 3 });
     const { names, random, time } = cluster;
     const endMs = time.nowMs + 60 * minuteMs;
@@ -23,7 +23,7 @@ describe('keys that live for some seconds', () => {
       assert.ok(result.isApplied);
       return result.record;
     };
-    /** Takes a lock, and lets every second one go. */
+    /** Acquires a lock. Odd-numbered locks are released; the others expire. */
     const lock = async (number: number) => {
       const key = Buffer.from(`lock:${number}`);
       const value = textValue('x'.repeat(200));

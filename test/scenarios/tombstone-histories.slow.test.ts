@@ -19,8 +19,8 @@ const groupMs = 4_000;
 /** The other calls are conditional writes. */
 const plainShare = 0.6;
 
-describe('while tombstones go', () => {
-  it('no read shows what was deleted or hides what was written, whatever fails', async () => {
+describe('tombstone GC under faults', () => {
+  it('never resurrects a deleted value or hides a live one', async () => {
     let purged = 0;
     let withFloors = 0;
     for (const seed of seeds) {
@@ -35,7 +35,7 @@ describe('while tombstones go', () => {
   });
 });
 
-/** Keys rest for longer than tombstones are kept, and are then touched again by everybody. */
+/** Each group of keys stays idle for longer than tombstones are kept, then all clients reuse it. */
 async function run(seed: number) {
   const outdated: string[] = [];
   const cluster = await SimulatedCluster.start({
@@ -64,7 +64,7 @@ async function run(seed: number) {
       else await claim({ by, key, kind: 'put', timeoutMs });
     }
   };
-  /** Creates a key, renews it by its version, and lets it go: the life of a lock. */
+  /** Follows a lock's lifecycle: creates a key, renews it by version, and deletes it. */
   const claim = async (common: WantedCall) => {
     const callIf = async (wanted: WantedCall) => {
       let call = await recorder.call(wanted);
@@ -87,11 +87,11 @@ async function run(seed: number) {
       held = await callIf(isLast ? { ...next, kind: 'delete' } : next);
     }
   };
-  // A node that is killed while it starts never says that it is ready.
+  // A node killed during startup never reports ready.
   const boot = (node: string) => Promise.race([cluster.boot(node), sleep(20_000)]);
   const disturbances = async () => {
     while (time.nowMs < endMs) {
-      // Rounds need some quiet.
+      // GC rounds need a fault-free period to complete.
       await sleep(random.below(6_000));
       const victim = random.pick(cluster.names);
       const kind = random.below(6);
@@ -135,8 +135,9 @@ async function run(seed: number) {
 }
 
 /**
- * A sentence for each get of a key that a floor answered although nobody had deleted the value: no
- * delete of 9 s before it was written can be the reason, whatever its outcome, for none takes longer.
+ * Reports each get that returned a GC threshold although the value was not deleted. An uncertain
+ * delete that started over 9 s before the write is no explanation, because no request lasts that
+ * long.
  */
 function hiddenIn(calls: readonly Call[]): string[] {
   return calls

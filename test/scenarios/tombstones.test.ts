@@ -5,7 +5,7 @@ import { TokenSet } from '../../src/model/token-set.ts';
 import { isThresholdVersion } from '../../src/model/version.ts';
 import { SimulatedCluster, type SimulatedClusterOptions } from '../support/simulated-cluster.ts';
 
-/** Key 7 is held by the nodes 0, 1 and 2 of four. */
+/** Key 7 is replicated on nodes 0, 1 and 2 of the four. */
 const holders = ['replica0', 'replica1', 'replica2'] as const;
 const key = Uint8Array.of(7);
 const anyTime = 300_000;
@@ -21,7 +21,7 @@ const records = (cluster: SimulatedCluster, node: string) =>
 const areGone = (cluster: SimulatedCluster) =>
   cluster.names.every((node) => records(cluster, node) === 0);
 
-/** Deletes another key of the token and waits until that was purged. */
+/** Raises the token's GC threshold by deleting another key and waiting for its purge. */
 async function raiseFloors(cluster: SimulatedCluster, other: Uint8Array): Promise<void> {
   const { coordinator } = cluster.engine('replica3');
   const request = { key: other, level: 'QUORUM', timeoutMs: 2_000, isExplained: false } as const;
@@ -31,7 +31,7 @@ async function raiseFloors(cluster: SimulatedCluster, other: Uint8Array): Promis
 }
 
 describe('old tombstones', () => {
-  it('go from all replicas, and reads stay absent with one round trip', async () => {
+  it('are purged from all replicas, and reads return absent without write-back', async () => {
     const cluster = await start();
     await cluster.put('replica3', 7, 'x');
     const { version } = await cluster.delete('replica3', 7);
@@ -60,7 +60,7 @@ describe('old tombstones', () => {
     [3, 1],
     [5, 3],
   ] as const) {
-    it(`go with ${nodes} nodes and ${replicationFactor} copies`, async () => {
+    it(`are purged with ${nodes} nodes and replication factor ${replicationFactor}`, async () => {
       const cluster = await start({ nodes, replicationFactor });
       for (let token = 0; token < 256; token += 50) {
         await cluster.put('replica0', token, 'x');
@@ -71,7 +71,7 @@ describe('old tombstones', () => {
     });
   }
 
-  it('leave values, newer tombstones and other tokens alone', async () => {
+  it('are purged without affecting values, newer tombstones or other tokens', async () => {
     const cluster = await start();
     for (const [token, text] of [
       [6, 'stays'],
@@ -91,7 +91,7 @@ describe('old tombstones', () => {
     assert.equal(cluster.held('replica2', 6), 'stays');
   });
 
-  it('never go while one of the nodes is away, also after their age, and nothing returns', async () => {
+  it('are kept while a replica is down, so no value is resurrected', async () => {
     for (const mode of repairModes) {
       const cluster = await start({ mode });
       await cluster.put('replica3', 7, 'x', 'ALL');
@@ -118,7 +118,7 @@ describe('old tombstones', () => {
     }
   });
 
-  it('go with values that expired as long ago', async () => {
+  it('include values that expired equally long ago', async () => {
     const cluster = await start();
     await cluster.putFor(1_000, 'replica3', 7, 'x');
     await cluster.put('replica3', 6, 'stays');
@@ -128,7 +128,7 @@ describe('old tombstones', () => {
     assert.equal(await cluster.get('replica1', 6, 'ALL'), 'stays');
   });
 
-  it('stay while a node that is no replica has a DIRTY mark of their token', async () => {
+  it('are kept while a non-replica has marked their token dirty', async () => {
     const cluster = await start();
     await cluster.delete('replica3', 7);
     for (let seconds = 0; seconds < 60; seconds++) {
@@ -140,7 +140,7 @@ describe('old tombstones', () => {
     await cluster.time.until(() => areGone(cluster), anyTime);
   });
 
-  it('stay while a node that is no replica keeps a hint from before', async () => {
+  it('are kept while a non-replica holds an older hint', async () => {
     const cluster = await start();
     await cluster.delete('replica3', 7);
     const { backlog } = cluster.engine('replica3');
@@ -156,7 +156,7 @@ describe('old tombstones', () => {
     await cluster.time.until(() => areGone(cluster), anyTime);
   });
 
-  it('stay while a replica cannot tell what it holds', async () => {
+  it('are kept while a replica has a corrupt record', async () => {
     const cluster = await start();
     await cluster.put('replica3', 7, 'x');
     await cluster.delete('replica3', 7);
@@ -172,8 +172,8 @@ describe('old tombstones', () => {
   });
 });
 
-describe('below a floor', () => {
-  it('old hints and old stores are refused, and the hint is settled', async () => {
+describe('below the GC threshold', () => {
+  it('old hints and writes are rejected, and the hint is removed', async () => {
     const cluster = await start();
     const old = await cluster.put('replica3', 7, 'old');
     await cluster.delete('replica3', 7);
@@ -189,7 +189,7 @@ describe('below a floor', () => {
     assert.ok(areGone(cluster));
   });
 
-  it('a value that one replica has lost is never absent at QUORUM, and a copy brings it back', async () => {
+  it('a value lost by one replica is never absent at QUORUM, and repair restores it', async () => {
     const cluster = await start({ mode: 'BOTH' });
     const { version } = await cluster.put('replica3', 7, 'x', 'ALL');
     await raiseFloors(cluster, Uint8Array.of(7, 1));
@@ -206,7 +206,7 @@ describe('below a floor', () => {
     assert.equal(await cluster.get('replica0', 7), 'x');
   });
 
-  it('an old disk that was put back answers no read, nothing returns from it, and a rebuild helps', async () => {
+  it('a rolled-back disk serves no reads, resurrects nothing, and can be rebuilt', async () => {
     const outdated: string[] = [];
     const cluster = await start({ onOutdated: (node) => outdated.push(node) });
     await cluster.put('replica3', 7, 'x', 'ALL');
@@ -250,7 +250,7 @@ describe('below a floor', () => {
     assert.ok(cluster.gcThresholdOf('replica0', 7) > 0n);
   });
 
-  it('an old disk is noticed without any request', async () => {
+  it('a rolled-back disk is detected without client traffic', async () => {
     const outdated: string[] = [];
     const cluster = await start({ onOutdated: (node) => outdated.push(node) });
     await cluster.put('replica3', 7, 'x', 'ALL');

@@ -12,10 +12,10 @@ async function codeOf(promise: Promise<unknown>): Promise<string> {
 }
 
 describe('writes at QUORUM', () => {
-  it('order two puts of the same millisecond as they were acknowledged', async () => {
+  it('order two puts in the same millisecond by acknowledgement', async () => {
     const cluster = await SimulatedCluster.start();
     cluster.network.delayMs = () => 0;
-    // What is under way arrives later than this says, and holds up what follows it.
+    // Drain the frames already in flight: their old delay would hold up later frames.
     await cluster.time.advance(10);
     const nowMs = cluster.time.nowMs;
     const first = await cluster.put('replica2', 7, 'first');
@@ -34,9 +34,10 @@ describe('writes at QUORUM', () => {
     for (const node of cluster.names) assert.equal(await cluster.get(node, 7), 'again');
   });
 
-  it('let the later put win though its clock is 400 ms behind that of the earlier', async () => {
+  it('let the later put win even if its coordinator clock is 400 ms behind', async () => {
     const cluster = await SimulatedCluster.start();
-    // replica3 holds no copy of the key, so only the version query can tell it of the other.
+    // replica3 is not a replica of the key, so it learns of the earlier put only from the version
+    // query.
     cluster.host('replica0').skewMs = 200;
     cluster.host('replica3').skewMs = -200;
     await cluster.time.advance(2_000);
@@ -50,7 +51,7 @@ describe('writes at QUORUM', () => {
 
 describe('a clock that is 60 s ahead for 100 ms', () => {
   for (const level of ['ONE', 'QUORUM', 'ALL'] as const) {
-    it(`freezes no key at ${level}: its node answers CLOCK_SKEW and stores nothing`, async () => {
+    it(`blocks no key at ${level}: its node returns CLOCK_SKEW and stores nothing`, async () => {
       const cluster = await SimulatedCluster.start();
       await cluster.put('replica0', 7, 'before');
       cluster.host('replica0').skewMs = 60_000;
@@ -69,7 +70,7 @@ describe('a clock that is 60 s ahead for 100 ms', () => {
     });
   }
 
-  it('stops its node from coordinating while it lasts, and other nodes go on', async () => {
+  it('stops only its own node from coordinating writes', async () => {
     const cluster = await SimulatedCluster.start();
     cluster.host('replica0').skewMs = 60_000;
     await cluster.time.advance(3_000);
@@ -83,7 +84,7 @@ describe('a clock that is 60 s ahead for 100 ms', () => {
 });
 
 describe('a version far ahead of the clocks', () => {
-  it('makes no coordinator write above it: CLOCK_SKEW', async () => {
+  it('fails writes with CLOCK_SKEW until the clocks catch up', async () => {
     const cluster = await SimulatedCluster.start();
     const host = cluster.host('replica0');
     const version = { clock: BigInt(host.realtimeMs() + 5_000) << 16n, node: 'replica9' };
@@ -111,7 +112,7 @@ describe('a put at ONE', () => {
     assert.equal(await codeOf(cluster.put('replica0', 7, 'x', 'ONE')), 'OK');
   });
 
-  it('says in its explanation that it was superseded', async () => {
+  it('reports in its explanation that it was superseded', async () => {
     const cluster = await SimulatedCluster.start();
     cluster.host('replica1').skewMs = 200;
     await cluster.time.advance(2_000);

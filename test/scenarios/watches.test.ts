@@ -27,7 +27,7 @@ async function watched(
 }
 
 describe('a watch', () => {
-  it('tells of puts, deletions and expiries soon after they are acknowledged', async () => {
+  it('reports puts, deletes and expiries promptly', async () => {
     const { cluster, client } = await watched();
     await cluster.put('replica0', 7, 'one');
     await cluster.time.advance(50);
@@ -42,14 +42,14 @@ describe('a watch', () => {
     assert.deepEqual(client.problems, []);
   });
 
-  it('tells of the keys that it is asked for alone', async () => {
+  it('reports only keys in its range', async () => {
     const { cluster, client } = await watched({ range: rangeOfKey(Uint8Array.of(7)) });
     for (const key of [6, 7, 8]) await cluster.put('replica0', key, 'x');
     await cluster.time.advance(50);
     assert.deepEqual(client.told, ['07=x']);
   });
 
-  it('goes on at another node when its own dies, and misses nothing', async () => {
+  it('resumes on another node after a crash without missing events', async () => {
     const { cluster, client } = await watched({ by: 'replica0' });
     await cluster.put('replica1', 7, 'before');
     await cluster.time.advance(50);
@@ -61,7 +61,7 @@ describe('a watch', () => {
     assert.equal(client.restarts, 0);
   });
 
-  it('goes on at another node at once when its own stops', async () => {
+  it('resumes on another node immediately after a graceful shutdown', async () => {
     const { cluster, client } = await watched({ by: 'replica0' });
     const stopped = cluster.stopNode('replica0');
     await cluster.time.advance(200);
@@ -71,7 +71,7 @@ describe('a watch', () => {
     assert.deepEqual([client.told, client.restarts], [['07=x'], 0]);
   });
 
-  it('tells of what has expired while a client was between two nodes', async () => {
+  it('reports keys that expired while the client was disconnected', async () => {
     const { cluster, client } = await watched({ by: 'replica0' });
     await cluster.putFor(1_000, 'replica1', 7, 'short');
     await cluster.time.advance(50);
@@ -84,7 +84,7 @@ describe('a watch', () => {
     assert.deepEqual([client.told, client.restarts], [['07=short', '07=gone'], 0]);
   });
 
-  it('is refused where 1,000 other keys are watched, and leaves nothing behind when cancelled', async () => {
+  it('is rejected beyond 1,000 watched keys, and frees its resources when cancelled', async () => {
     const cluster = await SimulatedCluster.start({ nodes: 1 });
     const { watches } = cluster.engine('replica0');
     const cancels: (() => void)[] = [];
@@ -106,18 +106,19 @@ describe('a watch', () => {
     for (const cancel of cancels) cancel();
     await Promise.all(opened.slice(0, 1_000).map((watch) => watch.next()));
     assert.equal(watches.count, 0);
-    // What nobody watches any more makes room, such as that of a lock that was waited for.
+    // Ranges with no watchers left, such as a lock's after the wait, no longer count toward the
+    // limit.
     await cluster.time.settle(open('one more'));
   });
 
-  it('begins anew when the replicas have forgotten too much, and then knows what is there', async () => {
+  it('restarts from the current state when the replicas have lost their change history', async () => {
     const { cluster, client } = await watched({ by: 'replica0', nodes: 3, isDurable: true });
     for (const key of [7, 8, 9]) await cluster.put('replica1', key, 'one');
     await cluster.time.advance(50);
     for (const node of cluster.names) cluster.kill(node);
     const booted = Promise.all(cluster.names.map((node) => cluster.boot(node)));
     await cluster.time.settle(booted);
-    // News of these may come before it is clear that nothing of the past is known.
+    // These events may arrive before the node detects that the history is lost.
     for (let count = 0; count < 50; count++) await cluster.put('replica1', 7, `${count}`);
     await cluster.delete('replica1', 8);
     await cluster.time.until(() => client.isCurrent);
@@ -130,7 +131,7 @@ describe('a watch', () => {
     );
   });
 
-  it('goes on when other nodes take over what it watches', async () => {
+  it('continues when its keys move to other replicas', async () => {
     const range = rangeOfKey(Uint8Array.of(7));
     const { cluster, client } = await watched({ nodes: 6, isDurable: true, range });
     await cluster.put('replica0', 7, 'old');
@@ -144,7 +145,7 @@ describe('a watch', () => {
     assert.deepEqual(client.told, ['07=old', '07=new']);
   });
 
-  it('tells of conditional writes, which replicas get as versions that exist', async () => {
+  it('reports conditional writes', async () => {
     const { cluster, client } = await watched();
     for (let count = 0; count < 3; count++) {
       await cluster.writeIf('replica0', 7, { kind: 'add', by: 1n });
@@ -153,7 +154,7 @@ describe('a watch', () => {
     assert.deepEqual(client.told, ['07=1', '07=2', '07=3']);
   });
 
-  it('tells of what one replica alone has got only when a majority holds it', async () => {
+  it('reports a partial write only after a majority holds it', async () => {
     const { cluster, client } = await watched();
     for (const other of ['replica1', 'replica2']) cluster.network.cut('replica0', other);
     await cluster.put('replica0', 7, 'alone', 'ONE');
@@ -162,7 +163,7 @@ describe('a watch', () => {
     assert.deepEqual(holders, ['replica0', 'replica1', 'replica2']);
   });
 
-  it('finds what a replica stored before it restarted and nobody else is left to tell', async () => {
+  it('finds a write whose only surviving replica has restarted', async () => {
     const { cluster, client } = await watched({ isDurable: true });
     await separate(cluster);
     await cluster.put('replica2', 7, 'x');
@@ -173,7 +174,7 @@ describe('a watch', () => {
     assert.deepEqual(client.told, ['07=x']);
   });
 
-  it('does not take the changes of a new process for those after the old ones', async () => {
+  it('does not reuse a change position after a replica restarts', async () => {
     const { cluster, client } = await watched({ isDurable: true });
     for (let count = 0; count < 3; count++) await cluster.put('replica0', 9, 'before');
     await cluster.time.advance(50);
@@ -189,7 +190,7 @@ describe('a watch', () => {
     assert.equal(client.seen.get('07')?.text, 'x');
   });
 
-  it('asks a majority what a client has missed', async () => {
+  it('queries a majority for events that a client missed', async () => {
     const range = rangeOfKey(Uint8Array.of(7));
     const { cluster, client } = await watched({ range, mode: 'READ-REPAIR' });
     for (const other of ['replica1', 'replica2']) cluster.network.cut(other, 'replica3');
@@ -197,7 +198,7 @@ describe('a watch', () => {
     await cluster.put('replica1', 7, 'x');
     cluster.network.reset('replica1', 'replica0', 0);
     cluster.network.heal();
-    // Replica 0 has missed the write, and answers long before those that know.
+    // Replica 0 missed the write and responds long before the replicas that have it.
     cluster.network.delayMs = (from) => (from === 'replica0' ? 1 : 50);
     client.next = 'replica0';
     cluster.kill('replica3');
@@ -206,13 +207,13 @@ describe('a watch', () => {
     assert.deepEqual([client.told, client.restarts], [['07=x'], 0]);
   });
 
-  it('goes on before what was named and not told yet', async () => {
+  it('resumes from before any undelivered change', async () => {
     const { cluster, client } = await watched();
     const other = new WatchingClient(cluster, new SeededRandom(1), { range: everything });
     other.next = 'replica1';
     void other.run();
     await cluster.time.until(() => other.isCurrent);
-    // Replica 3 hears of both, but has to ask another node for the value of the first.
+    // Replica 3 is notified of both writes, but must fetch the first value from another node.
     cluster.network.delayMs = (from) => (from === 'replica3' ? 200 : 1);
     for (const key of [7, 200]) {
       void cluster.startWrite('replica0', key, textValue('x'), 'QUORUM', 2_000);
@@ -225,13 +226,13 @@ describe('a watch', () => {
     assert.deepEqual([client.seen.get('07')?.text, client.restarts], ['x', 0]);
   });
 
-  it('takes a key for gone that no replica lists any more', async () => {
+  it('reports a key as deleted once no replica lists it', async () => {
     const { cluster, client } = await watched({ isDurable: true });
     const { version } = await cluster.put('replica0', 7, 'x');
     await cluster.time.advance(50);
     const replicas = cluster.replicasOf(Uint8Array.of(7));
     for (const node of replicas) {
-      // As when the tombstone that took its place has been forgotten.
+      // Simulate a delete whose tombstone has been garbage-collected.
       const { floors, storage } = cluster.engine(node);
       await cluster.time.settle(storage.remove([{ key: Uint8Array.of(7), version }]));
       await cluster.time.settle(floors.seal([7], () => version.clock + 1n));
@@ -246,7 +247,7 @@ describe('a watch', () => {
   });
 });
 
-/** Cuts the replicas 1 and 2 off from the others, which keep each other. */
+/** Partitions replicas 1 and 2 from replicas 0 and 3. */
 async function separate(cluster: SimulatedCluster): Promise<void> {
   for (const one of ['replica1', 'replica2']) {
     for (const other of ['replica0', 'replica3']) {
@@ -257,7 +258,7 @@ async function separate(cluster: SimulatedCluster): Promise<void> {
   await cluster.time.advance(50);
 }
 
-/** Starts replica 1 anew and lets all talk again; replica 2 stays away. */
+/** Ends the partition and restarts replica 1. Replica 2 stays down. */
 async function reunite(cluster: SimulatedCluster): Promise<void> {
   cluster.network.heal();
   if (!cluster.isUp('replica1')) await cluster.time.settle(cluster.boot('replica1'));

@@ -5,7 +5,7 @@ import { SimulatedCluster } from '../support/simulated-cluster.ts';
 
 const weakLevels = ['ONE', 'TWO', 'THREE'] as const;
 
-describe('levels that only overlap', () => {
+describe('overlapping read and write levels', () => {
   for (const mode of repairModes) {
     it(`show a completed put at ALL to every get at a weak level (${mode})`, async () => {
       const cluster = await SimulatedCluster.start({ mode });
@@ -24,7 +24,7 @@ describe('levels that only overlap', () => {
       for (let round = 0; round < 20; round++) {
         const writer = cluster.random.pick(cluster.names);
         await cluster.put(writer, 7, `value ${round}`, cluster.random.pick(weakLevels));
-        // Of two weak puts the clocks decide, so the next one is made in a later millisecond.
+        // Weak puts are ordered by timestamp, so the next put must be in a later millisecond.
         await cluster.time.advance(2);
         for (const node of cluster.names) {
           assert.equal(await cluster.get(node, 7, 'ALL'), `value ${round}`);
@@ -35,7 +35,7 @@ describe('levels that only overlap', () => {
 });
 
 describe('a get at ONE', () => {
-  it('answers absent from a replica that missed the put, and says that only it was needed', async () => {
+  it('returns absent from a replica that missed the put, without querying the others', async () => {
     const cluster = await SimulatedCluster.start({ mode: 'NONE' });
     cluster.network.isolate('replica2');
     await cluster.put('replica0', 7, 'hello');
@@ -48,7 +48,7 @@ describe('a get at ONE', () => {
     );
   });
 
-  it('is spread to the other replicas by read repair', async () => {
+  it('triggers read repair of the other replicas', async () => {
     const cluster = await SimulatedCluster.start({ mode: 'READ-REPAIR' });
     cluster.host('replica1').pause();
     await cluster.put('replica0', 7, 'hello', 'ONE');

@@ -4,8 +4,8 @@ import { SimulatedCluster, textValue } from '../support/simulated-cluster.ts';
 
 const hourMs = 3_600_000;
 
-describe('one wrong clock', () => {
-  it('freezes no key when it is stepped between the version query and the store', async () => {
+describe('one skewed clock', () => {
+  it('blocks no key when it is stepped between the version query and the store', async () => {
     const cluster = await SimulatedCluster.start({ nodes: 3 });
     const put = cluster.startWrite('replica0', 7, textValue('a'), 'QUORUM', 1_000);
     cluster.host('replica0').skewMs = hourMs;
@@ -17,7 +17,7 @@ describe('one wrong clock', () => {
     assert.equal(await cluster.get('replica0', 7, 'ALL'), 'b');
   });
 
-  it('freezes no key when the node that was judged apart loses sight of the others', async () => {
+  it('blocks no key when its node is isolated after the skew was detected', async () => {
     const cluster = await SimulatedCluster.start({ nodes: 4 });
     cluster.host('replica0').skewMs = hourMs;
     await cluster.time.advance(3_000);

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import { type Mode, modes } from './modes.ts';
 
-/** Runs seeds, and fails at the first that breaks a promise. */
+/** Runs the seeds and fails on the first violation. */
 export async function checkSeeds(
   seeds: readonly number[],
   context: TestContext,
@@ -21,7 +21,7 @@ export async function checkSeeds(
   context.diagnostic(`${seeds.length} seeds, ${operations} operations`);
 }
 
-/** This many seeds, from one on. */
+/** `count` consecutive seeds, starting at `first`. */
 export function seedsFrom(first: number, count: number): readonly number[] {
   return Array.from({ length: count }, (_, index) => first + index);
 }

@@ -6,14 +6,14 @@ import type { SimulatedCluster } from '../support/simulated-cluster.ts';
 import type { SeededRandom } from '../support/simulated-time.ts';
 import type { Profile } from './profile.ts';
 
-/** Clients of all levels on few keys, and calls that did not end in time. */
+/** Runs the client workload on a few keys and tracks calls that overrun their deadline. */
 export class Clients {
   readonly recorder: CallRecorder;
   readonly late: string[] = [];
   readonly #cluster: SimulatedCluster;
   readonly #random: SeededRandom;
   readonly #profile: Profile;
-  /** By client and key what the client has seen last. */
+  /** The last successful call that returned a version, by client and key. */
   readonly #seen = new Map<string, Call>();
 
   constructor(cluster: SimulatedCluster, random: SeededRandom, profile: Profile) {
@@ -32,7 +32,7 @@ export class Clients {
     await Promise.all(clients);
   }
 
-  /** Reads every key through every node. At ALL it leaves the replicas equal in every mode. */
+  /** Reads every key through every node. At ALL, this converges replicas in any repair mode. */
   async readAll(level: ConsistencyLevel): Promise<void> {
     const wanted = { client: 'last', kind: 'get', level, timeoutMs: 5_000 } as const;
     for (const by of this.#cluster.names) {
@@ -68,7 +68,7 @@ export class Clients {
     }
   }
 
-  /** A write that depends on what the client has seen of the key, or an addition. */
+  /** Plans an increment, or a write conditional on the client's last view of the key. */
   #planIf(client: string, by: string): WantedCall {
     const random = this.#random;
     const { keys, counters, deletes, expiring, ttlMsMax } = this.#profile;
@@ -95,7 +95,7 @@ export class Clients {
     };
   }
 
-  /** Makes a conditional write, and repeats it a few times while its outcome is uncertain. */
+  /** Makes a conditional write, retrying up to three times while its outcome is uncertain. */
   async #callIf(wanted: WantedCall): Promise<void> {
     let call = await this.#call(wanted);
     for (let tries = 0; tries < 3 && this.recorder.mayRepeat(call); tries++) {
@@ -154,5 +154,5 @@ export function keysOf({ keys, counters }: Profile): readonly Uint8Array[] {
 }
 
 const linearizableLevels: readonly ConsistencyLevel[] = ['QUORUM', 'QUORUM', 'QUORUM', 'ALL'];
-/** No promise outlives its deadline by more. */
+/** Every call must finish within this margin after its deadline. */
 const lateMs = 100;

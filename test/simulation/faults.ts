@@ -6,7 +6,7 @@ import { SeededRandom } from '../support/simulated-time.ts';
 import type { Profile } from './profile.ts';
 import { isLastInZone, isolateZone, planZoneFaults, relabel, zoneMembers } from './zone-faults.ts';
 
-/** What goes wrong in a run, planned before it begins, so that a fault can be left out of it. */
+/** The kinds of fault. Faults are planned before a run, so the shrinker can omit any of them. */
 export type FaultKind =
   | 'kill'
   | 'kill-all'
@@ -33,21 +33,21 @@ export function isDiskFault(kind: FaultKind): boolean {
 }
 
 export interface Fault {
-  /** After the clients have begun. */
+  /** Relative to the start of the workload. */
   readonly atMs: number;
   readonly kind: FaultKind;
   readonly node: string;
   /** The other end of a link. */
   readonly other: string;
   readonly durationMs: number;
-  /** 0 to 1: how it is in detail. */
+  /** A random number from 0 to 1 that selects the fault's variant or severity. */
   readonly detail: number;
 }
 
-/** The faults of a seed, the first one first. */
+/** The faults of a seed, in time order. */
 export function planFaults(seed: number, names: readonly string[], profile: Profile): Fault[] {
   const random = new SeededRandom(seed * 2 + 2);
-  // One disk at most is lost or has damaged records: two are more than is promised.
+  // All disk faults hit one node: the guarantees do not cover data loss on two.
   const unlucky = random.pick(names);
   let disksLost = 0;
   return Array.from({ length: profile.faults }, (): Fault => {
@@ -75,12 +75,12 @@ export function describeFault({ atMs, kind, node, other, durationMs, detail }: F
   return `at ${atMs} ms ${kind} ${link} for ${durationMs} ms (${detail.toFixed(3)})`;
 }
 
-/** Lets faults happen to a cluster, and repairs everything when they are over. */
+/** Injects faults into a cluster and reverts them when they end. */
 export class Faults {
   readonly #cluster: SimulatedCluster;
   readonly #keys: readonly Uint8Array[];
   readonly #slow = new Map<string, number>();
-  /** What cuts links now: each fault ends its own. */
+  /** Active partitions, tracked separately so that ending one leaves the others in place. */
   readonly #cuts = new Set<() => void>();
   #isOver = false;
   /** Nodes that are never repaired. Once set, no scheduled fault begins or ends. */
@@ -91,12 +91,12 @@ export class Faults {
     this.#keys = keys;
   }
 
-  /** How much longer frames take now from one node to another. */
+  /** The current extra latency from one node to another. */
   slownessMs(from: string, to: string): number {
     return this.#slow.get(`${from}>${to}`) ?? 0;
   }
 
-  /** Plans them from now on. */
+  /** Schedules faults relative to the current time. */
   schedule(faults: readonly Fault[]): void {
     const { time } = this.#cluster;
     const startMs = time.nowMs;
@@ -111,13 +111,13 @@ export class Faults {
     }
   }
 
-  /** Like {@link end}, but some nodes stay as they are for good. */
+  /** Like {@link end}, but `nodes` never recover. */
   endExcept(nodes: readonly string[]): void {
     this.#abandoned = nodes;
     this.end();
   }
 
-  /** Ends them all: links and clocks are right, disks have room, and every node runs. */
+  /** Ends all faults: restores links, clocks and disks, and starts every node. */
   end(): void {
     this.#isOver = true;
     this.#slow.clear();
@@ -131,14 +131,14 @@ export class Faults {
       host.drift = 0;
       const { tables, stateFile } = this.#cluster.disk(node);
       tables.isFull = false;
-      // A flush that was to fail and has not come yet.
+      // Cancel injected I/O errors that have not fired yet.
       tables.failFlush(0);
       stateFile.failWrite(0);
       this.boot(node);
     }
   }
 
-  /** Starts a node if it does not run, again and again until that works. */
+  /** Starts a node if it is down, retrying until startup succeeds. */
   boot(node: string): void {
     const { time } = this.#cluster;
     if (!this.#cluster.host(node).isDead || this.#abandoned?.includes(node)) return;
@@ -146,7 +146,7 @@ export class Faults {
     const booted = this.#cluster.boot(node, this.#isOver ? 0 : skewMs);
     const host = this.#cluster.host(node);
     if (!this.#isOver) host.drift = drift;
-    // As when its disk is full: whoever runs it starts it again.
+    // Startup can fail, for example on a full disk. Restart the node as a supervisor would.
     booted.catch(() => {
       if (host.isDead) return;
       host.kill();
@@ -154,7 +154,7 @@ export class Faults {
     });
   }
 
-  /** @returns what ends it. */
+  /** @returns a function that ends the fault. */
   #begin({ kind, node, other, durationMs, detail }: Fault): () => void {
     const { network } = this.#cluster;
     const host = this.#cluster.host(node);
@@ -219,7 +219,7 @@ export class Faults {
     }
   }
 
-  /** An operator gives a third of the keys other replicas, some of them all, or has a node leave or join. */
+  /** Removes a node, adds one, or moves a third of the tokens, some to entirely new replicas. */
   #changeRing(node: string, detail: number): void {
     if (!this.#isAwake(node)) return;
     const { nodes } = this.#cluster.ring;
@@ -282,7 +282,7 @@ export class Faults {
   #stop(node: string): () => void {
     if (!this.#cluster.isUp(node)) return () => undefined;
     const host = this.#cluster.host(node);
-    // As the process does after 9 s.
+    // Mirrors the real process, which forces an exit after 9 s.
     this.#cluster.time.at(this.#cluster.time.nowMs + 9_000, () => {
       if (!host.isDead && this.#cluster.host(node) === host) this.#cluster.kill(node);
       this.boot(node);

@@ -16,9 +16,9 @@ import { keysOf } from './clients.ts';
 import type { Profile } from './profile.ts';
 
 /**
- * Clients that list while all the rest happens, whole or page by page. What a list says of a key goes into
- * the history as a get that lasted until the key came, so the checks of gets judge it too: nothing may be
- * missing that was acknowledged before the list began, and nothing older than what anybody had seen.
+ * Clients that list keys during the run, with or without pagination. Each key is recorded as a get
+ * that lasts from the start of the list until the key arrives. The history checkers then verify
+ * that a list misses no earlier acknowledged write and is no older than any earlier read.
  */
 export class Listers {
   readonly problems: string[] = [];
@@ -88,11 +88,11 @@ export class Listers {
     const page: PackedRecord[] = [];
     const parts = coordinator.list({ ...query, isKeysOnly: false, level: 'QUORUM' });
     for await (const entries of parts) page.push(...entries);
-    // What a dead node would have answered, nobody has heard.
+    // A crashed node never responds.
     return host.isDead ? new Promise(() => undefined) : page;
   }
 
-  /** Every key comes once, in order, and from the range. */
+  /** Checks that keys are unique, ordered and within the range. */
   #judge(client: string, page: readonly PackedRecord[], range: KeyRange, isReverse: boolean): void {
     let rest = range;
     for (const { key } of page) {
@@ -110,5 +110,5 @@ export class Listers {
 }
 
 const restMsMax = 100;
-/** After that the node is taken for dead. */
+/** After this long, the client assumes that the node has crashed. */
 const listMsMax = 30_000;

@@ -6,7 +6,7 @@ import { type Anomaly, anomaliesIn, isAdmitted } from '../checkers/weak-levels.t
 import type { Profile } from './profile.ts';
 import { runSeed } from './run-seed.ts';
 
-/** Clients of all levels on one key, with nodes that are cut off and clocks that differ. */
+/** All consistency levels on one key, with partitions and clock skew. */
 const profile: Partial<Profile> = {
   nodes: 4,
   replicationFactor: 3,
@@ -22,8 +22,8 @@ const profile: Partial<Profile> = {
 };
 const seeds = 25;
 
-describe('a workload of all levels', () => {
-  it('shows each anomaly that docs/consistency.md admits, and no other', async (context) => {
+describe('a workload with mixed consistency levels', () => {
+  it('produces exactly the anomalies that docs/consistency.md allows', async (context) => {
     const counts = new Map<Anomaly['name'], number>();
     const pairs = new Set<string>();
     for (let seed = 0; seed < seeds; seed++) {

@@ -6,16 +6,16 @@ import { powerCutHistory } from '../support/power-cut-history.ts';
 const isLong = process.env['QUORATE_TEST_LONG'] !== undefined;
 const cyclesPerRun = 10;
 const runs = isLong ? 100 : 14;
-/** One run again: `QUORATE_TEST_SEED=17`. */
+/** To replay one seed: `QUORATE_TEST_SEED=17`. */
 const only = process.env['QUORATE_TEST_SEED'];
 const seeds =
   only === undefined ? Array.from({ length: runs }, (_, run) => run + 1) : [Number(only)];
 
-/** Without read repair only hints and copies make replicas equal, so most runs have none. */
+/** Most runs disable read repair, so convergence depends on hints and anti-entropy alone. */
 const modes: readonly RepairMode[] = ['HINTED-HANDOFF', 'HINTED-HANDOFF', 'BOTH'];
 
-describe('power cuts of one node or all', () => {
-  it(`lose nothing that was acknowledged, ${seeds.length * cyclesPerRun} times`, async (t) => {
+describe('power cuts of one node or all nodes', () => {
+  it(`lose no acknowledged write in ${seeds.length * cyclesPerRun} cycles`, async (t) => {
     const totals = { acknowledged: 0, uncertain: 0, reads: 0 };
     for (const seed of seeds) {
       const mode = modes[seed % modes.length] ?? 'BOTH';

@@ -5,9 +5,9 @@ import type { FaultKind } from './faults.ts';
 import { zonedSizes } from './zone-faults.ts';
 
 /**
- * What one seed makes a cluster of, its clients and its faults. Each seed leaves most features out
- * and takes the others to an extreme, so that rare mixtures occur ("Swarm Testing", Groce et al.,
- * 2012), and gives every limit a value that is reached ("buggify" of FoundationDB).
+ * The cluster, workload and fault settings derived from a seed. Each seed disables most features
+ * and stresses the rest, so rare combinations occur ("Swarm Testing", Groce et al., 2012). Limits
+ * are lowered until runs reach them, as with FoundationDB's "buggify".
  */
 export interface Profile {
   readonly nodes: number;
@@ -19,16 +19,16 @@ export interface Profile {
   /** Whether clients also use ONE, TWO and THREE. */
   readonly isMixed: boolean;
   readonly clients: number;
-  /** How long clients go on. */
+  /** The duration of the workload. */
   readonly durationMs: number;
-  /** How long a client rests between two calls, at most. */
+  /** The longest pause between a client's calls. */
   readonly restMsMax: number;
   readonly timeoutsMs: readonly number[];
-  /** Shares of all calls. */
+  /** Fractions: of calls that write, of writes that delete, and of puts with a TTL. */
   readonly writes: number;
   readonly deletes: number;
   readonly expiring: number;
-  /** The share of calls that are conditional writes, on keys and on counters. */
+  /** The fraction of calls that are conditional writes or increments. */
   readonly conditional: number;
   /** How many keys are counters. */
   readonly counters: number;
@@ -36,26 +36,26 @@ export interface Profile {
   readonly listers: number;
   readonly watchers: number;
   readonly ttlMsMax: number;
-  /** How long frames take, at most, and the share of those that take much longer. */
+  /** The usual maximum network delay, and the fraction of frames that take much longer. */
   readonly delayMsMax: number;
   readonly slowFrames: number;
   readonly flushMsMax: number;
   readonly slowFlushes: number;
   readonly hintLimits: Partial<HintLimits>;
-  /** Whether news of nodes that came back are late, lost and made up. */
+  /** Whether node recovery notifications may be delayed, lost or spurious. */
   readonly isNewsUnreliable: boolean;
   readonly clockSkewMsMax: number;
   readonly clockDriftMax: number;
   readonly faults: number;
   readonly faultKinds: readonly FaultKind[];
   readonly faultMsMax: number;
-  /** How long faults may last when the clients are done. */
+  /** How long faults may continue after the workload ends. */
   readonly lingerMs: number;
 }
 
 const allKeys = [7, 8, 70, 130, 200, 255, 0];
 
-/** The profile of a seed, with what the caller wants otherwise. */
+/** Derives a profile from a seed, with `wanted` as overrides. */
 export function profileOf(seed: number, wanted: Partial<Profile> = {}): Profile {
   const random = new SeededRandom(seed * 2 + 1);
   const chance = (share: number) => random.fraction() < share;
@@ -102,9 +102,10 @@ export function profileOf(seed: number, wanted: Partial<Profile> = {}): Profile 
 function faultKindsOf(random: SeededRandom, nodes: number, isLosingDisk: boolean): FaultKind[] {
   const all: readonly FaultKind[] = [
     ...(['kill', 'kill-all', 'stop', 'pause', 'io-error', 'full'] as const),
-    // One node alone has no other clock to compare with: its own is right by definition.
+    // A single node has no peers to compare clocks with, so its clock is correct by definition.
     ...(nodes > 1 ? (['isolate', 'cut', 'reset', 'slow', 'clock'] as const) : []),
-    // Two damaged records of a key are a lost key: only one node may have any, and keep its disk.
+    // Two bad copies can lose a key, so corruption hits one node and is never combined with disk
+    // loss.
     ...(nodes > 1 && !isLosingDisk ? (['damage'] as const) : []),
   ];
   const kinds = all.filter(() => random.fraction() < 0.4);

@@ -16,28 +16,28 @@ import { Watchers } from './watchers.ts';
 import { drawZones } from './zone-faults.ts';
 
 /**
- * One seed, one run, the same bit for bit each time: a cluster of real engines in virtual time,
- * clients that use it while faults happen, then peace, and all that must hold.
+ * One deterministic simulation: real engines run in virtual time under client load and faults. The
+ * faults then end, the cluster recovers, and the checkers verify the history and the final state.
  */
 export interface RunOptions {
   readonly seed: number;
-  /** What is to be otherwise than the seed says. */
+  /** Overrides for the seed's profile. */
   readonly profile?: Partial<Profile>;
-  /** Which of the faults are to happen, by their index; all by default. */
+  /** Indices of the faults to inject; all by default. */
   readonly keptFaults?: readonly number[];
 }
 
 export interface RunOutcome {
-  /** A sentence for each thing that must not be. */
+  /** One message per violation. */
   readonly problems: readonly string[];
   readonly operations: number;
-  /** Of all frames and answers with their times: equal where two runs were. */
+  /** A hash of all frame arrivals and responses with their times, used to check determinism. */
   readonly hash: string;
   readonly faults: readonly Fault[];
   readonly calls: readonly Call[];
 }
 
-/** After the last fault everything must be in order within this time. */
+/** The cluster must recover within this time after the last fault. */
 const quietMsMax = 300_000;
 
 export async function runSeed({ seed, ...options }: RunOptions): Promise<RunOutcome> {
@@ -75,7 +75,7 @@ export async function runSeed({ seed, ...options }: RunOptions): Promise<RunOutc
     ...differences(cluster, keys),
     ...problemsOf(calls, { isDiskLost }),
   );
-  // Else a replica may be down, or have a damaged record.
+  // Inspect replicas only after a clean recovery; otherwise one may be down or corrupt.
   if (isSound) problems.push(...clients.recorder.losses({ isDiskLost }));
   for (const call of calls) trace.add(`${call.endMs}${call.outcome}${call.version}`);
   return { problems, operations: calls.length, hash: trace.hash, faults: planned, calls };
@@ -88,7 +88,7 @@ export function clusterOf(seed: number, profile: Profile, random: SeededRandom):
     ...(profile.hasZones && { zones: drawZones(seed, profile) }),
     replicationFactor: Math.min(profile.replicationFactor, profile.nodes),
     mode: profile.mode,
-    // The keys are numbers, which both put in the same places: only what walks through them differs.
+    // Both partitioners place numeric keys identically, so only range scans differ.
     partitioner: seed % 2 === 0 ? hashPartitioner : byteOrderedPartitioner,
     seed: seed ^ 0x5eed,
     isDurable: true,
@@ -109,19 +109,19 @@ function latencyMs(
   return random.fraction() < slowShare ? random.below(slowMsMax) : random.below(usualMsMax + 1);
 }
 
-/** Ends the faults and waits until nobody owes anything. @returns what is wrong then. */
+/** Ends the faults and waits for the repair backlog to drain. @returns any violations. */
 async function quieten(
   cluster: SimulatedCluster,
   faults: Faults,
   keys: readonly Uint8Array[],
   { mode, lingerMs }: Profile,
 ): Promise<string[]> {
-  // What a fault began may end only later: a flush that fails, a node that stops.
+  // Some faults have delayed effects, such as a failing flush or a graceful shutdown.
   await cluster.time.advance(lingerMs);
   faults.end();
-  // A flush that was to fail may be under way still, and end its node later.
+  // A failing flush may still be in flight and stop its node later.
   const isRunning = () => {
-    // Whoever let a node join may have died before that one could start.
+    // The node that handled a join may have crashed before the new node could start.
     void cluster.bootNewcomers();
     for (const node of cluster.names) faults.boot(node);
     return cluster.names.every((node) => cluster.isUp(node));
@@ -133,14 +133,14 @@ async function quieten(
     cluster.owesNothing();
   try {
     await cluster.time.until(isRunning, 30_000, 200);
-    // What the scrub would find in a day: damage that nobody has met yet.
+    // Read every record to expose latent corruption, which the scrub would take a day to find.
     differences(cluster, keys);
     await cluster.time.until(isQuiet, quietMsMax, 200);
   } catch {
     const waits = cluster.names.filter((node) => !isWhole(cluster, node));
     return [`not quiet ${quietMsMax / 1_000} s after the last fault: ${waits.join(', ')}`];
   }
-  // What the clocks of the others had to say of each other is forgotten by now.
+  // Let stale clock skew samples age out.
   await cluster.time.advance(2_000);
   if (!keepsHints(mode)) return [];
   return differences(cluster, keys).map((problem) => `${problem}, and no hint or mark tells of it`);
@@ -153,7 +153,7 @@ function isWhole(cluster: SimulatedCluster, node: string): boolean {
   return isHealed && storage.proposalCount() === 0;
 }
 
-/** A sentence for each key of which two replicas hold different things. */
+/** One message for each key whose replicas differ. */
 function differences(cluster: SimulatedCluster, keys: readonly Uint8Array[]): string[] {
   return keys.flatMap((key) => {
     const held = cluster.replicasOf(key).map((node) => heldBy(cluster, node, key));

@@ -4,18 +4,18 @@ import { type Mode, modes } from './modes.ts';
 import type { Profile } from './profile.ts';
 import { shrinkFaults } from './shrink.ts';
 
-/** Runs the seeds that it is sent, one at a time, and answers with a {@link SeedReport} each. */
+/** A task for the worker thread, which runs the seed and replies with a {@link SeedReport}. */
 export interface SeedTask {
   /** `safety` by default. */
   readonly mode?: Mode | undefined;
   readonly seed: number;
-  /** Whether to run it twice and compare the hashes. */
+  /** Whether to run the seed twice and compare the trace hashes. */
   readonly isTwice: boolean;
-  /** The faults to keep, by index; all without it. */
+  /** Indices of the faults to inject; all by default. */
   readonly keptFaults?: readonly number[];
-  /** Whether to find out which faults a failure needs. */
+  /** Whether to minimize the faults of a failing run. */
   readonly isShrunk: boolean;
-  /** What is to be otherwise than the seed says. */
+  /** Overrides for the seed's profile. */
   readonly profile?: Partial<Profile>;
 }
 
@@ -25,7 +25,7 @@ export interface SeedReport {
   /** How long the first run took, in milliseconds of real time. */
   readonly tookMs: number;
   readonly problems: readonly string[];
-  /** The faults that are needed for the first problem; empty where there is none. */
+  /** The faults needed to reproduce the failure; empty if the run passed or was not shrunk. */
   readonly faults: readonly string[];
   readonly keptFaults: readonly number[];
 }

@@ -3,14 +3,14 @@ import { describe, it } from 'node:test';
 import { checkSeeds, seedsFrom } from './check-seeds.ts';
 import { runSeed } from './run-seed.ts';
 
-/** Seeds that once showed a bug, of the product or of the simulator; see docs/simulation.md. */
+/** Regression seeds for bugs in the product or the simulator; see docs/simulation.md. */
 const keptSeeds = [117, 131, 145, 447, 502, 3052, 3166, 50_278];
 
 describe('a cluster of real engines in virtual time', () => {
-  it('keeps every promise in every seed, whatever fails', (context) =>
+  it('upholds every guarantee under random faults', (context) =>
     checkSeeds([...keptSeeds, ...seedsFrom(10_000, 20)], context));
 
-  it('runs the same each time with the same seed', async () => {
+  it('is deterministic for a given seed', async () => {
     for (const seed of seedsFrom(10_000, 5)) {
       const [one, again] = [await runSeed({ seed }), await runSeed({ seed })];
       assert.equal(again.hash, one.hash, `seed ${seed}`);
@@ -23,7 +23,7 @@ describe('a cluster of real engines in virtual time', () => {
     assert.notEqual(one.hash, other.hash);
   });
 
-  it('runs again with some of its faults left out', async () => {
+  it('can be replayed with a subset of its faults', async () => {
     const all = await runSeed({ seed: 447 });
     const none = await runSeed({ seed: 447, keptFaults: [] });
     assert.ok(all.faults.length > 0);

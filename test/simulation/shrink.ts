@@ -1,9 +1,10 @@
 import type { RunOptions, RunOutcome } from './run-seed.ts';
 
 /**
- * Leaves out faults for as long as the run still fails: one at a time, from the last to the first.
+ * Minimizes a failing run. Tries to remove each fault, last to first, and keeps the removal if the
+ * run still fails.
  *
- * @returns the indices of those that are needed.
+ * @returns the indices of the remaining faults.
  */
 export async function shrinkFaults(
   runSeed: (options: RunOptions) => Promise<RunOutcome>,

@@ -1,4 +1,4 @@
-/** A hash of everything that happened in a run, in order (FNV-1a, twice with other beginnings). */
+/** An order-sensitive hash of a run's events: two FNV-1a hashes with different constants. */
 export class TraceHash {
   #left = 0x811c9dc5;
   #right = 0x1b873593;

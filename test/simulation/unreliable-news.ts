@@ -8,8 +8,8 @@ import {
 import type { SeededRandom } from '../support/simulated-time.ts';
 
 /**
- * What watches and sessions make of membership at their worst: news that a node came back are late,
- * lost or told twice, and now and then there are some of a node that was never away.
+ * Models the worst case of ZooKeeper watches and sessions: recovery notifications are delayed, lost
+ * or duplicated, and some name a node that never went down.
  */
 export class UnreliableNews implements Membership {
   readonly #exact: StaticMembership;

@@ -8,7 +8,7 @@ import { WatchingClient } from '../support/watching-client.ts';
 import { keysOf } from './clients.ts';
 import type { Profile } from './profile.ts';
 
-/** Clients that watch while all the rest happens, and in the end know what a read says. */
+/** Clients that watch during the run. Their final state must match a QUORUM read. */
 export class Watchers {
   readonly #cluster: SimulatedCluster;
   readonly #watching: readonly { readonly client: WatchingClient; readonly range: KeyRange }[];
@@ -29,7 +29,7 @@ export class Watchers {
     });
   }
 
-  /** What they have been told wrong, or not at all. */
+  /** Reports incorrect and missing watch events. */
   async problems(keys: readonly Uint8Array[]): Promise<readonly string[]> {
     const { time } = this.#cluster;
     const [node = ''] = this.#cluster.names;
@@ -45,7 +45,7 @@ export class Watchers {
       client.problems.forEach(complain);
       for (const key of keys.filter((one) => isWithin(one, range))) {
         const seen = client.seen.get(formatHex(key));
-        // A slow frame can make a node seem gone for a moment.
+        // A delayed frame can make a node appear down briefly.
         await time.until(() => ring.current.nodes.every((each) => links.isLive(each)), 30_000, 100);
         const read = { key, level: 'QUORUM', timeoutMs: 5_000, isExplained: false } as const;
         const { record } = await time.settle(coordinator.get(read));
