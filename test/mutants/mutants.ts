@@ -843,7 +843,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'this.#known.get(node) !== undefined)',
       },
     ],
-    test: ['test/server/membership/membership.test.js', 'tells of each new incarnation once'],
+    test: ['test/server/membership/membership.test.js', 'each new incarnation only once'],
   },
   {
     name: 'read-repairs only the replicas that the read queried',
