@@ -1,6 +1,6 @@
 /**
  * Byte strings: comparing them, and converting them to text and back. Keys are always compared as
- * bytes, because that is the order of the ring and of scans.
+ * bytes, because that is the order of storage and scans. Ring placement is up to the partitioner.
  */
 
 const encoder = new TextEncoder();

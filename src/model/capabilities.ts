@@ -7,7 +7,7 @@ import type { RingView } from './ring.ts';
  * must check the gate before it relies on any of them.
  */
 
-/** The capabilities of this release. The names go on the wire: never rename or reuse one. */
+/** The capabilities of this release. The names are sent to peers: never rename or reuse one. */
 export const capabilities = [
   // The handshake carries the node's version and capabilities.
   'release-info',

@@ -13,8 +13,10 @@ export type Condition =
 /**
  * Evaluates a condition.
  *
- * @param version the version of the record, or of the GC threshold if there is no record.
- * @param judgedAtMs the wall-clock time for evaluating expiry; `undefined` if no clock is trusted.
+ * @param version the version of the record. A key without a record reports its GC threshold as a
+ * version, which stands in for any tombstone that was purged.
+ * @param judgedAtMs the wall-clock time for evaluating expiry; `undefined` if no clock is trusted,
+ * for example because of clock skew.
  * @returns `undefined` if the result depends on expiry and no time is given.
  */
 export function holds(

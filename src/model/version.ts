@@ -4,6 +4,7 @@
  *
  * Only conditional writes have a number. Each takes the immediate successor of the version against
  * which its condition was evaluated, so no write can come between them (Burke et al., "Gryff", 2020).
+ * Consecutive conditional writes to a key thus share a clock and node, and are called a chain.
  *
  * Hybrid logical clocks: Kulkarni et al., "Logical Physical Clocks" (2014). The upper 48 bits are
  * milliseconds since 1970, the lower 16 a counter. That does not fit into a double, so it is a

@@ -4,7 +4,7 @@ import { formatLogLine, type LogLevel } from './log-line.ts';
 import type { LogData, Logger } from './logger.ts';
 
 /**
- * The log of a real node: one JSON object a line with `time`, `level`, `node`, `event` and `data`,
+ * The production logger: one JSON object per line with `time`, `level`, `node`, `event` and `data`,
  * or a readable line on a terminal.
  */
 

@@ -13,7 +13,7 @@ export function renewalDueOf({ own }: TlsIdentity): number | undefined {
   return own && Math.min(...[own.certificate, ...own.issuers].map(dueAtMs));
 }
 
-/** Describes the overdue certificate that expires first; `undefined` if none is overdue. */
+/** Describes the first certificate to expire among those due for renewal, if there are any. */
 export function expiryWarning(
   { own }: TlsIdentity,
   node: string,

@@ -3,7 +3,7 @@ import { readTextFile } from '../runtime/text-file.ts';
 import { type PemContents, parsePem, unusableFile } from './pem.ts';
 import { buildIdentity, type TlsIdentity } from './tls-identity.ts';
 
-/** Paths of the PEM files that enable TLS. Changed files apply to new connections. */
+/** Paths of the PEM files that enable TLS. Nodes and clients reload them for new connections. */
 export interface IdentityFiles {
   /**
    * A certificate with its intermediates. The file may also hold the key and the CA, as those from

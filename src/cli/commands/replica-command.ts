@@ -61,7 +61,7 @@ function requireOpenFiles(): void {
   );
 }
 
-/** Runs the node until shutdown is requested or its data turns out to be outdated. */
+/** Runs the node until shutdown is requested or peers find its data directory to be a stale copy. */
 async function serve(
   args: ReplicaArgs,
   directory: string | undefined,

@@ -2,8 +2,8 @@ import { decodeText, encodeText, formatHex, parseHex } from '../../base/bytes.ts
 import { QuorateError } from '../../base/quorate-error.ts';
 
 /**
- * Key syntax for the command line and the console: text (including numbers), or `hex:00ff` for a
- * key that is not printable. Formatting and parsing round-trip.
+ * Key syntax for the command line, the console, HTTP queries and the users file: text, or
+ * `hex:00ff` for a key that is not printable. Formatting and parsing round-trip.
  */
 
 /** Text, or bytes. */

@@ -14,6 +14,7 @@ import { recoverOutcome } from './gc-consensus.ts';
 /** Dependencies of {@link GcRecovery}. */
 export interface GcRecoveryContext extends NodeContext {
   readonly ring: RingKeeper;
+  /** The GC threshold and closed timestamp of each token. */
   readonly floors: GcThresholdStore;
   readonly gcVotes: GcVotes;
   readonly replicas: ReplicaDirectory;

@@ -21,6 +21,7 @@ import { shortLivedAgeMs, thresholdClock } from './gc-participant.ts';
 /** Dependencies of {@link gcScan}. */
 export interface GcScanContext extends NodeContext {
   readonly clockMonitor: ClockMonitor;
+  /** The GC threshold and closed timestamp of each token. */
   readonly floors: GcThresholdStore;
   readonly storage: RecordStore;
   readonly tombstoneAgeMs: number;

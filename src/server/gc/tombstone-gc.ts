@@ -24,6 +24,7 @@ export interface TombstoneGcContext extends NodeContext {
   readonly ring: RingKeeper;
   readonly clockMonitor: ClockMonitor;
   readonly replicas: ReplicaDirectory;
+  /** The GC threshold and closed timestamp of each token. */
   readonly floors: GcThresholdStore;
   readonly storage: RecordStore;
   readonly tombstoneAgeMs: number;

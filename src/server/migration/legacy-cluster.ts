@@ -49,6 +49,7 @@ function conflictBetween(node: LegacyNode, other: LegacyNode): string | undefine
     return 'mix a snapshot with live data';
   }
   const known = node.database.peerDataId(right.node) ?? right.dataId;
+  // Format 1 data IDs start with their creation time, so a rebuilt directory has a greater ID.
   if (known === right.dataId || (other.database.isRebuilt && known < right.dataId))
     return undefined;
   return `do not belong together, because ${left.node} knew ${right.node} with different data`;

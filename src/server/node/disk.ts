@@ -41,6 +41,7 @@ export interface Disk {
   readonly clockCeiling: bigint | undefined;
   readonly storage: Storage;
   readonly backlog: RepairBacklog;
+  /** The GC threshold and closed timestamp of each token. */
   readonly floors: GcThresholdStore;
   readonly gcVotes: GcVotes;
   readonly sharedDigests: SharedDigests;

@@ -41,6 +41,7 @@ export class Engine {
   readonly hybridClock: HybridClock;
   readonly healthMonitor: HealthMonitor;
   readonly coordinator: Coordinator;
+  /** The GC threshold and closed timestamp of each token. */
   readonly floors: GcThresholdStore;
   readonly backlog: RepairBacklog;
   readonly links: LinkSet;

@@ -120,7 +120,7 @@ export class ClockMonitor {
   verdict(now: ClockReading): ClockVerdict {
     const { isApart, hasMajority } = this.#assess(now);
     if (isApart) return 'apart';
-    // Neither node of a two-node cluster can be outvoted, so skew there only blocks expiry.
+    // Two nodes have no majority to decide which clock is wrong, so skew only blocks expiry.
     const isComparedPair = this.#nodeCount === 2 && this.#samples.size === 1;
     return hasMajority || isComparedPair ? 'agrees' : 'uncompared';
   }

@@ -12,6 +12,7 @@ import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
 /** Dependencies of {@link PaxosRepair}. */
 export interface PaxosRepairContext extends NodeContext {
   readonly storage: ProposalStore & RecordStore;
+  /** The GC threshold and closed timestamp of each token. */
   readonly floors: GcThresholdStore;
   readonly backlog: Pick<RepairBacklog, 'mark'>;
   /** Notifies watches. */

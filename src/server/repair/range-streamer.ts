@@ -29,6 +29,7 @@ import type { ThresholdExchange } from './threshold-exchange.ts';
 export interface RangeStreamerContext extends NodeContext {
   readonly storage: ProposalStore & RecordStore;
   readonly replicas: ReplicaDirectory;
+  /** The GC threshold and closed timestamp of each token. */
   readonly floors: GcThresholdStore;
   readonly thresholdExchange: Pick<ThresholdExchange, 'ask'>;
   readonly own: RecordSink;
@@ -100,8 +101,9 @@ export const trackedKeysPageSize = 512;
  * nearly identical replicas. If a whole slice differs, records are read in bulk for as long as many
  * are missing.
  *
- * A record below the local closed timestamp is accepted only from a trusted source, normally one
- * whose GC threshold is at least that high. Any other could resurrect a deleted key.
+ * Below the local closed timestamp, tombstones may have been purged. A record that old is accepted
+ * only from a trusted source, normally one whose GC threshold is at least that high. Any other
+ * source could have missed a delete and would resurrect the key.
  *
  * After each slice a stream sleeps at least as long as the slice took, to favour client requests.
  */
@@ -306,6 +308,7 @@ export class RangeStreamer {
         const own = storage.proposalOf(proposal.key);
         if (!isSucceededBy(own, proposal, byVersion)) continue;
         await storage.propose(proposal.key, proposal);
+        // The source may have served this proposal as committed, so the local record may be stale.
         storage.doubt(proposal.key);
       }
       if (listed.next === undefined) return listed.promised;

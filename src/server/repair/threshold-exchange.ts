@@ -8,6 +8,7 @@ import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
 
 /** Dependencies of {@link ThresholdExchange}. */
 export interface ThresholdExchangeContext extends NodeContext {
+  /** The GC threshold and closed timestamp of each token. */
   readonly floors: GcThresholdStore;
   readonly replicas: ReplicaDirectory;
   readonly onOutdated: () => void;

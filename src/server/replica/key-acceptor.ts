@@ -35,6 +35,7 @@ import type { WriteAdmission } from './write-admission.ts';
 /** The dependencies of a {@link KeyAcceptor}. */
 export interface KeyAcceptorContext extends NodeContext {
   readonly storage: Storage;
+  /** The GC threshold and closed timestamp of each token. */
   readonly floors: GcThresholdStore;
   readonly promises: PromisedBallots;
   readonly outcomes: OutcomeCache;

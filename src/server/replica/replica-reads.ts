@@ -14,6 +14,7 @@ import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
 /** The dependencies of a replica's read path. */
 export interface ReplicaReadsContext extends NodeContext {
   readonly storage: Storage;
+  /** The GC threshold and closed timestamp of each token. */
   readonly floors: GcThresholdStore;
 }
 

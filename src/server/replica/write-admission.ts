@@ -9,6 +9,7 @@ import { isCorruptionError } from './replica-reads.ts';
 /** The dependencies of {@link WriteAdmission}. */
 export interface AdmissionContext {
   readonly storage: RecordStore;
+  /** The GC threshold and closed timestamp of each token. */
   readonly floors: GcThresholdStore;
   readonly outcomes: OutcomeCache;
   readonly reclaim: WatchedRounds;
@@ -26,6 +27,10 @@ export interface WatchedRounds {
  * timestamp, a replica refuses records that it does not already hold. During a GC round it also
  * reports writes below the round's target.
  *
+ * The GC threshold is the clock below which tombstones may have been purged. It never exceeds the
+ * closed timestamp, so late writes are refused before the tombstones that would hide them are gone.
+ *
+ * A chain is a run of conditional writes to one key, whose versions differ only in their number.
  * A conditional version carries the clock of the write that started its chain, which may be years
  * old. Such a record counts as old only if its write time is below the limit, or if the replica
  * does not hold its chain and so cannot distinguish it from a collected one.
@@ -46,6 +51,7 @@ export class WriteAdmission {
     const { floors, reclaim } = this.#context;
     const closedTimestamp = floors.closedTimestampOf(token);
     const watched = reclaim.trackedBelow(token);
+    // Set if the write required the key to be absent: the clock since which it had been absent.
     const restsOn = record.origin?.restsOn;
     const reliesOnClosedAbsence = restsOn !== undefined && restsOn < closedTimestamp;
     if (record.version.clock >= laterClock(closedTimestamp, watched) && !reliesOnClosedAbsence)

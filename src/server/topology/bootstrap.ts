@@ -29,6 +29,7 @@ import {
 export interface BootstrapContext extends NodeContext {
   readonly ring: RingKeeper;
   readonly storage: Storage;
+  /** The GC threshold and closed timestamp of each token. */
   readonly floors: GcThresholdStore;
   readonly promises: PromisedBallots;
   readonly outcomes: OutcomeCache;

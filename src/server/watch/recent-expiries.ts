@@ -3,7 +3,8 @@ const retentionMs = 10 * 60 * 1_000;
 
 /**
  * Remembers recently expired keys. Expiries do not appear in the replicas' change logs, so a
- * resuming watch looks them up here by the time in its position.
+ * resuming watch looks them up here by the time in its position. Entries are evicted by count;
+ * `retentionMs` only excludes expiries that are already that old when recorded.
  */
 export class RecentExpiries {
   readonly #times = new Map<string, number>();

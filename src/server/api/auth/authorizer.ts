@@ -55,6 +55,7 @@ export class Authorizer {
   guarded(handlers: Handlers): Handlers {
     const isOpen = this.#components.users === undefined;
     const guarded = Object.entries(handlers).map(([name, handler]) => {
+      // Admin calls are audited even when authentication is disabled.
       const isUnchecked = isOpen && methods[name as Name].verb !== 'admin';
       return [name, isUnchecked ? handler : this.#wrap(name as Name, handler as AnyHandler)];
     });

@@ -28,8 +28,8 @@ const reportedSeconds = 3;
 
 /**
  * The last 15 minutes of cluster-wide traffic, one sample per second. Nodes exchange histogram
- * buckets, because percentiles cannot be merged. A sample is finalized one second late to leave
- * time for the peers' reports, and never changes afterwards.
+ * buckets in their heartbeats, because percentiles cannot be merged. A sample is finalized one
+ * second late to leave time for the peers' reports, and never changes afterwards.
  */
 export class ActivityHistory {
   readonly #clock: Clock;

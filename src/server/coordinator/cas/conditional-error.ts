@@ -9,11 +9,12 @@ import type { ReplicaPlan } from '../plan/replica-plan.ts';
 /** How far a conditional write had got when it failed. */
 interface Progress {
   readonly plan: ReplicaPlan;
+  /** The replicas that serve both reads and writes. The error reports all others as down. */
   readonly acceptors: readonly string[];
   /** The acceptors that responded to the latest prepare. */
   readonly responders: readonly string[];
   readonly mayHaveApplied: boolean;
-  /** Lets the client retry without applying the write twice. */
+  /** Identifies the proposed record. The client sends it with a retry, so the write applies once. */
   readonly attempt: string | undefined;
 }
 

@@ -1,4 +1,8 @@
-/** Codecs for Vote and Promise of peer.proto, the Paxos fields of requests and replies. */
+/**
+ * Codecs for the Paxos messages of peer.proto. A Vote is part of a prepare or accept request. A
+ * Promise is the reply to a prepare, or names the higher ballot that preempted a request.
+ * See paxos-messages.ts for the meaning of each field.
+ */
 
 import type { BinaryWriter } from '@bufbuild/protobuf/wire';
 import {

@@ -4,8 +4,8 @@ import { refusal } from '../core/errors.ts';
 import type { HttpResponse } from '../core/route.ts';
 
 /**
- * The output of `scripts/build-page.js`, read on each request. Asset names contain a content hash,
- * so browsers cache everything but `index.html` indefinitely.
+ * The dashboard as built by `scripts/build-page.js`, read on each request. Asset names contain a
+ * content hash, so browsers cache everything but `index.html` indefinitely.
  */
 const folder = new URL('../../../../../page/', import.meta.url);
 const typeOf: Readonly<Record<string, string>> = { js: 'text/javascript', css: 'text/css' };
