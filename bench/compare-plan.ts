@@ -7,7 +7,7 @@ import { outgoingValue } from '../src/wire/value-proto.ts';
 import { bareCalls, type Subject } from './load-clients.ts';
 import { type Row, ratioTo } from './measure.ts';
 
-/** What is compared, with what load, how each is called, and what the ratios are. Pure. */
+/** Plans the comparison benchmark: its subjects, loads, requests and ratios. Does no I/O. */
 
 export const subjectNames = [
   'echo',
@@ -18,7 +18,7 @@ export const subjectNames = [
   'quorate get ONE',
 ] as const;
 
-/** Writes that depend on what is there. */
+/** Conditional writes (compare-and-set). */
 const conditionalNames = ['quorate put if unchanged', 'etcd transaction'] as const;
 
 /** Pages of {@link keysOfAll} keys with their values. */
@@ -31,7 +31,7 @@ export type SubjectName = PlainName | ConditionalName | ListName;
 
 export const tools = ['h2load', 'lists', 'grpc-js', 'typed client', 'conditional'] as const;
 
-/** Which program makes the load. */
+/** The load generator. */
 export type Tool = (typeof tools)[number];
 
 export type ComparePhase = {
@@ -105,7 +105,7 @@ export interface Addresses {
 }
 
 export const valueBytes = 100;
-/** The first node, which coordinates, is one of its replicas. */
+/** The key of single-key loads. The coordinator (the first node) is one of its replicas. */
 const keyOfAll = benchKey(0);
 
 const quorateCalls = {
@@ -168,7 +168,7 @@ const allOfEtcd = new BinaryWriter()
 
 const valueOfAll = 'v'.repeat(valueBytes);
 
-/** An answer with fewer bytes than this, frame included, is an error. */
+/** The minimum size of a successful response, including its gRPC frame. */
 export function answerBytesMin(name: PlainName | ListName): number {
   if (name === 'quorate list QUORUM' || name === 'etcd range') return keysOfAll * valueBytes;
   return name === 'echo' || name.includes('get') ? valueBytes : 6;
@@ -179,10 +179,7 @@ export interface CompareRatio {
   readonly inFlight: number;
   readonly subject: SubjectName;
   readonly keys: number;
-  /**
-   * Measured with the same tool and as many in flight; for the typed client, with the tool named
-   * here.
-   */
+  /** The baseline subject. See {@link ratiosOf} for how its row is selected. */
   readonly yardstick: string;
   /** The median of the ratios within each round; `undefined` if one side was not measured. */
   readonly ratio: number | undefined;
@@ -197,8 +194,8 @@ const yardsticks: Readonly<Partial<Record<SubjectName, SubjectName>>> = {
 };
 
 /**
- * Compares each Quorate subject with its yardstick: with the same tool, or for the typed client
- * with the last one.
+ * Compares each Quorate subject with its baseline under the same tool and concurrency. The typed
+ * client has no counterpart, so it is compared with the baseline's last row.
  */
 export function ratiosOf(rows: readonly Row<ComparePhase>[]): readonly CompareRatio[] {
   return rows.flatMap((row) => {
@@ -211,7 +208,7 @@ export function ratiosOf(rows: readonly Row<ComparePhase>[]): readonly CompareRa
         (tool === 'typed client' ||
           (phase.tool === tool && phase.inFlight === inFlight && phase.keys === keys)),
     );
-    // With h2load if it is installed, and with the most in flight.
+    // Use the highest concurrency, preferring h2load if it is installed.
     const other = others.findLast(({ phase }) => phase.tool === 'h2load') ?? others.at(-1);
     const from =
       other && other.phase.tool !== tool ? ` (${other.phase.tool}, ${other.phase.inFlight})` : '';

@@ -29,7 +29,7 @@ export interface CompareOptions {
   readonly tools: readonly Tool[];
   /** How many nodes Quorate has; etcd has three. */
   readonly nodes: number;
-  /** How many doors each of them has. */
+  /** Worker processes per Quorate node. */
   readonly doors: number;
   readonly signal: AbortSignal;
   readonly say: (sentence: string) => void;

@@ -8,12 +8,12 @@ export type WriteIf<Version> = (
   seen: Version | undefined,
 ) => Promise<{ readonly isApplied: boolean; readonly version: Version | undefined }>;
 
-/** By server and key what this thread has seen last, so that a load goes on where the last one ended. */
+/** The last version this thread saw, by server and key. Carried over between loads. */
 const seenOf = new Map<string, Map<string, unknown>>();
 
 /**
- * What a program does that changes a value: it writes if nobody else has since it looked, and otherwise
- * again with what it hears. One call ends when the write is done.
+ * Builds a compare-and-set loop that retries with the version returned by each conflict. One
+ * measured call lasts until the write succeeds.
  */
 export function callsUntilWritten<Version>(server: string, writeIf: WriteIf<Version>) {
   const seen = (seenOf.get(server) ?? new Map()) as Map<string, Version | undefined>;

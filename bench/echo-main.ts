@@ -1,9 +1,9 @@
 /**
- * The yardstick of the benchmarks, in a process of its own: gRPC and nothing else. Its only call is
- * `Get`, and it answers every key with the same value, in a message of the size that a node would
- * send. The extra time that a node takes is what Quorate costs; the rest is the transport.
+ * The benchmark baseline: a bare gRPC server in its own process. Its only method, `Get`, returns a
+ * fixed value in a response as large as a node's, which separates the cost of the transport from
+ * the cost of Quorate.
  *
- *   node dist/bench/echo-main.js PORT VALUE-BYTES
+ *     node dist/bench/echo-main.js PORT VALUE-BYTES
  */
 import { Server, ServerCredentials } from '@grpc/grpc-js';
 import { type GetResponse, KeyValueServiceService } from '../generated/quorate/v1/key_value.ts';
@@ -33,7 +33,7 @@ server.addService(
       answer(null, response),
   },
 );
-// Ends with the process that started it, however that one ends.
+// Exit with the parent process, even if the parent is killed.
 process.on('disconnect', () => process.exit());
 server.bindAsync(`${host}:${port}`, ServerCredentials.createInsecure(), (error) => {
   if (error !== null) throw error;

@@ -19,7 +19,7 @@ const startMsMax = 15_000;
 const pollMs = 100;
 const quotaBytes = 8 * 2 ** 30;
 
-/** Starts them in a folder. @returns the reason if etcd is not installed or does not start. */
+/** Starts etcd in a folder. @returns the reason if etcd is not installed or fails to start. */
 export async function startEtcd(
   clock: Clock,
   folder: string,

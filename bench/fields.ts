@@ -1,6 +1,6 @@
 import { BinaryReader } from '@bufbuild/protobuf/wire';
 
-/** The first field with this number, which holds bytes. */
+/** Reads the first length-delimited protobuf field with this number. */
 export function fieldOf(message: Uint8Array | undefined, number: number): Uint8Array | undefined {
   const reader = new BinaryReader(message ?? new Uint8Array());
   while (reader.pos < reader.len) {
@@ -13,12 +13,12 @@ export function fieldOf(message: Uint8Array | undefined, number: number): Uint8A
 
 const bytesWireType = 2;
 
-/** The tag of a field that holds bytes. */
+/** The tag of a length-delimited field. */
 export function tag(field: number): number {
   return (field << 3) | bytesWireType;
 }
 
-/** The first field with this number, which holds a number; 0 if it is left out. */
+/** Reads the first varint field with this number; 0 if it is absent. */
 export function numberOf(message: Uint8Array | undefined, number: number): number {
   const reader = new BinaryReader(message ?? new Uint8Array());
   while (reader.pos < reader.len) {
@@ -29,7 +29,7 @@ export function numberOf(message: Uint8Array | undefined, number: number): numbe
   return 0;
 }
 
-/** The tag of a field that holds a number. */
+/** The tag of a varint field. */
 export function numberTag(number: number): number {
   return number << 3;
 }

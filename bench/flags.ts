@@ -47,7 +47,7 @@ export function readNumbers(given: string, flag: string, max: number): readonly 
   return partsOf(given, flag).map((part) => readWholeNumber(part, flag, 1, max));
 }
 
-/** Reads calls per second, or percentages of what was possible. */
+/** Parses rates, given as calls per second or as percentages of peak throughput. */
 export function readRates(given: string): readonly OpenIntensity[] {
   return partsOf(given, '--rate').map((part) =>
     part.endsWith('%')
@@ -59,7 +59,7 @@ export function readRates(given: string): readonly OpenIntensity[] {
   );
 }
 
-/** How hard to load the servers, one intensity after the other. */
+/** Parses the load intensities, in the order in which they run. */
 export function readIntensities(given: {
   readonly inFlight: string | undefined;
   readonly rate: string | undefined;

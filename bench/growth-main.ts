@@ -17,10 +17,7 @@ import { type OwnCluster, withServers } from './servers.ts';
 /** How many calls the typed client keeps open. */
 const inFlight = 256;
 const pollMs = 500;
-/**
- * Each node has to run its code some thousand times before it is compiled well, however many nodes
- * share the calls.
- */
+/** Warm-up scales with cluster size: each node needs thousands of calls for JIT compilation. */
 const warmUpMsPerNode = 1_000;
 
 const help = `npm run bench:growth -- [options]: measures what calls cost in clusters of different sizes
@@ -113,7 +110,7 @@ async function grow(
   return { ...size, results: resultsOf(rows), startMs, comparison };
 }
 
-/** Waits until no replica may lack anything any more, and measures what that takes. */
+/** Waits until the repair backlog is empty, and measures the elapsed and CPU time. */
 async function compareAll(
   clock: Clock,
   cluster: OwnCluster | undefined,

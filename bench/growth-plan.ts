@@ -2,14 +2,14 @@ import { type Column, layOut } from '../src/cli/bench/columns.ts';
 import { formatTable } from '../src/cli/framework/table.ts';
 import type { OwnResult } from './own-plan.ts';
 
-/** How cost grows: clusters that differ in one respect at a time. Pure. */
+/** One configuration of the scaling benchmark, which varies one dimension at a time. */
 export interface GrowthSize {
   readonly keys: number;
   readonly nodes: number;
   readonly valueBytes: number;
 }
 
-/** What most of these clusters have. */
+/** The baseline configuration. */
 const usual: GrowthSize = { keys: 1_000, nodes: 4, valueBytes: 100 };
 
 export function planGrowth(
@@ -27,9 +27,9 @@ export function planGrowth(
 /** One row for each size: the figures of gets and puts. */
 export interface GrowthRow extends GrowthSize {
   readonly results: readonly OwnResult[];
-  /** The time from a node's death until it serves again and has met the others. */
+  /** Time from killing a node until it serves again and is connected to its peers. */
   readonly startMs: number | undefined;
-  /** What it took after that until no replica could lack anything any more; processor time of each node. */
+  /** Elapsed time and CPU time per node for anti-entropy after the restart. */
   readonly comparison: { readonly tookMs: number; readonly cpuMs: number } | undefined;
 }
 

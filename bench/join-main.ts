@@ -33,7 +33,7 @@ const { values } = parseArgs({
 
 const valueBytes = 100;
 const warmUp = { kind: 'closed', inFlight: 64, durationMs: 5_000 } as const;
-/** The load goes on in pieces of this length until the node has joined. */
+/** The load runs in intervals of this length until the node has joined. */
 const pieceMs = 5_000;
 
 interface Phase {
@@ -75,7 +75,7 @@ await runMain(values.help ? help : undefined, async (signal) => {
         { action: 'put', part: 0.5 },
       ],
     };
-    /** Calls until the time is up and something else is over. */
+    /** Runs the load for at least `leastMs`, and until `isOver` returns true. */
     const measure = async (phase: Phase['phase'], leastMs: number, isOver = () => true) => {
       const parts: RecordableHistogram[] = [];
       const [startMs, before] = [clock.monotonicMs(), usageOf(disk.pids())];

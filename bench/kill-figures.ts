@@ -2,16 +2,15 @@ import { LatencyHistogram } from '../src/cli/bench/latency-histogram.ts';
 import type { ThreadOutcome } from './load-spec.ts';
 import { median } from './median.ts';
 
-/** How a cluster coped with the death of one node in the middle of a phase. Pure. */
+/** Throughput and latency around the kill of one node halfway through a phase. */
 export interface KillFigures {
-  /** Right answers per second in the second half of the time before the kill. */
+  /** Successful calls per second in the second half of the period before the kill. */
   readonly perSecondBefore: number;
-  /** The fewest per second in any half second after it. */
+  /** The lowest throughput in any 500 ms window after the kill. */
   readonly perSecondLowest: number;
   /**
-   * When throughput was back: the start of the first half second with 90 % of the rate before,
-   * counted after the first one that had less. 0 if it never fell below, `undefined` if it never
-   * came back.
+   * Time until the first 500 ms window in which throughput is back at 90% of its earlier rate. 0 if
+   * throughput never fell below that; `undefined` if it never recovered.
    */
   readonly recoveredAfterMs: number | undefined;
   readonly p99MsBefore: number;
@@ -24,10 +23,10 @@ const windowTenths = 5;
 const recoveredPart = 0.9;
 
 /**
- * Works out how throughput developed.
+ * Computes the drop in throughput and the recovery time.
  *
- * @param perTenth right answers in each tenth of a second.
- * @param durationMs of the phase; the node was killed half-way.
+ * @param perTenth successful calls per 100 ms.
+ * @param durationMs length of the phase; the node was killed halfway through.
  */
 export function killThroughput(
   perTenth: readonly number[],

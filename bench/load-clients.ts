@@ -50,7 +50,7 @@ interface BareSubject {
   readonly valueBytes: number;
 }
 
-/** Writes that depend on what is there: with the typed client, or in transactions to the leader of etcd. */
+/** Conditional writes, sent with the typed client or as transactions to the etcd leader. */
 interface ConditionalSubject {
   readonly kind: 'conditional';
   readonly server: 'quorate' | 'etcd';
@@ -60,10 +60,10 @@ interface ConditionalSubject {
 
 export type BareCall = 'echo' | 'etcd put' | 'etcd get';
 
-/** How calls travel: each on its own, or many in one message of the typed client. */
+/** Calls are sent as unary RPCs or batched in the typed client's pipeline. */
 export const paths = ['unary', 'pipelined'] as const;
 
-/** One connection carries no more unary calls at once: any others would queue in it for ever. */
+/** Concurrent unary calls per connection. Excess calls would queue without bound. */
 export const unaryInFlightMax = 256;
 /** As many as the typed client accepts: refusing the rest is the client's job. */
 const pipelinedInFlightMax = 65_536;
@@ -97,7 +97,7 @@ export async function openClient(
 
 type ClusterSubject = Extract<Subject, { kind: 'cluster' }>;
 
-/** One connection to each coordinator; calls take turns over them. */
+/** Opens one connection per coordinator and distributes calls round-robin. */
 async function openUnary({ addresses, level, valueBytes }: ClusterSubject) {
   const clients = addresses.map((address) => new NodeClient(address, { consistency: level }));
   await Promise.all(clients.map((client) => client.connect()));

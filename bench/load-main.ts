@@ -1,4 +1,4 @@
-/** What a load thread runs: one load after another, until the thread is ended. */
+/** Entry point of a load thread. Runs loads sequentially until the thread is terminated. */
 import { type MessagePort, parentPort } from 'node:worker_threads';
 import { QuorateError, type QuorateErrorCode } from '../src/base/quorate-error.ts';
 import { SystemClock } from '../src/runtime/system-clock.ts';
@@ -7,13 +7,13 @@ import { openClient } from './load-clients.ts';
 import type { LoadSpec, ThreadOutcome } from './load-spec.ts';
 import { ThreadLoad } from './thread-load.ts';
 
-/** What a thread is told: first to connect, then to go, and perhaps to stop. */
+/** Commands to a load thread: connect, start, and optionally stop early. */
 export type ToThread =
   | { readonly kind: 'prepare'; readonly load: LoadSpec }
   | { readonly kind: 'go' }
   | { readonly kind: 'stop' };
 
-/** What a thread answers. */
+/** Messages from a load thread. */
 export type FromThread =
   | { readonly kind: 'ready' }
   | { readonly kind: 'progress'; readonly answers: number }

@@ -3,15 +3,15 @@ import type { LoadOutcome } from '../src/cli/bench/load.ts';
 import type { Distribution } from './key-choice.ts';
 import type { Subject } from './load-clients.ts';
 
-/** What a load is, and its result; both travel between threads. */
+/** The specification and result of a load, as passed between threads. */
 
 /** When calls are made. */
 export type Pace =
   /** Calls each key until it has succeeded once, this many at a time on each connection. */
   | { readonly kind: 'once'; readonly inFlight: number }
-  /** This many callers on each connection, each of which waits for its answer. */
+  /** Closed loop: `inFlight` callers per connection, each awaiting its response. */
   | { readonly kind: 'closed'; readonly inFlight: number; readonly durationMs: number }
-  /** This many calls per second in total, evenly spaced, whatever has been answered. */
+  /** Open loop: `perSecond` evenly spaced calls in total, regardless of responses. */
   | { readonly kind: 'open'; readonly perSecond: number; readonly durationMs: number };
 
 export interface LoadSpec {
@@ -30,11 +30,9 @@ export interface ThreadOutcome extends LoadOutcome {
   readonly unsent: number;
   /** Latencies of calls that were refused with OVERLOADED. */
   readonly refusals: RecordableHistogram;
-  /**
-   * Latencies of right answers in the first half, and of those to calls due at least 2 s after it.
-   */
+  /** Latencies of successful calls in the first half, and of those due 2 s or more after it. */
   readonly before: RecordableHistogram;
   readonly after: RecordableHistogram;
-  /** Right answers in each tenth of a second. */
+  /** Successful calls per 100 ms. */
   readonly perTenth: readonly number[];
 }

@@ -5,18 +5,18 @@ import { LatencyHistogram } from '../src/cli/bench/latency-histogram.ts';
 import type { FromThread, ToThread } from './load-main.ts';
 import type { LoadSpec, ThreadOutcome } from './load-spec.ts';
 
-/** How a load is watched and ended. */
+/** Progress callbacks and cancellation for a load. */
 interface LoadOptions {
   readonly signal: AbortSignal;
   /** Called when all clients are connected and calls begin. */
   readonly onBegin?: () => void;
-  /** Receives the number of right answers so far, several times a second. */
+  /** Receives the number of successful calls so far, several times a second. */
   readonly onProgress?: (answers: number) => void;
 }
 
 /**
- * The threads that make load, so that displaying and controlling a benchmark does not slow it
- * down: one for each processor, or one for each connection if there are fewer of those.
+ * Generates load in worker threads, so that reporting on the main thread does not slow it down.
+ * Uses one thread per CPU, and at most one per connection.
  */
 export class LoadThreads {
   readonly #workers: readonly Worker[];
@@ -112,7 +112,7 @@ export function shareOut(load: LoadSpec, threads: number): readonly LoadSpec[] {
   });
 }
 
-/** What several threads did at the same time. */
+/** Merges the results of concurrent threads. */
 export function sumOf(outcomes: readonly ThreadOutcome[]): ThreadOutcome {
   const sum = (count: (one: ThreadOutcome) => number) =>
     outcomes.reduce((total, one) => total + count(one), 0);

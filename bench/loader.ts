@@ -10,14 +10,14 @@ const setUpInFlightMax = 512;
 const setUpBytesMax = 4 * 1024 * 1024;
 
 interface LoaderOptions {
-  /** The longest that one load may take. */
+  /** The number of client connections. */
   readonly connections: number;
   readonly keys: number;
   readonly distribution: Distribution;
   readonly signal: AbortSignal;
 }
 
-/** Makes one load after another with the same threads, and shows the progress of each. */
+/** Runs successive loads on the same threads and shows their progress. */
 export class Loader {
   readonly #clock: Clock;
   readonly #options: LoaderOptions;

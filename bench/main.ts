@@ -2,12 +2,11 @@ import { QuorateError } from '../src/base/quorate-error.ts';
 import { say } from '../src/cli/framework/terminal.ts';
 
 /**
- * What the benchmarks' command lines have in common: they print help or their result, explain an
- * error in one sentence, and stop what they started when they are told to end.
+ * Shared entry point of the benchmarks. Prints the help, the result or a one-line error, and
+ * cancels the run on a termination signal.
  *
  * @param help printed instead of running.
- * @param run receives a signal that is aborted when the process is told to end, and returns the
- *   result.
+ * @param run returns the result; its signal is aborted on termination.
  */
 export async function runMain(
   help: string | undefined,

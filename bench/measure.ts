@@ -7,9 +7,8 @@ import { median, medianOf } from './median.ts';
 import { usageOf } from './node-usage.ts';
 
 /**
- * The one measuring loop. Machines drift, so a figure from now cannot be divided by one from a
- * minute ago. Every round therefore measures the phases right after each other, and ratios are
- * taken within a round.
+ * Measures all phases in rounds. Machine speed drifts, so each round runs the phases back to back
+ * and ratios are only computed within a round.
  */
 export async function measure<Phase>(
   phases: readonly Phase[],
@@ -62,9 +61,9 @@ interface Measuring<Phase> {
   readonly load: (phase: Phase, sofar: ReadonlyMap<Phase, Sample>) => Promise<Figures | string>;
 }
 
-/** The figures of a load. Percentiles of no calls are NaN. */
+/** Statistics of one load. Percentiles are NaN if there were no calls. */
 export interface Figures {
-  /** Right answers. */
+  /** The number of successful calls. */
   readonly answers: number;
   readonly callsPerSecond: number;
   readonly p50Ms?: number;
@@ -74,14 +73,14 @@ export interface Figures {
   readonly errors: Readonly<Record<string, number>>;
   readonly wrong: number;
   readonly unsent?: number;
-  /** How long calls took that were refused for overload. */
+  /** p99 latency of calls rejected with OVERLOADED. */
   readonly refusalP99Ms?: number;
   /** For an open loop only. */
   readonly perSecondAsked?: number | undefined;
   readonly kill?: KillFigures | undefined;
 }
 
-/** The same, with the resources it took. */
+/** Load statistics with resource usage. */
 export interface Sample extends Figures {
   /** Processor time of the load threads, and of all servers that were called. */
   readonly clientCpuMs: number;
@@ -101,7 +100,7 @@ export interface Row<Phase> {
   readonly absent: string;
 }
 
-/** What the load threads did, in figures. */
+/** Converts the load threads' result to statistics. */
 export function figuresOfThreads(outcome: ThreadOutcome): Figures {
   return {
     ...loadStatsOf(outcome),

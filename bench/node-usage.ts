@@ -1,22 +1,20 @@
 import { readFileSync } from 'node:fs';
 
-/** What processes have used so far, according to Linux. */
+/** Resource usage of a set of processes, read from `/proc`. */
 export interface NodeUsage {
   /** Total processor time, in user and kernel mode. */
   readonly cpuMs: number;
-  /** The most memory that any of them has ever had, including pages of mapped files. */
+  /** The highest peak RSS of any process, including file-backed pages. */
   readonly bytesMax: number;
-  /**
-   * The most that any of them has now, without those pages, which the system reclaims when needed.
-   */
+  /** The highest current RSS of any process, excluding reclaimable file-backed pages. */
   readonly ownBytes: number;
 }
 
-/** Linux reports hundredths of a second to programs, whatever its own clock does. */
+/** `/proc` reports CPU time in USER_HZ (100 Hz), regardless of the kernel's tick rate. */
 const msPerTick = 10;
 const bytesPerKilobyte = 1_024;
 
-/** Adds the processes that these have started: the doors of nodes. */
+/** Adds the ids of the nodes' worker processes. */
 export function withDoors(pids: readonly number[]): readonly number[] {
   return pids.flatMap((pid) => {
     try {

@@ -85,7 +85,7 @@ const columns: readonly Column<OwnResult>[] = [
   { head: 'of echo', cell: ({ ratioToEcho }) => ratioToEcho, digits: 2 },
   {
     head: 'p99 of echo',
-    // Callers that wait for each other say little about how long others would wait.
+    // Closed-loop latencies suffer from coordinated omission, so they are not compared.
     cell: (result) => (result.inFlight === undefined ? result.p99RatioToEcho : undefined),
     digits: 2,
   },

@@ -10,7 +10,7 @@ import {
 import { medianOf } from './median.ts';
 import type { Place } from './servers.ts';
 
-/** What `npm run bench` measures, in which order, and how it sums up. Pure. */
+/** An operation that `npm run bench` measures. */
 export type Operation =
   | { readonly kind: 'echo'; readonly name: string }
   | {
@@ -32,9 +32,7 @@ interface Scope {
   readonly echo: boolean;
 }
 
-/**
- * The yardstick if wanted, then all operations; each one on disk right after the same in memory.
- */
+/** Lists the optional echo baseline, then each operation in memory followed by on disk. */
 export function operationsOf({ levels, readShare, places, echo }: Scope): readonly Operation[] {
   const shares = readShare === undefined ? [1, 0] : [readShare];
   const operations = shares.flatMap((share) =>
@@ -58,10 +56,10 @@ export type Intensity = { readonly kind: 'closed'; readonly inFlight: number } |
 
 export type OpenIntensity =
   | { readonly kind: 'open'; readonly perSecond: number }
-  /** As a share of the most that closed loops did, for the same operation in the same round. */
+  /** A fraction of the operation's peak closed-loop throughput in the same round. */
   | { readonly kind: 'share'; readonly ofClosed: number };
 
-/** One thing to measure for a while. */
+/** One operation at one intensity. */
 export interface OwnPhase {
   readonly operation: Operation;
   readonly intensity: Intensity;
@@ -84,7 +82,7 @@ export function describePhase({ operation, intensity }: OwnPhase): string {
   return `${operation.name}, ${Math.round(intensity.ofClosed * 100)}% asked`;
 }
 
-/** How hard to load now. @param sofar what this round has measured so far. */
+/** Resolves a phase's intensity to a pace. @param sofar the samples of the current round. */
 export function paceOf({ operation, intensity }: OwnPhase, sofar: ReadonlyMap<OwnPhase, Sample>) {
   if (intensity.kind !== 'share') return intensity;
   const rates = [...sofar].map(([phase, sample]) =>
@@ -107,7 +105,7 @@ export interface OwnResult extends Summary {
   readonly ratioToEcho: number | undefined;
   /** The same for the 99th percentile of latency. */
   readonly p99RatioToEcho: number | undefined;
-  /** For an open loop: throughput as a share of the most that closed loops did. */
+  /** For an open loop: throughput relative to peak closed-loop throughput. */
   readonly ratioToClosed: number | undefined;
   /** Throughput as a share of the same operation in memory; only for operations on disk. */
   readonly ratioToMemory: number | undefined;

@@ -12,8 +12,8 @@ import { freePorts, host } from './free-ports.ts';
 import { withDoors } from './node-usage.ts';
 
 /**
- * The processes that are measured, on free loopback ports: a cluster in memory, one on disk, and
- * the echo. They end with this process, however it ends.
+ * The servers under test, on free loopback ports: an in-memory cluster, a durable cluster and the
+ * echo server. They exit with this process, even if it is killed.
  */
 export interface Servers {
   /** The echo, if wanted. */
@@ -36,13 +36,13 @@ interface Echo {
 export interface OwnCluster {
   /** Its nodes, as `host:port`. */
   readonly addresses: readonly string[];
-  /** The process ids of its running nodes and their doors. */
+  /** The process ids of the running nodes and their workers. */
   readonly pids: () => readonly number[];
-  /** Starts a further node; settles when it has its part of the keys. @throws QuorateError */
+  /** Adds a node and waits for its bootstrap to finish. @throws QuorateError */
   readonly addNode: () => Promise<void>;
   /** Kills its second node. */
   readonly killNode: () => Promise<void>;
-  /** Restarts the second node; settles when all nodes have met. @throws QuorateError */
+  /** Restarts the second node and waits until all nodes are connected. @throws QuorateError */
   readonly restartNode: () => Promise<void>;
 }
 
@@ -52,12 +52,12 @@ interface ServerOptions {
   readonly mode: RepairMode;
   /** How many nodes each cluster has. */
   readonly nodes: number;
-  /** How many doors each node has; 0 by default. */
+  /** Worker processes per node; 0 by default. */
   readonly doors?: number;
   readonly echo: boolean;
-  /** The size of the echo's answers. */
+  /** The size of the value that the echo server returns. */
   readonly valueBytes: number;
-  /** Whether nodes will be killed, so that what clusters say about it is not passed on. */
+  /** Whether the benchmark kills nodes, in which case their logs are suppressed. */
   readonly isKilling: boolean;
   readonly say: (sentence: string) => void;
   /** Aborts the start. */
@@ -134,7 +134,7 @@ function launchCluster(clock: Clock, options: ClusterOptions) {
         '--log-level=error',
         `--doors=${doors}`,
       ],
-      // That the others miss a killed node goes without saying.
+      // Warnings about a deliberately killed node are noise.
       onLine: (node, line) => options.isKilling || say(`${node} | ${line}`),
       say: (sentence) => options.isKilling || say(sentence),
     },

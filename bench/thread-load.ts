@@ -6,18 +6,15 @@ import { chooseKeys } from './key-choice.ts';
 import type { LimitedClient } from './load-clients.ts';
 import type { LoadSpec, ThreadOutcome } from './load-spec.ts';
 
-/** How long after the middle of a phase the calls count as later ones. */
+/** Calls due at least this long after the midpoint of a phase count in the `after` histogram. */
 const settleMs = 2_000;
 /** Errors caused by too much load: a result of an open loop, not a failure. */
 const codesOfOpenLoad = ['OVERLOADED', 'READ_TIMEOUT', 'WRITE_TIMEOUT'];
 const tickMs = 1;
-/**
- * The most calls an open loop makes in one turn; with more, refusals would not be seen before it
- * ends.
- */
+/** Open-loop calls per event loop iteration. Larger bursts would delay observing rejections. */
 const perTurnMax = 256;
 
-/** The part of a load that one thread makes. */
+/** One thread's share of a load. */
 export class ThreadLoad {
   readonly #clock: Clock;
   readonly #spec: Omit<LoadSpec, 'subject'>;
@@ -50,7 +47,7 @@ export class ThreadLoad {
     this.#load = new Load(clock, { signal, onCall, ...(overloadCodes && { overloadCodes }) });
   }
 
-  /** Right answers so far; for a load that calls each key once, the keys that are done. */
+  /** Successful calls so far, or completed keys for a load that calls each key once. */
   get answers(): number {
     return this.#load.latencies.count;
   }
@@ -78,18 +75,17 @@ export class ThreadLoad {
   }
 
   /**
-   * An open loop: calls are due at fixed times, and one that a stall holds up counts with its wait.
-   * These are the latencies seen by callers who do not wait for each other. The loop looks at the
-   * clock about once a millisecond; a call may leave that late, and its latency includes the delay.
+   * Runs an open loop. Latency counts from each call's scheduled time, which avoids coordinated
+   * omission. The loop polls the clock about once a millisecond, and latencies include that delay.
    *
-   * @returns how many calls were due but never made because no client had room.
+   * @returns the number of calls that were due but never sent because all clients were at capacity.
    */
   async #callAtRate(perSecond: number, durationMs: number): Promise<number> {
     const total = Math.floor((perSecond * durationMs) / 1_000);
     const dueMs = (index: number) => this.#startMs + (index * 1_000) / perSecond;
     const lanes = this.#clients.map((client) => ({ client, open: 0 }));
     let [sent, turn] = [0, 0];
-    /** The next client with room, if any. */
+    /** The next client with spare capacity, if any. */
     const laneWithRoom = () => {
       for (let tried = 0; tried < lanes.length; tried++) {
         turn = (turn + 1) % lanes.length;
@@ -98,7 +94,7 @@ export class ThreadLoad {
       }
       return undefined;
     };
-    /** @returns whether another call is due and there is room for it. */
+    /** @returns whether another call is due and a client has capacity for it. */
     const send = (): boolean => {
       const nowMs = this.#clock.monotonicMs();
       for (let made = 0; sent < total && dueMs(sent) <= nowMs; made++) {
@@ -127,7 +123,7 @@ export class ThreadLoad {
   }
 
   #add({ dueMs, madeMs, endMs, isRight, error }: CompletedCall): void {
-    // The time to refuse counts from the call: the client is not to blame if the loop was late.
+    // Rejection latency counts from the actual send, to exclude the loop's own delay.
     if (error?.code === 'OVERLOADED') this.#refusals.add(endMs - madeMs);
     if (!isRight) return;
     if (endMs < this.#middleMs) this.#before.add(endMs - dueMs);

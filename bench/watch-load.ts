@@ -9,32 +9,32 @@ import { QuorateError } from '../src/base/quorate-error.ts';
 import { channelOptions } from '../src/client/transport/channel.ts';
 import type { Clock } from '../src/runtime/clock.ts';
 
-/** One watcher in this many takes its news apart: the others would only cost the machine time. */
+/** Only one in this many watchers decodes its events, to save CPU in the load generator. */
 const readingEvery = 10;
 const watchersPerConnection = 25;
 
 /**
- * Many watchers of one prefix, and how long after a write was acknowledged they hear of it. The value of each
- * write is a number of its own.
+ * Runs many watchers on one prefix and measures the delay from a write's acknowledgement to its
+ * event. Each write has a unique sequence number as its value.
  */
 export class WatchLoad {
-  /** From the acknowledgement to the arrival, in microseconds; 1 if the news came first. */
+  /** Delay from acknowledgement to event, in microseconds; 1 if the event arrived first. */
   readonly delays = createHistogram();
-  /** How many messages came to all watchers. */
+  /** Messages received by all watchers. */
   messages = 0;
   readonly #clock: Clock;
   readonly #clients: Client[] = [];
   readonly #calls: ClientReadableStream<Buffer>[] = [];
-  /** By the number of a write when it was acknowledged. */
+  /** Acknowledgement time by sequence number. */
   readonly #acknowledgedMs = new Map<string, number>();
-  /** What was heard of before that, and how often. */
+  /** The number of events that arrived before the acknowledgement, by sequence number. */
   readonly #early = new Map<string, number>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** Settles when all of them are current. */
+  /** Opens the watches and waits until all have caught up. */
   async open(addresses: readonly string[], watchers: number, prefix: string): Promise<void> {
     const opened = Array.from({ length: watchers }, (_, index) => {
       const isFirst = index % watchersPerConnection === 0;

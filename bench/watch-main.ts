@@ -39,7 +39,7 @@ const { values } = parseArgs({
 const keys = 1_000;
 const tickMs = 10;
 const warmUpSeconds = 8;
-/** Nodes go on following what was watched for 10 s. */
+/** Nodes stay subscribed to a range for 10 s after its last watch closes. */
 const lingerMs = 11_000;
 const prefix = 'watched:';
 /** How many puts were made. */
@@ -83,7 +83,7 @@ await runMain(values.help ? help : undefined, async (signal) => {
     const measured: PhaseResult[] = [];
     try {
       const phase = { addresses, pids, rate };
-      // Fresh code is slow.
+      // Warm up the JIT compiler.
       await measurePhase(clock, client, { ...phase, count: watchers, seconds: warmUpSeconds });
       for (const count of [0, watchers, 0, watchers]) {
         if (count === 0) await sleep(clock, lingerMs);
@@ -137,7 +137,7 @@ async function measurePhase(
   };
 }
 
-/** Makes puts at an even rate, whatever becomes of those before. */
+/** Sends puts at a constant rate without waiting for earlier ones. */
 async function putFor(
   clock: Clock,
   client: QuorateClient,

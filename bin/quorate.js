@@ -19,8 +19,8 @@ if (existsSync(main)) {
 }
 
 /**
- * Where it may open no more files, Node also says that it cannot find a package which is there, or that it is
- * only a folder.
+ * Detects file descriptor exhaustion, which Node also misreports as a missing package or a
+ * directory import.
  */
 function isShortOfFiles({ code, message }) {
   const [, missing = ''] = /'(.+)' imported from/.exec(message) ?? [];

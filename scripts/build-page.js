@@ -1,7 +1,7 @@
 /**
- * Bundles dashboard/ into the page that nodes serve: a few files that need nothing from elsewhere.
- * Scripts and styles have a hash of their content in their names, so that browsers may keep them for
- * ever, and each file has a compressed twin, so that no node spends time on that.
+ * Bundles dashboard/ into the self-contained assets that nodes serve. Script and style names
+ * contain a content hash, so browsers can cache them indefinitely. Every file is precompressed, so
+ * nodes spend no CPU on compression.
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -48,7 +48,7 @@ export async function buildPage(folder) {
     html = html.replace(name.replace(/-[^-]+(?=\.)/, ''), name);
   }
   write('index.html', html);
-  // Both are MIT: their notices go where their code goes.
+  // Both are MIT-licensed, so their notices must ship with the bundle.
   const licenses = ['preact', 'uplot'].map((name) => {
     const text = readFileSync(join(root, 'node_modules', name, 'LICENSE'), 'utf8');
     return `${name}\n\n${text.trim()}\n`;

@@ -1,16 +1,16 @@
 /**
- * Bundles the command line with all that it loads: a process that opens hundreds of small files first
- * takes half as long again to start. Packages stay outside.
+ * Bundles the CLI, because loading hundreds of small modules adds about 50% to startup time. npm
+ * packages stay external.
  */
 import { dirname, join, relative } from 'node:path';
 import { build } from 'esbuild';
 import { rewriteModuleUrls } from './rewrite-module-urls.js';
 
 /**
- * Puts the bundle in the place of the compiled entry.
+ * Replaces the compiled entry point with the bundle.
  *
- * @param compiled the folder of what the compiler has made.
- * @returns whether that worked. If not, the reasons were printed.
+ * @param compiled the compiler's output folder.
+ * @returns whether bundling succeeded. Errors are printed.
  */
 export async function bundleCommand(compiled) {
   const entry = join(compiled, 'src/cli/main.js');
@@ -22,7 +22,7 @@ export async function bundleCommand(compiled) {
       outdir: dirname(entry),
       allowOverwrite: true,
       bundle: true,
-      // What a command does not need is not loaded.
+      // Each command loads only the chunks it needs.
       splitting: true,
       format: 'esm',
       platform: 'node',

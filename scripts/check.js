@@ -1,6 +1,6 @@
 /**
- * `npm run check`: all that is checked without running anything. One line per check, the output of
- * those that failed, and a failure at the end if there was one.
+ * `npm run check`: runs the static checks. Prints one line per check and the output of failed
+ * checks, and exits non-zero if any failed.
  */
 import { prepareDependencies } from './prepare.js';
 import { capture, captureTool } from './process.js';

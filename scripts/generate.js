@@ -12,7 +12,7 @@ import { captureTool, fail, root } from './process.js';
 
 const base64LineLength = 100;
 
-/** Generates below `folder`, which gets a folder `generated`. */
+/** Writes the generated code to `folder`/generated. */
 async function generate(folder) {
   await buf(['generate', '--output', folder]);
   const descriptorSet = await buf(['build', '--as-file-descriptor-set', '--output', '-']);
@@ -38,7 +38,7 @@ function descriptorSetModule(bytes) {
   ].join('\n');
 }
 
-/** The files below a folder, by their path in it. */
+/** Reads a folder's files recursively, keyed by relative path. */
 function readTree(folder) {
   const files = new Map();
   for (const entry of readdirSync(folder, { recursive: true, withFileTypes: true })) {

@@ -1,9 +1,8 @@
 /**
- * Takes the pictures of the dashboard in docs/images: starts the cluster of replicas.txt, keeps it
- * busy for three minutes, and opens the page in a Chromium. The fonts are those of this machine: with
- * Inter the page looks best.
+ * Takes the dashboard screenshots in docs/images: starts the cluster in replicas.txt, runs load for
+ * three minutes and opens the page in Chromium. Uses system fonts; install Inter for best results.
  *
- *   node scripts/pictures.js
+ *     node scripts/pictures.js
  */
 import { prepare } from './prepare.js';
 import { fail } from './process.js';

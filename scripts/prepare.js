@@ -1,11 +1,11 @@
 /**
- * Makes a checkout ready to run: installs the dependencies if they are not what package-lock.json
- * says, and compiles into dist/ if the sources are not those that dist/ was made from.
+ * Prepares a checkout: installs dependencies if they differ from package-lock.json, and compiles
+ * into dist/ if the sources have changed.
  *
- * Nodes of a running cluster may be loading modules from dist/ at the same time, so it is never
- * emptied: the compiler writes beside it, and only files that changed are moved in, each at once.
+ * Running nodes may be loading modules from dist/, so it is never emptied. The compiler writes to a
+ * scratch folder, and each changed file is moved into place atomically.
  *
- *   node scripts/prepare.js   prepares and fails if the sources do not compile
+ *     node scripts/prepare.js   prepares and fails if the sources do not compile
  */
 import { createHash } from 'node:crypto';
 import {
@@ -22,17 +22,17 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { capture, fail, readJson, root, runNpm } from './process.js';
 
 const sourceFolders = ['src', 'generated', 'test', 'bench', 'dashboard'];
-/** Those below dist/. */
+/** Output folders under dist/. */
 const madeFolders = [...sourceFolders, 'page', 'cjs'];
 const dist = join(root, 'dist');
 const stampPath = join(dist, '.stamp');
 const lockPath = join(dist, '.lock');
 
 /**
- * Installs and compiles what is not current.
+ * Installs and compiles if needed.
  *
- * @returns whether the sources compile. If not, the reasons were printed, and dist/ holds what the
- *   compiler could make of them.
+ * @returns whether the sources compile. If not, the errors are printed and dist/ holds the
+ * compiler's best-effort output.
  */
 export async function prepare() {
   await prepareDependencies();
@@ -40,13 +40,13 @@ export async function prepare() {
   return withLock(() => distIsCurrent() || compile());
 }
 
-/** Installs the dependencies if they are not what package-lock.json says. */
+/** Installs the dependencies if they differ from package-lock.json. */
 export async function prepareDependencies() {
   if (dependenciesAreCurrent()) return;
   await withLock(() => dependenciesAreCurrent() || installDependencies());
 }
 
-/** Whether npm installed every package of package-lock.json that is not optional, in its version. */
+/** Whether every non-optional package in package-lock.json is installed at its locked version. */
 function dependenciesAreCurrent() {
   const installedPath = join(root, 'node_modules', '.package-lock.json');
   if (!existsSync(installedPath)) return false;
@@ -74,7 +74,7 @@ function distIsCurrent() {
   return existsSync(stampPath) && readFileSync(stampPath, 'utf8') === sourceHash();
 }
 
-/** One hash of all that the compiler's output depends on. */
+/** Hashes all build inputs. */
 function sourceHash() {
   const paths = [...sourceFolders, 'scripts'].flatMap((folder) => listFiles(join(root, folder)));
   const hash = createHash('sha256');
@@ -121,7 +121,7 @@ async function compile() {
   return isWhole;
 }
 
-/** Replaces what differs, deletes what has no source any more. */
+/** Replaces changed files and deletes outputs whose source was removed. */
 function moveInto(target, scratch) {
   const made = new Set();
   for (const from of listFiles(scratch)) {
@@ -142,7 +142,7 @@ function moveInto(target, scratch) {
   rmSync(scratch, { recursive: true, force: true });
 }
 
-/** Runs one at a time across processes; the lock of a process that ended is taken over. */
+/** Runs `action` under a cross-process lock, taking over a lock left by a dead process. */
 async function withLock(action) {
   mkdirSync(dist, { recursive: true });
   while (!tryLock()) await sleep(100);

@@ -1,7 +1,4 @@
-/**
- * Running other programs, for the scripts of this folder: the tools that npm installed, by name,
- * with their output either shown or kept.
- */
+/** Subprocess helpers shared by the scripts in this folder. */
 import { spawn, spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,9 +8,9 @@ import { fileURLToPath } from 'node:url';
 export const root = fileURLToPath(new URL('..', import.meta.url));
 
 /**
- * Runs a program in the root folder and keeps what it prints.
+ * Runs a program in the repository root and captures its output.
  *
- * @returns its exit code and its output, `stdout` as bytes; a program that cannot start has code 127.
+ * @returns the exit code (127 if the program cannot start) and the output, with `stdout` as bytes.
  */
 export function capture(command, args) {
   return new Promise((resolve) => {
@@ -35,7 +32,7 @@ export function capture(command, args) {
   });
 }
 
-/** Runs a program that npm installed, such as `tsc`, and keeps what it prints. */
+/** Runs a tool installed by npm, such as `tsc`, and captures its output. */
 export function captureTool(name, args) {
   return capture(join(root, 'node_modules', '.bin', name), args);
 }
@@ -54,7 +51,7 @@ export function readJson(path) {
   return JSON.parse(readFileSync(path, 'utf8'));
 }
 
-/** Says one sentence on stderr and ends the process. */
+/** Prints a message to stderr and exits. */
 export function fail(sentence, code = 1) {
   process.stderr.write(`quorate: ${sentence}\n`);
   process.exit(code);

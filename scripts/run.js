@@ -1,9 +1,8 @@
 /**
- * `npm start` and `npm run console`: prepares the checkout, then becomes the
- * command line with the arguments given. The same process goes on, so that signals and the exit
- * code are the command's own.
+ * `npm start` and `npm run console`: prepares the checkout, then runs the CLI in the same process,
+ * so signals and the exit code need no forwarding.
  *
- *   node scripts/run.js cluster --mode READ-REPAIR
+ *     node scripts/run.js cluster --mode READ-REPAIR
  */
 import { join } from 'node:path';
 import { prepare } from './prepare.js';
@@ -12,8 +11,8 @@ import { fail, root } from './process.js';
 const sameSignalMs = 300;
 
 /**
- * A terminal sends Ctrl-C to npm and to us, and npm passes it on: the pair is one request to stop,
- * and a command that gives up on a second one must not see two.
+ * Ctrl-C arrives twice: from the terminal and forwarded by npm. Drops the duplicate, because
+ * commands abandon their graceful shutdown on a second signal.
  */
 function dropRepeatedSignals() {
   const emit = process.emit;

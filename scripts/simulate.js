@@ -121,7 +121,7 @@ function perSecond(count) {
 }
 
 function tell() {
-  // As if no second run had been made for the hashes.
+  // Excludes the second run of each seed, which only checks determinism.
   const firstRunsMs = Math.max(...busyMs, 1);
   const figures = {
     ...totals,

@@ -1,4 +1,4 @@
-/** The comparison with others: what goes over the wire, what h2load says, and what it comes to. */
+/** The comparison benchmark: request encoding, h2load output parsing and ratios. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { planCompare, ratiosOf, subjectNames, wireCallOf } from '../../bench/compare-plan.ts';
@@ -13,8 +13,8 @@ function sample(callsPerSecond: number): Sample {
   return { answers: callsPerSecond, callsPerSecond, errors: {}, wrong: 0, ...cpu };
 }
 
-describe('the calls of a comparison', () => {
-  it('are the bytes that etcd documents', () => {
+describe('comparison requests', () => {
+  it('match the documented wire format of etcd', () => {
     assert.deepEqual(
       bareCalls['etcd put'].encode(Buffer.from('k'), 2),
       Buffer.from('\x0a\x01k\x12\x02vv'),
@@ -28,7 +28,7 @@ describe('the calls of a comparison', () => {
     assert.equal(isRight(Buffer.from('\x0a\x02\x08\x01'), 0), false, 'an absent key');
   });
 
-  it('carry the same key and value to all', () => {
+  it('carry the same key and value for every server', () => {
     const servers = { echo: 'a:1', quorate: ['b:2', 'c:3'], etcd: 'd:4' };
     const put = wireCallOf('quorate put QUORUM', servers);
     const { keyForm, valueForm } = PutRequest.decode(put.message);
@@ -44,19 +44,19 @@ describe('the calls of a comparison', () => {
     );
   });
 
-  it('are framed as gRPC frames messages', () => {
+  it('use gRPC message framing', () => {
     assert.deepEqual([...envelope(Buffer.alloc(258, 7)).subarray(0, 6)], [0, 0, 0, 1, 2, 7]);
   });
 });
 
-describe('the report of h2load', () => {
+describe('parsing h2load output', () => {
   const report = `finished in 3.00s, 12345.00 req/s, 3.00MB/s
 requests: 37037 total, 37101 started, 37037 done, 36000 succeeded, 7 failed, 5 errored, 0 timeout
 status codes: 37037 2xx, 0 3xx, 0 4xx, 0 5xx
 traffic: 9.00MB (9437184) total, 1.00MB (1048576) headers (space savings 90.00%), 4.12MB (4320000) data
 `;
 
-  it('is read: answers a second, failures, and how long answers are', () => {
+  it('extracts throughput, failures and response size', () => {
     assert.deepEqual(parseH2load(report, 3), {
       callsPerSecond: 12_000,
       failed: 12,
@@ -64,7 +64,7 @@ traffic: 9.00MB (9437184) total, 1.00MB (1048576) headers (space savings 90.00%)
     });
   });
 
-  it('is no result where it is not there', () => {
+  it('returns undefined without a report', () => {
     assert.equal(parseH2load('could not connect', 3), undefined);
   });
 });
@@ -91,7 +91,7 @@ describe('the result of a comparison', () => {
     );
   });
 
-  it('leaves the ratios to what is not there open', () => {
+  it('omits ratios whose baseline was not measured', () => {
     const rows = planCompare([16], ['grpc-js']).map((phase) => ({
       phase,
       absent: 'etcd is not installed',

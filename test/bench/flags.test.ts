@@ -1,4 +1,4 @@
-/** What the benchmarks refuse, and in which words. */
+/** Parsing and validation of benchmark flags. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { readChoice, readIntensities, readNumbers, readRates } from '../../bench/flags.ts';
@@ -6,14 +6,14 @@ import { readChoice, readIntensities, readNumbers, readRates } from '../../bench
 const none = { inFlight: undefined, rate: undefined, path: 'unary' } as const;
 
 describe('the flags of the benchmarks', () => {
-  it('take several numbers, each once, and refuse what has no end', () => {
+  it('accept lists of distinct numbers within bounds', () => {
     assert.deepEqual(readNumbers('1,16,16', '--in-flight', 256), [1, 16]);
     for (const bad of ['', '0', '1,', '257', '-1', '1;2', '1,2,3,4,5,6,7,8,9']) {
       assert.throws(() => readNumbers(bad, '--in-flight', 256), /--in-flight/);
     }
   });
 
-  it('take words of closed lists, and name themselves with the list when it is another', () => {
+  it('report the flag and its choices for an unknown value', () => {
     assert.equal(readChoice('Disk', ['memory', 'disk'], '--storage'), 'disk');
     assert.throws(
       () => readChoice('tape', ['memory', 'disk'], '--storage'),
@@ -21,7 +21,7 @@ describe('the flags of the benchmarks', () => {
     );
   });
 
-  it('make a closed loop unless a rate is given', () => {
+  it('select a closed loop unless a rate is given', () => {
     assert.deepEqual(
       readIntensities(none).map((each) => each.kind === 'closed' && each.inFlight),
       [1, 16, 64],
@@ -30,7 +30,7 @@ describe('the flags of the benchmarks', () => {
     assert.deepEqual(readIntensities({ ...none, rate: '500' }), [open]);
   });
 
-  it('measure what is possible first where a rate is a part of it', () => {
+  it('measure peak throughput first when a rate is a percentage', () => {
     assert.deepEqual(readIntensities({ ...none, inFlight: '64', rate: '150%,40' }), [
       { kind: 'closed', inFlight: 64 },
       { kind: 'share', ofClosed: 1.5 },
@@ -41,14 +41,14 @@ describe('the flags of the benchmarks', () => {
     }
   });
 
-  it('refuse a rate and callers at once, naming both', () => {
+  it('reject a rate combined with a concurrency, naming both flags', () => {
     assert.throws(
       () => readIntensities({ ...none, rate: '500', inFlight: '16' }),
       /--rate and --in-flight/,
     );
   });
 
-  it('refuse more unary calls than a connection carries, and say what to do', () => {
+  it('reject unary concurrency above the connection limit and suggest a fix', () => {
     assert.throws(
       () => readIntensities({ ...none, inFlight: '16,257' }),
       /--in-flight 257.*--path/,

@@ -1,10 +1,10 @@
-/** How cost grows: which clusters are measured, and what is shown of them. */
+/** The configurations and report of the scaling benchmark. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { formatGrowth, planGrowth } from '../../bench/growth-plan.ts';
 
-describe('the sizes of clusters that are compared', () => {
-  it('differ from the usual one in one thing', () => {
+describe('scaling benchmark configurations', () => {
+  it('differ from the baseline in one dimension', () => {
     assert.deepEqual(planGrowth([10_000_000], [3, 16], [65_536]), [
       { keys: 10_000_000, nodes: 4, valueBytes: 100 },
       { keys: 1_000, nodes: 3, valueBytes: 100 },
@@ -13,7 +13,7 @@ describe('the sizes of clusters that are compared', () => {
     ]);
   });
 
-  it('are shown also where a measurement was given up', () => {
+  it('are reported even if a measurement was abandoned', () => {
     const size = { keys: 1_000, nodes: 4, valueBytes: 100 };
     const comparison = { tookMs: 61_000, cpuMs: 9_400 };
     const table = formatGrowth([

@@ -1,4 +1,4 @@
-/** How the benchmarks make and measure load: in virtual time, against clients that take as long as told. */
+/** Load generation and measurement, in simulated time against clients with scripted latency. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { chooseKeys } from '../../bench/key-choice.ts';
@@ -12,7 +12,7 @@ import { QuorateError } from '../../src/base/quorate-error.ts';
 import { LatencyHistogram } from '../../src/cli/bench/latency-histogram.ts';
 import { SeededRandom, SimulatedHost, SimulatedTime } from '../support/simulated-time.ts';
 
-/** Answers each call after so long, or fails it. */
+/** A client that completes or fails each call after a configured delay. */
 class SlowClient implements LimitedClient {
   readonly #host: SimulatedHost;
   readonly #latencyMs: () => number;
@@ -71,7 +71,7 @@ function simulate(
 }
 
 describe('a closed loop', () => {
-  it('has as many calls in flight as told and measures each from when it was made', async () => {
+  it('keeps the configured concurrency and measures latency from the send time', async () => {
     const pace = { kind: 'closed', inFlight: 4, durationMs: 1_000 } as const;
     const { client, outcome } = simulate(pace, () => 10);
     const { calls, latencies, elapsedMs, perTenth } = await outcome;
@@ -83,7 +83,7 @@ describe('a closed loop', () => {
     );
   });
 
-  it('gives up when too much fails, but not when load is refused', async () => {
+  it('aborts after too many failures, not counting overload rejections', async () => {
     const pace = { kind: 'closed', inFlight: 4, durationMs: 5_000 } as const;
     const failing = simulate(pace, () => 1, new QuorateError('INTERNAL'));
     await assert.rejects(failing.outcome, { code: 'INTERNAL' });
@@ -94,13 +94,13 @@ describe('a closed loop', () => {
 });
 
 describe('an open loop', () => {
-  it('makes calls at its rate whatever is answered', async () => {
+  it('keeps its rate regardless of responses', async () => {
     const pace = { kind: 'open', perSecond: 500, durationMs: 2_000 } as const;
     const { client, outcome } = simulate(pace, () => 400);
     assert.deepEqual([(await outcome).calls, client.openMost >= 200], [1_000, true]);
   });
 
-  it('counts the calls that a stall holds up with their wait', async () => {
+  it('includes the delay from a stall in latencies', async () => {
     // Nothing is answered in the first second: half of the calls wait up to a second.
     const pace = { kind: 'open', perSecond: 1_000, durationMs: 2_000 } as const;
     const { outcome } = simulate(pace, (host) => Math.max(1, 2_000 - host.monotonicMs()));
@@ -109,7 +109,7 @@ describe('an open loop', () => {
     assert.ok(latencies.percentileMs(0.25) < 3);
   });
 
-  it('counts what it never came to send, with the wait so far', async () => {
+  it('counts unsent calls and their wait so far', async () => {
     const pace = { kind: 'open', perSecond: 40_000, durationMs: 1_000 } as const;
     const { calls, unsent, latencies } = await simulate(pace, () => 900).outcome;
     assert.ok(unsent > 0);
@@ -121,13 +121,13 @@ describe('an open loop', () => {
 describe('an open loop over capacity', () => {
   const pace = { kind: 'open', perSecond: 40_000, durationMs: 1_000 } as const;
 
-  it('gives a client no more than it carries, and does not break off', async () => {
+  it('respects the concurrency limit of a client without aborting', async () => {
     const { client, outcome } = simulate(pace, () => 900);
     await outcome;
     assert.equal(client.openMost, client.inFlightMax);
   });
 
-  it('takes what load brings about as its result, but gives up when all else fails', async () => {
+  it('records overload errors but aborts on persistent other errors', async () => {
     for (const code of ['OVERLOADED', 'READ_TIMEOUT', 'WRITE_TIMEOUT'] as const) {
       const { errors } = await simulate(pace, () => 1, new QuorateError(code)).outcome;
       assert.deepEqual(errors, { [code]: 40_000 });
@@ -136,7 +136,7 @@ describe('an open loop over capacity', () => {
     await assert.rejects(outcome, { code: 'INTERNAL' });
   });
 
-  it('measures a refusal from when the call was made', async () => {
+  it('measures rejection latency from the send time', async () => {
     const error = new QuorateError('OVERLOADED');
     const { refusals, unsent } = await simulate(pace, () => 700, error).outcome;
     assert.ok(unsent > 0, 'calls were made late');
@@ -156,12 +156,12 @@ describe('the keys of a load', () => {
     return counts;
   };
 
-  it('come all alike when they are uniform', () => {
+  it('are equally frequent under the uniform distribution', () => {
     const counts = countsOf('uniform', 100);
     assert.ok(counts.every((count) => count > 800 && count < 1_200));
   });
 
-  it('come as often as their rank says when they follow Zipf', () => {
+  it('have rank-dependent frequencies under the Zipf distribution', () => {
     const counts = countsOf('zipf', 1_000);
     let zeta = 0;
     for (let rank = 1; rank <= 1_000; rank++) zeta += rank ** -0.99;
@@ -169,7 +169,7 @@ describe('the keys of a load', () => {
       const expected = (100_000 * rank ** -0.99) / zeta;
       assert.ok(Math.abs((counts[rank - 1] ?? 0) / expected - 1) < 0.05);
     }
-    // The rest is an approximation that is right for ranks together.
+    // The remaining ranks are approximated, so check them in aggregate.
     const head = counts.slice(0, 100).reduce((sum, count) => sum + count, 0);
     let headZeta = 0;
     for (let rank = 1; rank <= 100; rank++) headZeta += rank ** -0.99;
@@ -201,7 +201,7 @@ describe('a load in several threads', () => {
     assert.equal(shareOut(open, 4).length, 1);
   });
 
-  it('adds up to what its threads did', async () => {
+  it('merges the results of its threads', async () => {
     const pace = { kind: 'closed', inFlight: 1, durationMs: 1_000 } as const;
     const fast = await simulate(pace, () => 10).outcome;
     const failing = await simulate(pace, () => 20, new QuorateError('READ_TIMEOUT')).outcome;
@@ -212,8 +212,8 @@ describe('a load in several threads', () => {
   });
 });
 
-describe('the death of a node', () => {
-  it('is told by the rates before and at worst, and by when nine tenths are back', () => {
+describe('node kill statistics', () => {
+  it('report prior throughput, lowest throughput and time to 90% recovery', () => {
     const before = new Array<number>(30).fill(100);
     const after = [...new Array<number>(8).fill(10), ...new Array<number>(22).fill(95)];
     const figures = killThroughput([...before, ...after], 6_000);
@@ -227,7 +227,7 @@ describe('the death of a node', () => {
     assert.deepEqual([after30(80), after30(95)], [undefined, 0]);
   });
 
-  it('comes to the middle of the rounds, also if one of them never recovered', () => {
+  it('take the median over rounds, even if one round never recovered', () => {
     const kill = { perSecondBefore: 9, perSecondLowest: 1, p99MsBefore: 1, p99MsAfter: 2 };
     const of = (...all: (number | undefined)[]) =>
       medianKill(all.map((recoveredAfterMs) => ({ ...kill, recoveredAfterMs })))?.recoveredAfterMs;
@@ -236,8 +236,8 @@ describe('the death of a node', () => {
   });
 });
 
-describe('what a node has used', () => {
-  it('is read from what Linux tells, whatever the process is called', () => {
+describe('node resource usage', () => {
+  it('is parsed from /proc for any process name', () => {
     const stat = `12 (a) b) S ${new Array(10).fill('1').join(' ')} 70 30 5 5`;
     const usage = parseUsage(stat, 'VmPeak:\t 9 kB\nVmHWM:\t   2048 kB\nRssAnon:\t 1024 kB\n');
     assert.deepEqual(usage, { cpuMs: 1_000, bytesMax: 2 * 2 ** 20, ownBytes: 2 ** 20 });

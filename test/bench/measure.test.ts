@@ -1,4 +1,4 @@
-/** The measuring loop of the benchmarks: its order, and what samples add up to. */
+/** The benchmark measurement loop: phase order and aggregation of samples. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type Figures, measure } from '../../bench/measure.ts';
@@ -33,7 +33,7 @@ function figures(callsPerSecond: number, latencyMs = 1, errors: Record<string, n
   };
 }
 
-/** Measures with loads that come to what they are told. */
+/** Runs the measurement loop with scripted load results. */
 function measured(
   phases: readonly OwnPhase[],
   rounds: number,
@@ -53,7 +53,7 @@ function measured(
 }
 
 describe('a benchmark', () => {
-  it('measures every operation in each round, what is on disk right after the same in memory', async () => {
+  it('measures every operation in each round, in memory and then on disk', async () => {
     const order: string[] = [];
     await measured(planOwn([one, sixteen], operations), 2, ({ operation }) => {
       order.push(operation.name);
@@ -66,14 +66,14 @@ describe('a benchmark', () => {
     assert.deepEqual(order, [...round, ...round, ...round, ...round]);
   });
 
-  it('mixes gets and puts when it is told their shares', () => {
+  it('mixes gets and puts in the configured proportion', () => {
     const scope = { levels: ['ALL'], readShare: 0.8, places: ['memory'] } as const;
     const namesOf = (echo: boolean) => operationsOf({ ...scope, echo }).map(({ name }) => name);
     assert.deepEqual(namesOf(true), ['echo', '80% get ALL']);
     assert.deepEqual(namesOf(false), ['80% get ALL']);
   });
 
-  it('divides within a round and reports medians over the rounds', async () => {
+  it('computes ratios within a round and reports medians over rounds', async () => {
     // A machine that is half as fast in the second round and twice as fast in the third.
     const speeds = [1, 0.5, 2];
     const rows = await measured(planOwn([sixteen], operations), 3, ({ operation }, call) => {
@@ -87,7 +87,7 @@ describe('a benchmark', () => {
     assert.deepEqual([get?.p50Ms, get?.p99Ms, get?.p99RatioToEcho], [2, 6, 2]);
   });
 
-  it('asks for a part of what closed loops did at most in the same round, and compares with that', async () => {
+  it('derives percentage rates from peak closed-loop throughput in the same round', async () => {
     const [, get] = operations;
     assert.ok(get !== undefined);
     const phases = planOwn([one, sixteen, { kind: 'share', ofClosed: 1.5 }], [get]);
@@ -108,7 +108,7 @@ describe('a benchmark', () => {
     );
   });
 
-  it('compares what is on disk with the same in memory, and with the echo only if there is one', async () => {
+  it('compares disk with memory, and with the echo server only if it ran', async () => {
     const rows = await measured(planOwn([sixteen], operations.slice(1)), 1, ({ operation }) =>
       figures(operation.name.endsWith('on disk') ? 300 : 400),
     );
@@ -127,7 +127,7 @@ describe('a benchmark', () => {
     assert.deepEqual(echo?.errorsByCode, { OVERLOADED: 6, READ_TIMEOUT: 8 });
   });
 
-  it('sums up what there is when it was interrupted', async () => {
+  it('summarizes partial results after an interruption', async () => {
     const interrupt = new AbortController();
     let calls = 0;
     const rows = await measure(planOwn([sixteen], operations), {
@@ -141,7 +141,7 @@ describe('a benchmark', () => {
     assert.deepEqual([calls, resultsOf(rows).length], [3, 2]);
   });
 
-  it('takes medians of even numbers in the middle, and of those that there are', () => {
+  it('computes medians of even-length lists and ignores missing values', () => {
     assert.equal(median([4, 1, 3, 2]), 2.5);
     assert.equal(medianOf([undefined, Number.NaN, 3]), 3);
     assert.equal(medianOf([undefined]), undefined);

@@ -7,17 +7,17 @@ const path = [
   ...['chromium', 'chromium-browser', 'google-chrome'].map((name) => `/usr/bin/${name}`),
 ].find((candidate) => candidate !== '' && existsSync(candidate));
 
-/** Why tests that need a browser cannot run, as node:test takes it; `false` if they can. */
+/** The node:test skip reason for browser tests; `false` if a browser is available. */
 export const skipWithoutBrowser =
   path === undefined && 'NOT TESTED: install chromium, or say where it is with CHROMIUM';
 
 export function launchBrowser(): Promise<Browser> {
-  // The sandbox needs rights that containers seldom have. Only pages of this machine are opened.
+  // The sandbox needs privileges that containers rarely have. Tests only open local pages.
   const args = ['--no-sandbox', '--disable-gpu'];
   return chromium.launch({ executablePath: path ?? '', args });
 }
 
-/** Collects what a page should never do: errors in its console, and requests to elsewhere. */
+/** Collects a page's console errors and requests to other origins. */
 export function faultsOf(page: Page): readonly string[] {
   const faults: string[] = [];
   page.on('console', (message) => {

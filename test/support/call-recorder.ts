@@ -19,31 +19,31 @@ export interface WantedCall {
   readonly timeoutMs: number;
   /** QUORUM by default. */
   readonly level?: ConsistencyLevel;
-  /** Who makes it; the node's name by default. */
+  /** The client's name in the history; the node's name by default. */
   readonly client?: string;
-  /** For how long what a put writes is there. */
+  /** The TTL of a put. */
   readonly ttlMs?: number | undefined;
-  /** What a put or a delete requires: that there is nothing, or what an earlier call has seen. */
+  /** The precondition of a write: an absent key, or the version that an earlier call observed. */
   readonly condition?: 'absent' | Call | undefined;
-  /** The uncertain call that this one repeats, if {@link CallRecorder.mayRepeat} says so. */
+  /** The call with unknown outcome that this one retries; see {@link CallRecorder.mayRepeat}. */
   readonly repeated?: Call | undefined;
 }
 
 export interface CallRecorderOptions {
-  /** How long after its deadline a call is given up as one of a node that is gone; 1 s by default. */
+  /** Time past the deadline after which the node is presumed dead; 1 s by default. */
   readonly giveUpMs?: number;
 }
 
 type Heard = Partial<Call> &
   Pick<Call, 'outcome' | 'version' | 'text'> & { readonly left?: Attempt | undefined };
 
-/** Makes calls to a simulated cluster, each put with a text of its own, and keeps their history. */
+/** Calls a simulated cluster and records the history. Every put writes a unique value. */
 export class CallRecorder {
   readonly calls: Call[] = [];
   readonly #cluster: SimulatedCluster;
   readonly #giveUpMs: number;
   #sequence = 0;
-  /** How uncertain conditional writes can be repeated. */
+  /** Retry state of conditional writes whose outcome is unknown. */
   readonly #attempts = new Map<Call, Attempt>();
 
   constructor(cluster: SimulatedCluster, { giveUpMs = 1_000 }: CallRecorderOptions = {}) {
@@ -51,7 +51,7 @@ export class CallRecorder {
     this.#giveUpMs = giveUpMs;
   }
 
-  /** Settles with what the client heard, or soon after the deadline if its node is gone. */
+  /** Resolves with the outcome the client observed, or soon after the deadline if the node died. */
   async call(wanted: WantedCall): Promise<Call> {
     const { by, client = by, kind, level = 'QUORUM', timeoutMs, ttlMs, repeated } = wanted;
     const { time } = this.#cluster;
@@ -75,12 +75,12 @@ export class CallRecorder {
         resolve(answer);
       }, reject);
     });
-    // What a dead node would have answered, nobody has heard.
+    // A response from a dead node never reaches the client.
     const isHeard = heard !== undefined && !host.isDead;
     const { left, ...answer } = isHeard
       ? heard
       : unheard(wanted, text, { requestId, attempt, expireTimeMs });
-    // One whose condition did not hold is a get, and has neither.
+    // A write whose condition failed is recorded as a get, with nothing written.
     const written =
       answer.kind === 'get' ? {} : { ...expiryOf(expireTimeMs), ...replacedBy(wanted) };
     const endMs = isHeard ? time.nowMs : undefined;
@@ -96,12 +96,12 @@ export class CallRecorder {
     return this.#attempts.has(call);
   }
 
-  /** What is wrong with the history, and with what the replicas hold of it now that all is quiet. */
+  /** Checks the history and the replicas' final state. The cluster must be quiescent. */
   problems(): string[] {
     return [...problemsOf(this.calls), ...this.losses()];
   }
 
-  /** What the replicas hold too little of. All must run, and hold nothing that is damaged. */
+  /** Reports under-replicated writes. All nodes must be running, with no corrupt records. */
   losses(options: Omit<SurvivalOptions, 'atMs'> = {}): string[] {
     const { nowMs: atMs } = this.#cluster.time;
     return [...callsByKey(this.calls)].flatMap(([key, calls]) =>
@@ -142,7 +142,7 @@ export class CallRecorder {
         text: record?.value && textOf(record.value),
       } as const;
       if (result.isApplied) return found;
-      // The answer is that of a get, made during this try.
+      // A failed condition is equivalent to a get during this attempt.
       const { expireTimeMs } = result.current;
       return {
         ...found,
@@ -198,8 +198,8 @@ interface Sent {
 }
 
 /**
- * What a client makes of silence. A write that named the version it replaces can be repeated. It keeps its time of
- * expiry: nobody will say whether this try or the next has written the value.
+ * The outcome of a call that got no response. A write conditional on a version can be retried. The
+ * retry keeps the expiry time, because either attempt may be the one that writes the value.
  */
 function unheard(
   { kind, condition }: WantedCall,
@@ -218,7 +218,7 @@ function replacedBy({ condition }: WantedCall): Pick<Call, 'replaced'> {
   return { replaced: { text: condition === 'absent' ? undefined : condition.text } };
 }
 
-/** A time of expiry on the clock of the history; nothing where there is none. */
+/** Converts an expiry time, if any, to the history's clock. */
 function expiryOf(realtimeMs: number | undefined): { readonly expireTimeMs?: number } {
   return realtimeMs === undefined ? {} : { expireTimeMs: realtimeMs - realtimeStartMs };
 }

@@ -1,6 +1,6 @@
 /**
- * Runs `quorate` commands one after the other in one process, each as a process of its own would: a
- * start takes half a second of processor time, and the tests run hundreds. `runCli` talks to it.
+ * A request from `runCli`. This process runs `quorate` commands sequentially, because the tests run
+ * hundreds and each new process would cost 500 ms of CPU time.
  */
 export interface HostedCall {
   readonly words: readonly string[];
@@ -17,7 +17,9 @@ const main = new URL('../../src/cli/main.js', import.meta.url);
 const [program = '', script = ''] = process.argv;
 let runs = 0;
 
-/** Takes what is written to a stream from now on. @returns what it was, and gives the stream back. */
+/**
+ * Captures a stream's output. @returns a function that restores the stream and returns the output.
+ */
 function capture(stream: NodeJS.WriteStream): () => Buffer {
   const chunks: Buffer[] = [];
   const { write } = stream;

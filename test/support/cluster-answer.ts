@@ -1,6 +1,6 @@
 import type { ClusterAnswer, NodeAnswer } from '../../src/wire/cluster-proto.ts';
 
-/** What a ready node in memory says of its cluster, but for what the caller knows better. */
+/** Builds the cluster description of a ready in-memory node, with overrides. */
 export function clusterAnswer(
   known: Pick<ClusterAnswer, 'node' | 'nodes'> & Partial<ClusterAnswer>,
 ): ClusterAnswer {
@@ -32,7 +32,7 @@ export function clusterAnswer(
   };
 }
 
-/** What a node says of another that is well, but for what the caller knows better. */
+/** Builds the description of a healthy node, with overrides. */
 export function nodeAnswer(known: Pick<NodeAnswer, 'name'> & Partial<NodeAnswer>): NodeAnswer {
   return {
     host: known.name,

@@ -1,7 +1,7 @@
 import { clusterHandlers } from '../../src/server/handlers/cluster-handlers.ts';
 import type { SimulatedCluster } from './simulated-cluster.ts';
 
-/** What answers ClusterService at a node of a simulated cluster. */
+/** Creates the ClusterService handlers for a simulated node. */
 export function handlersOf(cluster: SimulatedCluster, node: string) {
   const engine = cluster.engine(node);
   return clusterHandlers(

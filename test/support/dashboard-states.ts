@@ -15,7 +15,9 @@ import { planLeave } from '../../src/server/ring/ring-plan.ts';
 import type { ClusterAnswer, NodeAnswer } from '../../src/wire/cluster-proto.ts';
 import { clusterAnswer, nodeAnswer } from './cluster-answer.ts';
 
-/** Invented states of clusters, to look at the dashboard in situations that are hard to bring about. */
+/**
+ * A synthetic cluster state, for viewing the dashboard in situations that are hard to reproduce.
+ */
 export interface Situation {
   readonly count?: number;
   readonly copies?: number;
@@ -23,7 +25,7 @@ export interface Situation {
   readonly cluster?: Partial<ClusterAnswer>;
   readonly seconds?: number;
   readonly isIdle?: boolean;
-  /** Whether replica 3 is about to leave, and half of that is done. */
+  /** Whether replica3 is halfway through decommissioning. */
   readonly isLeaving?: boolean;
   /** For how long calls have failed. */
   readonly failingSeconds?: number;
@@ -45,7 +47,7 @@ const down = {
   problem: 'connection refused',
 } as const;
 
-/** The ring while replica4 copies its first tokens: replica0 has two parts side by side. */
+/** The ring while replica4 bootstraps: replica0 owns two adjacent ranges. */
 const joiningRanges: ClusterAnswer['tokenRanges'] = [
   { first: 0, last: 31, preferenceList: ['replica0', 'replica1'], next: ['replica0', 'replica4'] },
   { first: 32, last: 63, preferenceList: ['replica0', 'replica1'], next: [] },
@@ -171,7 +173,7 @@ function inventPoint(timeMs: number, isIdle: boolean): ActivityPoint {
   if (isIdle) return { timeMs, reads: 0, writes: 0, failed: 0 };
   const second = timeMs / 1_000;
   const wave = (period: number) => Math.sin((second * 2 * Math.PI) / period);
-  // The same noise for the same second, so that two pages show the same.
+  // The noise is deterministic, so two pages show the same data.
   const noise = (seed: number) => ((Math.sin(second * seed) * 43_758.5) % 1) ** 2;
   return {
     timeMs,

@@ -1,12 +1,12 @@
 /**
- * Disks that really fail, for tests with real files: a file system so small that it is soon full,
- * which takes the right to mount one, and calls of the system that fail, which takes a C compiler.
- * Where that is missing each says so, and the test is skipped with that sentence.
+ * Fault injection for real files: a small file system that fills up (requires mount privileges) and
+ * failing system calls (requires a C compiler). If a prerequisite is missing, the setup function
+ * returns a reason to skip the test.
  */
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 
-/** Mounts 8 MiB at a path. @returns why not, if it could not. */
+/** Mounts a small file system. @returns the reason for a failure, or `false` on success. */
 export function whyNotMounted(path: string, mebibytes = 8): string | false {
   mkdirSync(path, { recursive: true });
   const mounted = spawnSync('mount', [
@@ -21,7 +21,7 @@ export function whyNotMounted(path: string, mebibytes = 8): string | false {
   return 'NOT TESTED: a full disk needs the right to mount a tmpfs';
 }
 
-/** Ends a mount; what is still open there goes on. */
+/** Unmounts lazily, so open files remain usable. */
 export function unmount(path: string): void {
   spawnSync('umount', ['--lazy', path]);
 }
@@ -55,7 +55,7 @@ ssize_t pwritev(int fd, const struct iovec *from, int count, off_t at) {
 }
 `;
 
-/** Compiles the shim to a path. @returns why not, if it could not. */
+/** Compiles the shim. @returns the reason for a failure, or `false` on success. */
 export function whyNoShim(path: string): string | false {
   const source = `${path}.c`;
   writeFileSync(source, shimSource);
@@ -74,5 +74,5 @@ export function failingCall(shim: string, flag: string, call: string, errno: num
   };
 }
 
-/** The numbers that a failing call gives as its reason. */
+/** The errno values that tests inject. */
 export const errnos = { EIO: 5, ENOSPC: 28 } as const;

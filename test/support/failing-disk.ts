@@ -6,8 +6,8 @@ import { LmdbTables } from '../../src/server/storage/tables/lmdb-tables.ts';
 import { StorageError } from '../../src/server/storage/tables/storage-error.ts';
 
 /**
- * A process of its own that writes before, while and after calls of the system fail, and prints
- * what became of it. The calls fail while the flag exists, if the right shim is loaded.
+ * A child process that writes before, during and after system call failures and prints the
+ * outcomes. With the shim from failing-calls.ts loaded, calls fail while the flag file exists.
  *
  *     node failing-disk.js <directory> <flag>
  */

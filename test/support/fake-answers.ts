@@ -1,11 +1,10 @@
 import { QuorateError } from '../../src/base/quorate-error.ts';
 
-/** The answers of a node to one list or watch: those that a test sends, one after the other. */
+/** The response stream of one list or watch, fed by the test. */
 export class FakeAnswers<Request, Answer> implements AsyncIterable<Answer> {
   readonly request: Request;
-  /** How many answers the caller has taken. */
+  /** The number of responses that the caller has consumed. */
   taken = 0;
-  /** Whether the caller has ended the call. */
   isCancelled = false;
   readonly #waiting: Answer[] = [];
   #end: (() => void) | undefined;

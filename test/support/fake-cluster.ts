@@ -23,14 +23,14 @@ import { ringOf } from './node-context.ts';
 import { SeededRandom, SimulatedHost, SimulatedTime } from './simulated-time.ts';
 
 /**
- * A cluster as a client sees it, in virtual time: nodes that do as they are told, and a log of what
- * reached them. They share one store, so whichever is asked knows what was written.
+ * A fake cluster for client tests, in simulated time. Its nodes follow a script and record their
+ * requests. They share one store, so every node sees every write.
  */
 
-/** A call as a node got it. */
+/** A call as received by a node. */
 type Arrived = PipelineRequest['calls'][number];
 
-/** What a node does with a call: does it, says no, says nothing, or says just this. */
+/** How a node handles a call: execute it, ignore it, fail it or return a fixed response. */
 type Plan = 'answer' | 'silence' | QuorateError | NonNullable<PipelineAnswer['answer']>;
 
 export class FakeCluster {
@@ -58,7 +58,7 @@ export class FakeCluster {
   async connect(init: Partial<CallsInit> = {}): Promise<KeyView<string> & { calls: Calls }> {
     const calls = this.calls(init);
     await this.time.settle(calls.connect(5_000));
-    // The others come up after the first.
+    // Let the client connect to the remaining nodes.
     await this.time.advance(100);
     return Object.assign(this.view(calls), { calls });
   }
@@ -105,24 +105,23 @@ export class FakeNode {
   clusterName = 'quorate';
   /** Overrides fields of its cluster description. */
   description: Partial<ClusterAnswer> = {};
-  /** How long an answer takes. */
   latencyMs = 1;
-  /** How long it works on a call, one after the other. */
+  /** Service time per call. Calls are processed serially. */
   workMs = 0;
   #busyUntilMs = 0;
-  /** The next calls' fates; after them all are answered. */
+  /** Scripted behaviour for the next calls. */
   plans: Plan[] = [];
-  /** The fate of calls when there are no plans. */
+  /** The behaviour when `plans` is empty. */
   habit: Plan = 'answer';
-  /** All messages that came, each the calls in it. */
+  /** The calls received, grouped by message. */
   readonly messages: Arrived[][] = [];
   /** Its lists and watches, which a test answers. */
   readonly lists: FakeAnswers<ListRequest, ListResponse>[] = [];
   readonly watches: FakeAnswers<WatchRequest, WatchResponse>[] = [];
-  /** Whether its streams take more at once. */
+  /** When false, the node's streams signal backpressure. */
   takesMore = true;
   connections = 0;
-  /** It says who it is once this has settled. */
+  /** Delays the node's cluster description until this promise settles. */
   describing: Promise<void> | undefined;
   #isDead = false;
   #isFrozen = false;
@@ -136,7 +135,7 @@ export class FakeNode {
     return this.messages.flat();
   }
 
-  /** Ends its process: connections break, new ones are refused. */
+  /** Simulates a crash: connections break and new ones are refused. */
   kill(): void {
     this.#isDead = true;
     const error = new QuorateError('CONNECTION_FAILED', { reason: 'it broke' });
@@ -144,7 +143,7 @@ export class FakeNode {
     for (const answers of [...this.lists, ...this.watches]) answers.fail(error);
   }
 
-  /** Stops its process, as SIGSTOP does: it hears and says nothing. */
+  /** Simulates SIGSTOP: the node neither reads nor responds. */
   freeze(): void {
     this.habit = 'silence';
     this.#isFrozen = true;
@@ -155,13 +154,13 @@ export class FakeNode {
     this.status = 'ready';
   }
 
-  /** Stops in order: what was taken is answered, the rest was never looked at. */
+  /** Shuts down gracefully: accepted calls complete, and later ones are never processed. */
   drain(): void {
     this.status = 'draining';
     for (const stream of this.#streams) stream.end(undefined);
   }
 
-  /** Takes messages again. */
+  /** Releases backpressure. */
   drained(): void {
     this.takesMore = true;
     for (const stream of this.#streams) stream.events.onDrain();

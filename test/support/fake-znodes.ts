@@ -13,7 +13,7 @@ export interface FakeStat {
   readonly pzxid: bigint;
 }
 
-/** What a server answers instead of a result. */
+/** A ZooKeeper error response. */
 export class FakeRefusal extends Error {
   readonly number: number;
 
@@ -168,7 +168,9 @@ export class FakeZnodes {
     this.#node(path, version);
   }
 
-  /** All or nothing. @returns a result for each, or the place and number of the first failure. */
+  /**
+   * Applies operations atomically. @returns their results, or the first failure's index and code.
+   */
   multi(
     operations: readonly FakeOperation[],
     sessionId: bigint,

@@ -22,19 +22,19 @@ import {
  * networks on demand. It is one server; for an ensemble give several the same `znodes`.
  */
 export interface FakeZookeeperOptions {
-  /** The longest session it grants; by default what is asked for. */
+  /** The maximum session timeout; by default the requested timeout is granted. */
   readonly sessionTimeoutMsMax?: number;
 }
 
 /**
- * `mute`: takes everything in, answers nothing. `paused`: as a stopped process, all comes later.
- * `down`: refuses connections.
+ * `mute` reads requests but never responds. `paused` defers everything, like a stopped process.
+ * `down` refuses connections.
  */
 export type FakeState = 'up' | 'mute' | 'paused' | 'down';
 
 /**
- * What happens instead of an answer: an error with a number; half an answer and the end of the
- * connection (`cut`); the end of the connection, the request done (`drop`) or not done (`lose`).
+ * A fault that replaces a response: an error code, or a disconnect halfway through the response
+ * (`cut`), after applying the request (`drop`) or before applying it (`lose`).
  */
 export type FakeFault = number | 'cut' | 'drop' | 'lose';
 
@@ -55,12 +55,12 @@ export class FakeZookeeper {
   readonly #held: (() => void)[] = [];
   #server: Server | undefined;
   #state: FakeState = 'up';
-  /** Neighbours that a JS number cannot tell apart. */
+  /** Consecutive ids of this size would collide if converted to a JS number. */
   #nextSessionId = 0x7123_4567_89ab_cde0n;
   znodes = new FakeZnodes();
-  /** How much later answers come. */
+  /** Delay added to each response. */
   delayMs = 0;
-  /** How often each kind of request came. */
+  /** Request counts by kind. */
   readonly requests = new Map<RequestFrame['kind'] | 'connect', number>();
 
   constructor(clock: Clock, options: FakeZookeeperOptions = {}) {
@@ -68,7 +68,7 @@ export class FakeZookeeper {
     this.#options = options;
   }
 
-  /** What opens connections in memory for a client whose handlers run under its own clock. */
+  /** Returns an in-memory socket factory whose handlers run on the client's clock. */
   openSocket(client: Clock): OpenSocket {
     return () => new MemorySocket((end) => this.#accept(end), client, this.#clock);
   }
@@ -84,7 +84,7 @@ export class FakeZookeeper {
     return typeof address === 'object' && address !== null ? address.port : 0;
   }
 
-  /** Ends everything, timers included. */
+  /** Stops the server and cancels its timers. */
   async stop(): Promise<void> {
     this.state = 'down';
     for (const { timer } of this.#sessions.values()) timer?.cancel();
@@ -110,12 +110,12 @@ export class FakeZookeeper {
     return [...this.#sessions.keys()];
   }
 
-  /** The next request of this kind ends like this. */
+  /** Injects a fault into the next request of this kind. */
   mutant(kind: RequestFrame['kind'], fault: FakeFault): void {
     this.#faults.push([kind, fault]);
   }
 
-  /** Ends a session as if its time were over. */
+  /** Expires a session immediately. */
   expire(sessionId: bigint): void {
     const session = this.#sessions.get(sessionId);
     if (session === undefined) return;
@@ -136,7 +136,7 @@ export class FakeZookeeper {
     this.znodes = new FakeZnodes();
   }
 
-  /** Bytes that no server should send, to all clients. */
+  /** Sends raw bytes to all clients, to test malformed responses. */
   sendRaw(bytes: Buffer): void {
     for (const connection of this.#connections) connection.write(bytes);
   }
@@ -152,12 +152,12 @@ export class FakeZookeeper {
     this.znodes = other.znodes;
   }
 
-  /** No session expires by time any more, as after a restart that gave each a new timeout. */
+  /** Stops sessions from timing out, as after a restart that resets their timeouts. */
   keepSessions(): void {
     for (const { timer } of this.#sessions.values()) timer?.cancel();
   }
 
-  /** Now, or when the server runs again. */
+  /** Runs `act` now, or on resume if the server is paused. */
   run(act: () => void): void {
     if (this.#state === 'paused') this.#held.push(act);
     else act();
@@ -193,7 +193,7 @@ export class FakeZookeeper {
     return session;
   }
 
-  /** The session lives for another timeout. */
+  /** Resets the session's expiry timer. */
   heard(session: FakeSession): void {
     session.timer?.cancel();
     if (!this.#sessions.has(session.id)) return;
@@ -269,7 +269,7 @@ class FakeConnection {
     const server = this.#server;
     server.count('connect');
     const request = decodeConnect(frame);
-    // A server that is behind what the client has seen sends it to another.
+    // A server that is behind the client's last zxid disconnects, so the client tries another.
     if (request.lastZxid > server.znodes.zxid) return this.close();
     this.#session = server.openSession(request, this);
     const session = this.#session;

@@ -6,14 +6,14 @@ import { methods } from '../../src/wire/methods.ts';
 import type { SeededRandom } from './simulated-time.ts';
 
 /**
- * Throws messages at a port that are almost right: valid ones of which some bytes have been changed, cut
- * out, doubled or swapped. They get further than random bytes do.
+ * A mutation fuzzer: changes, removes, duplicates or swaps bytes of valid messages. Such input
+ * reaches deeper code paths than random bytes.
  */
 
 const peerStream = '/quorate.internal.v1.PeerService/Connect';
 const paths = [...Object.values(methods).map(({ path }) => path), peerStream];
 
-/** Fields of all kinds, which mean something in most requests. */
+/** A seed message with fields of every kind, which most request types can decode. */
 const message = PutRequest.encode(
   PutRequest.fromPartial({
     keyForm: { $case: 'textKey', value: 'fuzzed' },
@@ -42,7 +42,7 @@ const http2 = Buffer.concat([
 
 const callsAtOnce = 50;
 
-/** Sends so many calls over one connection, and settles when each has an answer or the connection ends. */
+/** Sends mutated calls on one connection until all complete or the connection closes. */
 export async function throwCalls(
   address: string,
   random: SeededRandom,
@@ -78,7 +78,7 @@ function call(session: ClientHttp2Session, random: SeededRandom): Promise<void> 
   });
 }
 
-/** Opens a connection, sends something like HTTP, and settles when it has ended. */
+/** Sends mutated HTTP on a new connection and waits for it to close. */
 export function throwBytes(address: string, random: SeededRandom): Promise<void> {
   const [host = '', port] = address.split(':');
   return new Promise((resolve) => {

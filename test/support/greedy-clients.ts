@@ -1,8 +1,8 @@
 /**
- * Clients who ask for large values and read nothing, in a process of their own. They come back whenever
- * they are cut off.
+ * A child process whose clients request large values and never read the responses. They reconnect
+ * whenever they are disconnected.
  *
- *   node dist/test/support/greedy-clients.js KIND COUNT HOST PORT
+ *     node dist/test/support/greedy-clients.js KIND COUNT HOST PORT
  */
 import { type ClientHttp2Session, connect } from 'node:http2';
 import { GetRequest, PipelineRequest } from '../../generated/quorate/v1/key_value.ts';
@@ -37,7 +37,7 @@ const get = {
   explain: false,
 } as const;
 
-/** Opens calls on one connection, whose answers nobody reads. @returns the connection. */
+/** Opens streams on one connection without reading them. @returns the connection. */
 function openStreams(
   url: string,
   method: string,

@@ -20,14 +20,14 @@ import type { EngineService, EngineStats, Handlers } from '../../src/server/api/
 import { RequestQuota } from '../../src/server/api/request/request-quota.ts';
 import { ResponseQuota } from '../../src/server/api/request/response-quota.ts';
 
-/** An engine with one copy of everything, in memory. */
+/** An in-memory engine without replication. */
 export class SingleReplicaEngine implements EngineService {
   readonly node = 'replica0';
   readonly health = { isReady: true, isMembershipCurrent: true };
   readonly records = new Map<string, VersionedValue>();
   /** The requests for keys so far, with their contexts. */
   readonly asked: (KeyRequest & CallContext)[] = [];
-  /** What answers in place of the engine. */
+  /** Overrides the engine's request handling. */
   instead: ((request: KeyRequest & CallContext) => Promise<never>) | undefined;
   #writes = 0n;
 
@@ -104,7 +104,7 @@ export class SingleReplicaEngine implements EngineService {
 
 const noMetrics = { text: async () => '', activity: { samplesAfter: () => [] } };
 
-/** The HTTP door alone, on a port of this machine, in front of an engine. */
+/** A standalone HTTP API server on a local port, backed by a single-replica engine. */
 export class HttpTestServer {
   readonly engine = new SingleReplicaEngine();
   readonly responseQuota = new ResponseQuota(new SystemClock(), { cutOff: () => undefined });
@@ -113,7 +113,7 @@ export class HttpTestServer {
   /** How many requests were read. */
   requests = 0;
 
-  /** @param more routes beside those of a node, or in their place. */
+  /** @param more routes that extend or override the standard ones. */
   async start(more: readonly Route[] = []): Promise<void> {
     const logger = silentLogger;
     const handler = httpHandler({
@@ -146,7 +146,7 @@ export class HttpTestServer {
     return fetch(`${this.address}${path}`, init);
   }
 
-  /** Sends bytes as they are, and gives all that comes back until the connection ends. */
+  /** Sends raw bytes and returns everything received until the connection closes. */
   async send(...parts: readonly (string | Uint8Array)[]): Promise<string> {
     const socket = connect(this.#port, '127.0.0.1');
     for (const part of parts) socket.write(part);

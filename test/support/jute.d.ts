@@ -1,4 +1,4 @@
-/** What the fake ZooKeeper uses of the records of node-zookeeper-client, which brings no types. */
+/** Types for the untyped node-zookeeper-client records that the fake ZooKeeper uses. */
 declare module 'node-zookeeper-client/lib/jute/index.js' {
   /** A record: its fields are properties, by the names of the protocol. */
   interface JuteRecord {

@@ -8,8 +8,8 @@ import { type ProcessCluster, until } from './processes.ts';
 import type { SeededRandom } from './simulated-time.ts';
 
 /**
- * Puts and deletes at QUORUM through all nodes that run, each key by one writer, and the check that
- * what was acknowledged is there. Keys are spread over the whole ring.
+ * Options for a load of QUORUM puts and deletes that verifies that acknowledged writes survive
+ * kills. Each key has one writer, and the keys cover the whole ring.
  */
 export interface KillLoadOptions {
   readonly writers: number;
@@ -21,7 +21,7 @@ const writePauseMsMax = 20;
 
 interface Writer {
   readonly keys: readonly Uint8Array[];
-  /** Whether it is between two writes, and told to stay so. */
+  /** Whether the writer is paused between writes. */
   isResting: boolean;
 }
 
@@ -64,15 +64,15 @@ export class KillLoad {
     this.#state = 'writing';
   }
 
-  /** Settles when no write is under way. */
+  /** Pauses the writers and waits for in-flight writes. */
   async rest(): Promise<void> {
     this.#state = 'resting';
     await until('no write is under way', () => this.#writers.every(({ isResting }) => isResting));
   }
 
-  /** Ends nodes without warning, and starts them again after a while; the load goes on. */
+  /** Kills nodes and restarts them after `afterMs` while the load continues. */
   async killAndRestart(names: readonly string[], afterMs: number): Promise<void> {
-    // The writers leave them alone: what they cannot reach would only be uncertain.
+    // Writers avoid these nodes, because calls to them would only have unknown outcomes.
     for (const name of names) this.#down.add(name);
     await Promise.all(names.map((name) => this.#cluster.kill(name)));
     await sleep(afterMs);
@@ -81,7 +81,7 @@ export class KillLoad {
     this.#down.clear();
   }
 
-  /** A client that was refused while the node was down says so until it tries again. */
+  /** A client keeps failing after a refused connection until it reconnects. */
   async #areConnected(names: readonly string[]): Promise<boolean> {
     const connections = names.map((name) => this.#clients.get(name)?.connect(1_000));
     return (await Promise.allSettled(connections)).every(({ status }) => status === 'fulfilled');
@@ -94,7 +94,7 @@ export class KillLoad {
     }
   }
 
-  /** What is wrong with acknowledgements and reads so far, a sentence each. */
+  /** Returns one message per consistency violation so far. */
   problems(): readonly string[] {
     return problemsOf(this.calls);
   }
@@ -116,7 +116,7 @@ export class KillLoad {
         continue;
       }
       await this.#writeOnce(writer);
-      // What starts again meanwhile shares the machine with the load.
+      // Leave CPU time for restarting nodes.
       await sleep(this.#random.below(writePauseMsMax));
     }
   }

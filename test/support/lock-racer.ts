@@ -1,9 +1,11 @@
 /**
- * A process that takes the lock of a directory, for test/integration/data-directory.test.ts.
+ * A child process that locks a directory, for test/integration/data-directory.test.ts.
  *
- *     node lock-racer.js hold <directory>             takes it, says so, and keeps it
- *     node lock-racer.js race <directory> <rounds>    takes it that often, leaving it as if it had
- *                                                     been killed; prints how often it was not alone
+ *     node lock-racer.js hold <directory>
+ *     node lock-racer.js race <directory> <rounds>
+ *
+ * `hold` acquires the lock, reports it and keeps it. `race` acquires it repeatedly, abandons it as
+ * if killed, and prints the number of mutual exclusion violations.
  */
 import { closeSync, openSync, readdirSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,7 +15,7 @@ import { DirectoryLock } from '../../src/server/storage/directory/directory-lock
 
 const [mode, directory = '', rounds = '0'] = process.argv.slice(2);
 const system = new SystemClock();
-// Waits for a turn of the event loop only, so that starters meet as often as they can.
+// Shortens every wait to one event loop iteration, to maximize contention.
 const clock = {
   monotonicMs: () => system.monotonicMs(),
   realtimeMs: () => system.realtimeMs(),
@@ -37,7 +39,7 @@ if (mode === 'hold') {
   process.stdout.write(`${collisions}\n`);
 }
 
-/** Whether nobody else is inside, as a file that only one can make tells. */
+/** Checks mutual exclusion by creating a file exclusively. */
 function isAlone(): boolean {
   const path = join(directory, 'inside');
   try {
@@ -55,7 +57,7 @@ function leaveAsIfKilled(): void {
   const folder = join(directory, 'lock');
   const numbers = readdirSync(folder).map(Number).filter(Number.isInteger);
   const path = join(folder, String(Math.max(...numbers)));
-  // In one step: a number that is gone for a moment would be taken again.
+  // Replace the lock atomically: if it were briefly absent, its number would be reused.
   symlinkSync('99999999/', `${path}.dead`);
   renameSync(`${path}.dead`, path);
 }

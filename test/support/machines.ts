@@ -1,7 +1,7 @@
 /**
- * Machines with a network, a name and files of their own, in namespaces of this one: what a page tells people
- * to type can be typed here. Instead of apt, npm, ssh, scp and systemd there are a few lines of shell that do
- * as much of the same as Quorate needs. Everything ends by itself after a quarter of an hour.
+ * Emulates machines with Linux namespaces, each with its own network, hostname and files, so tests
+ * can run the commands in the docs. Small shell scripts stand in for apt, npm, ssh, scp and
+ * systemd. All processes exit after 15 minutes.
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
@@ -11,7 +11,7 @@ import { temporaryFolder, until } from './processes.ts';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 
-/** Whether this process may make machines. */
+/** Whether this process can create the namespaces. */
 export const canMakeMachines =
   process.platform === 'linux' &&
   spawnSync('unshare', ['--net', '--uts', '--mount', 'true']).status === 0 &&
@@ -59,9 +59,9 @@ rm -f $run.stopped $run.pid
 until grep -qs timeout "/proc/$(cat $run.pid 2>&-)/comm"; do sleep 0.1; done`,
 });
 
-/** The tests beside this one need the processors too. */
+/** A generous timeout, because concurrent tests compete for CPU. */
 const patience = { QUORATE_TIMEOUT: '20s' };
-/** How long typed lines may take together. */
+/** Timeout for one block of commands. */
 const patienceSeconds = 240;
 
 export class Machines {
@@ -69,7 +69,7 @@ export class Machines {
   readonly #holders: ChildProcess[] = [];
   readonly #names: string[] = [];
 
-  /** Makes a computer for the person who types, and machines with these names at 10.0.0.1 and on. */
+  /** Creates the operator's workstation and the named machines, at 10.0.0.1 and up. */
   static async start(names: readonly string[]): Promise<Machines> {
     const machines = new Machines();
     const { path } = machines.#folder;
@@ -92,7 +92,7 @@ export class Machines {
     return machines;
   }
 
-  /** Types lines on the computer. @returns what they print. @throws Error with that if one fails. */
+  /** Runs commands on the workstation and returns their output. @throws Error if one fails. */
   run(lines: string): Promise<string> {
     const [computer] = this.#holders;
     const place = ['-t', String(computer?.pid), '-n', '-u', '-m', '--'];
@@ -116,7 +116,7 @@ export class Machines {
     });
   }
 
-  /** Puts a new machine with an empty disk in the place of one that has died. */
+  /** Replaces a failed machine with one that has an empty disk. */
   async replace(name: string): Promise<void> {
     // Kill the supervisor too, or it would start a second node on the replacement.
     await this.run(

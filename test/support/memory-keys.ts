@@ -8,18 +8,17 @@ import { FakeAnswers } from './fake-answers.ts';
 import { SeededRandom, SimulatedHost, SimulatedTime } from './simulated-time.ts';
 
 /**
- * Keys with conditions for the tests of recipes, in virtual time: each write takes effect at one moment,
- * as in a cluster. The nodes' clocks are up to half a second apart, and with `faults` answers are lost,
- * and what was lost may take effect later or never.
+ * A linearizable in-memory store with conditional writes, for recipe tests in simulated time. Clock
+ * skew is up to 500 ms. With `faults`, some writes get no response and may apply late or never.
  */
 export class MemoryKeys {
   readonly time = new SimulatedTime();
   readonly random: SeededRandom;
-  /** How many of the writes have no answer. */
+  /** The fraction of writes that get no response. */
   faults = 0;
-  /** How the next writes end; after them chance decides. */
+  /** Scripted outcomes of the next writes; later outcomes are random. */
   readonly fates: Fate[] = [];
-  /** Whether nodes have no watches. */
+  /** Simulates nodes without watch support. */
   watchFails = false;
   /** How many writes were sent, and how many gets. */
   sent = 0;
@@ -47,7 +46,7 @@ export class MemoryKeys {
     };
   }
 
-  /** What a key holds now by a clock that is right. */
+  /** The key's current value, with expiry judged by the true time. */
   valueOf(key: string): unknown {
     return this.#read(key, 0).value;
   }
@@ -67,7 +66,7 @@ export class MemoryKeys {
       getEntry,
       get: async (key) => (await getEntry(key)).value,
       put: async (key, value, { ifAbsent, ifVersion, ttlMs, timeoutMs }) => {
-        // Refuses what a client refuses.
+        // Reject the values that a real client rejects.
         anyKind.encode(value);
         return this.#write(host, timeoutMs, (clockMs) =>
           this.#writeIf(key, clockMs, ifAbsent ? undefined : ifVersion, {

@@ -50,7 +50,7 @@ export class MemorySocket extends EventEmitter {
     });
   }
 
-  /** Pings are sent when a connection was idle; these connections are not for long. */
+  /** A no-op: the idle timeout only triggers pings, and test connections are rarely idle. */
   setTimeout(): this {
     return this;
   }

@@ -11,7 +11,7 @@ import { MemoryStateFile } from '../../src/server/storage/state/state-file.ts';
 import { noStoredRing } from '../../src/server/storage/state/stored-ring.ts';
 import { SeededRandom } from './simulated-time.ts';
 
-/** An even ring of these nodes: three replicas for each token, and a key's first byte is its token. */
+/** Builds a balanced ring with replication factor 3, in which a key's first byte is its token. */
 export function ringOf(...nodes: readonly string[]): Ring {
   return new Ring({
     epoch: 1,
@@ -21,12 +21,12 @@ export function ringOf(...nodes: readonly string[]): Ring {
   });
 }
 
-/** Keeps a ring in memory, and those that come after it. */
+/** Creates a ring store backed by memory. */
 export function keeperOf(ring: Ring): DurableRing {
   return new DurableRing(new MemoryStateFile(noStoredRing), ring, fail);
 }
 
-/** What a part of the first node of a ring is given. */
+/** Builds the component context for the first node of a ring. */
 export function contextOf(
   clock: Clock,
   ring = ringOf('a', 'b', 'c'),
@@ -41,7 +41,7 @@ export function contextOf(
   };
 }
 
-/** Of a replica that has everything of all its tokens. */
+/** The progress of a replica with no tokens left to bootstrap. */
 export const noArrivals: BootstrapProgress = {
   hasBlockedTokens: false,
   opening: () => undefined,

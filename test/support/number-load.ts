@@ -7,7 +7,7 @@ export const keys = Array.from({ length: 32 }, (_, index) => index * 8);
 /** Writes growing numbers to each key, one after the other, and reads them back. */
 export class NumberLoad {
   readonly #client: QuorateClient;
-  /** Of each key the number that must be there, and those that may be. */
+  /** Per key: the last acknowledged number, and the numbers whose outcome is unknown. */
   readonly #acknowledged = new Map<number, number>();
   readonly #uncertain = new Map<number, number[]>();
   readonly failedReads: QuorateError[] = [];
@@ -22,7 +22,7 @@ export class NumberLoad {
     this.#workers = Promise.all(keys.map((key) => this.#work(key)));
   }
 
-  /** Waits until so many more numbers have been written and read. */
+  /** Waits for `rounds` more rounds of writes and reads. */
   async more(rounds: number): Promise<void> {
     const enough = this.rounds + rounds;
     await until(`${rounds} more rounds`, () => this.rounds >= enough, 20_000);
@@ -58,7 +58,7 @@ export class NumberLoad {
       const number = Number((await this.#client.get(key)) ?? 0);
       const acknowledged = this.#acknowledged.get(key) ?? 0;
       const maybe = this.#uncertain.get(key) ?? [];
-      // An uncertain write may come late, but none that was never made, and nothing acknowledged goes.
+      // A read must return the last acknowledged write or a write with unknown outcome.
       if (number === acknowledged || maybe.includes(number)) return;
       this.wrong.push(`key ${key} has ${number}, and ${acknowledged} was acknowledged`);
     } catch (error: unknown) {

@@ -1,4 +1,4 @@
-/** The fenced blocks of a page of Markdown, and whether a run printed what one shows. */
+/** Parses fenced Markdown blocks and compares their documented output with actual output. */
 
 /** A fenced block. */
 export interface Sample {
@@ -57,15 +57,15 @@ export function stepsOf(text: string): readonly Step[] {
   return steps;
 }
 
-/** What the comments behind the `console.log(…);` of a program say that it prints. */
+/** Extracts the expected output from the comments after `console.log(…);` calls. */
 export function commentedOutput(program: string): string {
   const comments = program.matchAll(/^ *console\.log\(.*\); \/\/ (.*)$/gm);
   return [...comments].map(([, comment]) => `${comment}\n`).join('');
 }
 
 /**
- * What stays the same from run to run: versions, times and durations get one name each, and columns
- * as wide as their widest cell one space.
+ * Normalizes output: replaces versions, times and durations with placeholders and collapses column
+ * padding.
  */
 export function steady(output: string): string {
   return output
@@ -78,7 +78,7 @@ export function steady(output: string): string {
     .trim();
 }
 
-/** Whether a run printed what is shown; `…` stands for anything. */
+/** Whether the actual output matches the documented output; `…` is a wildcard. */
 export function isShown(shown: string, printed: string): boolean {
   const parts = steady(shown).split('…');
   const pattern = parts.map((part) => part.replace(/[.*+?^${}()|[\]\\]/g, '\\$&')).join('[^]*');

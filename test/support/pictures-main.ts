@@ -8,7 +8,7 @@ import { SystemRandom } from '../../src/runtime/system-random.ts';
 import { launchBrowser } from './browser.ts';
 import { CliProcess } from './processes.ts';
 
-/** What `scripts/pictures.js` starts. */
+/** Takes the dashboard screenshots. Started by `scripts/pictures.js`. */
 const root = fileURLToPath(new URL('../../../', import.meta.url));
 const folder = join(root, 'docs', 'images');
 const busyMs = 120_000;
@@ -21,7 +21,7 @@ const cluster = new CliProcess(['cluster', '--no-zookeeper', '--cluster-name', '
 });
 try {
   await cluster.until('the address', () => cluster.stdout.includes('Watch the cluster'), 60_000);
-  // The nodes come first: a browser that draws must not be seen in their latencies.
+  // Lower the priority so that browser rendering does not affect node latencies.
   setPriority(constants.priority.PRIORITY_LOW);
   const client = await QuorateClient.connect('quorate://127.0.0.1:9090');
   const stopping = new AbortController();

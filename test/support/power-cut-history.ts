@@ -4,12 +4,11 @@ import { CallRecorder } from './call-recorder.ts';
 import { SimulatedCluster } from './simulated-cluster.ts';
 
 /**
- * Clients of a simulated cluster that write and read the same few keys at QUORUM while the power of
- * nodes is cut, and all that must hold of what they saw: no operation goes back behind one that had
- * ended, one version has one value, and when all is quiet every replica holds the same.
+ * Options for a simulated QUORUM workload under power cuts. It checks that no operation sees older
+ * state than a completed one, that each version has one value, and that replicas converge.
  *
- * Keys are few and flushes slow, so that many writes to a key are under way at every cut. Each
- * cycle ends with a read of every key, and all of it follows from the seed.
+ * Few keys and slow flushes keep many writes per key in flight at every cut. Each cycle ends by
+ * reading every key. The seed determines the whole run.
  */
 export interface PowerCutHistoryOptions {
   readonly seed: number;
@@ -17,7 +16,7 @@ export interface PowerCutHistoryOptions {
   readonly mode: RepairMode;
 }
 
-/** What came out, and what is wrong with it, a sentence each. */
+/** The result of a run, with one message per violation. */
 export interface PowerCutOutcome {
   readonly acknowledged: number;
   readonly uncertain: number;
@@ -102,10 +101,10 @@ class History implements PowerCutOutcome {
       for (const name of victims) this.#cluster.kill(name, random.below(2) === 0);
       for (const name of victims) {
         await this.#sleep(random.below(50));
-        // A clock that is set back must not make a version again.
+        // A clock that steps backwards must not cause a version to be reused.
         void this.#cluster.boot(name, random.below(100) - 50);
       }
-      // Sometimes the power goes again before the node has found its feet.
+      // Sometimes cut the power again before recovery completes.
       if (random.below(4) === 0) continue;
       await this.#sleep(700);
       await Promise.all(keys.map((key) => this.#call(random.pick(names), key, false)));
@@ -115,7 +114,7 @@ class History implements PowerCutOutcome {
     await Promise.all(keys.map((key) => this.#call('replica0', key, false)));
   }
 
-  /** The power goes at a random moment of a stop, which it may cut short. */
+  /** Cuts the power at a random point of a graceful shutdown. */
   async #stopInOrder(name: string): Promise<void> {
     if (!this.#cluster.isUp(name)) return;
     void this.#cluster.stopNode(name);

@@ -1,7 +1,7 @@
 import type { Clock } from '../../src/runtime/clock.ts';
 import type { JournalFile } from '../../src/server/storage/tables/journal.ts';
 
-/** The file of a journal whose power can be cut: a write under way leaves some of its sectors then. */
+/** A simulated journal file. A power cut tears the in-flight write at sector boundaries. */
 export class PowerCutJournalFile implements JournalFile {
   readonly #clock: Clock;
   readonly bytes: Uint8Array;

@@ -2,8 +2,8 @@ import type { Clock } from '../../src/runtime/clock.ts';
 import type { StateFile } from '../../src/server/storage/state/state-file.ts';
 
 /**
- * A state file whose power can be cut: a write that was under way then is lost, or there by chance,
- * and never settles. Writes take simulated time and fail when told to.
+ * A simulated state file with write latency and injectable errors. A write interrupted by a power
+ * cut may or may not persist, and never settles.
  */
 export class PowerCutStateFile<State> implements StateFile<State> {
   readonly #clock: Clock;
@@ -11,7 +11,7 @@ export class PowerCutStateFile<State> implements StateFile<State> {
   #state: State;
   #flushing: { readonly state: State } | undefined;
   #faultIn = 0;
-  /** Counts the cuts: what began before one is over. */
+  /** Incremented by each power cut, to invalidate in-flight writes. */
   #powered = 0;
   /** How many writes have begun. */
   writes = 0;
@@ -41,7 +41,7 @@ export class PowerCutStateFile<State> implements StateFile<State> {
 
   async close(): Promise<void> {}
 
-  /** Lets the n-th write from now on end with EIO; 1 is the next. */
+  /** Fails the n-th write from now with EIO; 1 is the next. */
   failWrite(nth: number): void {
     this.#faultIn = nth;
   }

@@ -4,9 +4,8 @@ import { StorageError } from '../../src/server/storage/tables/storage-error.ts';
 import { type TableChange, tableNames } from '../../src/server/storage/tables/tables.ts';
 
 /**
- * A disk whose power can be cut: what was not flushed is gone then, or there by chance if its flush
- * was going on, and `tables` are new ones with what is left. Flushes take simulated time, fail when
- * told to, and find no space while it is full.
+ * Simulated tables with flush latency and injectable I/O and disk-full errors. A power cut discards
+ * unflushed data, may keep an in-flight flush, and replaces `tables` with the surviving state.
  */
 export class PowerCutTables {
   readonly #clock: Clock;
@@ -15,7 +14,7 @@ export class PowerCutTables {
   #fullIn = 0;
   #flushing: readonly TableChange[] | undefined;
   #tables: MemoryTables;
-  /** While true each flush ends with NO_SPACE, the probe for space too. */
+  /** While true, every flush fails with NO_SPACE, including the free-space probe. */
   isFull = false;
   /** How many flushes have begun. */
   flushes = 0;
@@ -32,12 +31,12 @@ export class PowerCutTables {
     return this.#tables;
   }
 
-  /** Lets the disk be full from the n-th flush from now on; 1 is the next. */
+  /** Fills the disk at the n-th flush from now; 1 is the next. */
   fillAt(nth: number): void {
     this.#fullIn = nth;
   }
 
-  /** Lets the n-th flush from now on end with EIO; 1 is the next. */
+  /** Fails the n-th flush from now with EIO; 1 is the next. */
   failFlush(nth: number): void {
     this.#faultIn = nth;
   }

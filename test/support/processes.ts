@@ -1,8 +1,7 @@
 /**
- * Real nodes as processes of this machine, for the tests in test/integration/: commands run to
- * their end, nodes and whole clusters on free ports with their files in a temporary folder. All
- * that was started is ended by its process id; processes also end by themselves when the test
- * process is gone. Nothing sleeps for a fixed time: wait for conditions with {@link until}.
+ * Runs CLI commands, nodes and clusters as local processes for integration tests, on free ports and
+ * in temporary folders. Children are stopped by process id and also exit with the test process.
+ * Wait for conditions with {@link until} instead of sleeping.
  */
 import assert from 'node:assert/strict';
 import { type ChildProcess, fork, spawn } from 'node:child_process';
@@ -40,9 +39,9 @@ export interface CliOptions {
    * data in memory unless a flag says otherwise.
    */
   readonly env?: Readonly<Record<string, string>>;
-  /** What the process reads and then the end; without it, stdin is open and empty. */
+  /** Written to stdin, followed by EOF. By default stdin stays open and empty. */
   readonly input?: string | Uint8Array;
-  /** The id of the user that runs it, where this process may choose: that of this process without. */
+  /** The uid to run as, which requires privileges; the current user by default. */
   readonly user?: number | undefined;
 }
 
@@ -52,7 +51,7 @@ export class CliProcess {
   readonly #stdout: Buffer[] = [];
   readonly #stderr: Buffer[] = [];
   #isReady = false;
-  /** How it ended, once it has and all its output is here. */
+  /** Resolves once the process has exited and all its output has been read. */
   readonly exited: Promise<Exit>;
   #exit: Exit | undefined;
 
@@ -102,7 +101,7 @@ export class CliProcess {
     return this.#exit;
   }
 
-  /** Whether a node said that it is ready. */
+  /** Whether the node has printed its ready line. */
   get isReady(): boolean {
     return this.#isReady;
   }
@@ -125,13 +124,13 @@ export class CliProcess {
     this.#child.kill(signal);
   }
 
-  /** Ends it without warning; settles when it is gone. */
+  /** Sends SIGKILL and waits for the exit. */
   async kill(): Promise<Exit> {
     this.signal('SIGKILL');
     return this.exited;
   }
 
-  /** Waits until the condition holds. @throws Error with all output if it ends before, or in time. */
+  /** Waits for a condition. @throws Error with the process output on early exit or timeout. */
   async until(what: string, holds: () => boolean, timeoutMs?: number): Promise<void> {
     const isOver = () => this.#exit !== undefined || holds();
     await until(() => `${what}\n${this.stdout}${this.stderr}`, isOver, timeoutMs);
@@ -140,7 +139,7 @@ export class CliProcess {
   }
 }
 
-/** Waits until a condition holds, asking every 20 ms. @throws Error after `timeoutMs`, with `what`. */
+/** Polls a condition every 20 ms. @throws Error naming `what` after `timeoutMs`. */
 export async function until(
   what: string | (() => string),
   holds: () => boolean | Promise<boolean>,
@@ -157,12 +156,12 @@ export async function until(
 }
 
 /**
- * This process's environment without settings of Quorate, nor of Node: with source maps each process
- * would start a tenth of a second later.
+ * The current environment without Quorate or Node settings. Inherited source map support would add
+ * 100 ms to every process start.
  */
 function environment(): NodeJS.ProcessEnv {
   const inherited = Object.entries(process.env).filter(([name]) => !/^(QUORATE|NODE)_/.test(name));
-  // `QUORATE_TEST_DOORS=1 npm test` tries everything with doors.
+  // `QUORATE_TEST_DOORS=1 npm test` runs the nodes with worker processes.
   const doors = process.env['QUORATE_TEST_DOORS'] ?? '0';
   return { ...Object.fromEntries(inherited), QUORATE_DOORS: doors, NO_COLOR: '1' };
 }
@@ -171,7 +170,7 @@ function runsNodes([command = '']: readonly string[]): boolean {
   return ['replica', 'cluster'].includes(command);
 }
 
-/** Runs a `quorate` command to its end. */
+/** Runs a `quorate` command to completion. */
 export async function runCli(args: readonly string[], options: CliOptions = {}) {
   const { input = '', env, cwd, user } = options;
   const isPlain = input.length === 0 && cwd === undefined && user === undefined;
@@ -185,7 +184,7 @@ export async function runCli(args: readonly string[], options: CliOptions = {}) 
 let cliHost: ChildProcess | undefined;
 let isHostBusy = false;
 
-/** Runs a command where others ran before: see cli-host.ts. */
+/** Runs a command in a reused process; see cli-host.ts. */
 async function runHosted(words: readonly string[], env: CliOptions['env']) {
   cliHost ??= fork(fileURLToPath(new URL('./cli-host.js', import.meta.url)), {
     serialization: 'advanced',
@@ -195,7 +194,7 @@ async function runHosted(words: readonly string[], env: CliOptions['env']) {
   cliHost.channel?.ref();
   cliHost.send({ words, env: { ...environment(), ...env } } satisfies HostedCall);
   const [exit]: HostedExit[] = await once(cliHost, 'message');
-  // An idle one does not keep the test process from ending.
+  // An idle host must not keep the test process alive.
   cliHost.unref();
   cliHost.channel?.unref();
   isHostBusy = false;
@@ -204,11 +203,10 @@ async function runHosted(words: readonly string[], env: CliOptions['env']) {
   return { code: exit.code, signal: null, stdout: stdoutBytes.toString(), stdoutBytes, stderr };
 }
 
-// Below the ports that the machine gives to outgoing connections, and apart for each process. The
-// ports for peers are in the next ten thousand.
+// Ports start below the ephemeral range, at a per-process offset. Peer ports are 10,000 higher.
 let nextPort = 10_000 + ((process.pid * 61) % 9_000);
 
-/** Ports that nothing listens on now, and for each the one that its node has for peers. */
+/** Finds unused ports whose peer ports are also unused. */
 export async function freePorts(count: number): Promise<readonly number[]> {
   const ports: number[] = [];
   while (ports.length < count) {
@@ -237,7 +235,7 @@ export function isRunning(pid: number): boolean {
   }
 }
 
-/** A folder of its own, and how to remove it. */
+/** Creates a temporary folder and returns it with a cleanup function. */
 export function temporaryFolder() {
   const path = mkdtempSync(join(tmpdir(), 'quorate-test-'));
   return { path, remove: () => rmSync(path, { recursive: true, force: true }) };
@@ -292,14 +290,14 @@ export interface StartClusterOptions {
   readonly env?: Readonly<Record<string, string>>;
   /** Selects the program each time a node starts; see {@link CliOptions.program}. */
   readonly programOf?: (node: string) => string | undefined;
-  /** The port by which a node reaches another, where that is not the other's port for peers. */
+  /** Overrides the port through which one node reaches another. */
   readonly peerPort?: (from: string, to: string) => number | undefined;
 }
 
-/** A flag for tests that say by its first byte where a key lives. */
+/** Places keys by their first byte, so that tests can choose the replicas. */
 export const byFirstByte = '--partitioner=byte-ordered';
 
-/** Starts nodes `replica0`... as processes and waits until they have met. */
+/** Starts nodes `replica0`... as processes and waits until they are connected. */
 export async function startCluster(options: StartClusterOptions = {}): Promise<ProcessCluster> {
   const cluster = new ProcessCluster(options, await freePorts(options.nodes ?? 4));
   try {
@@ -311,7 +309,7 @@ export async function startCluster(options: StartClusterOptions = {}): Promise<P
   }
 }
 
-/** A cluster whose nodes are killed, paused and given wrong clocks by name. */
+/** A cluster of processes in which tests can kill nodes, pause them and skew their clocks. */
 export class ProcessCluster {
   readonly folder = temporaryFolder();
   readonly replicasFile: string;
@@ -321,7 +319,7 @@ export class ProcessCluster {
   readonly #ports: Map<string, number>;
   readonly #nodes = new Map<string, CliProcess>();
   readonly #clients: NodeClient[] = [];
-  /** What the clients of this class show to the nodes. */
+  /** The credentials used by this cluster's clients. */
   credentials: Credentials = {};
 
   constructor(options: StartClusterOptions, ports: readonly number[]) {
@@ -355,13 +353,13 @@ export class ProcessCluster {
     return client;
   }
 
-  /** Starts all nodes and waits until they have met. */
+  /** Starts all nodes and waits until they are connected. */
   async start(): Promise<void> {
     await Promise.all(this.names.map((name) => this.#start(name)));
     await this.untilMet();
   }
 
-  /** Waits until each of these nodes sees each other of them, clocks compared. */
+  /** Waits until the nodes all see each other as up and have measured their clock offsets. */
   async untilMet(names: readonly string[] = this.names, timeoutMs?: number): Promise<void> {
     const clients = names.map((name) => new NodeClient(this.address(name), this.credentials));
     const hasMet = async (client: NodeClient) => {
@@ -395,12 +393,12 @@ export class ProcessCluster {
     client.close();
   }
 
-  /** Ends a node without warning; settles when it is gone. */
+  /** Kills a node with SIGKILL and waits for it to exit. */
   async kill(name: string): Promise<void> {
     await this.node(name).kill();
   }
 
-  /** Asks a node to stop, and waits for that. */
+  /** Stops a node gracefully and waits for it to exit. */
   async stopNode(name: string): Promise<Exit> {
     this.node(name).signal('SIGTERM');
     return this.node(name).exited;
@@ -464,7 +462,7 @@ export class ProcessCluster {
     await node.until(`${name} is ready`, () => node.isReady, readyMsMax);
   }
 
-  /** The replicas file of one node: all have the same nodes, but may lead to them in other ways. */
+  /** A node's replicas file. All files list the same nodes, but peer ports may differ. */
   #fileOf(name: string): string {
     const { peerPort } = this.#options;
     if (peerPort === undefined) return this.replicasFile;

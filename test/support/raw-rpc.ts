@@ -2,7 +2,7 @@ import { Client, credentials, type ServiceError } from '@grpc/grpc-js';
 import type { QuorateError } from '../../src/base/quorate-error.ts';
 import { errorFromWire, statusDetailsKey } from '../../src/wire/error-status.ts';
 
-/** gRPC with bytes made by hand, for requests that no client would send. */
+/** A gRPC client that sends raw bytes, for testing malformed requests. */
 export class RawRpc {
   readonly #client: Client;
 
@@ -12,7 +12,7 @@ export class RawRpc {
     });
   }
 
-  /** Calls a unary method. @returns the bytes of the answer, or the error as a client has it. */
+  /** Calls a unary method. @returns the response bytes or the decoded error. */
   unary(path: string, request: Uint8Array): Promise<Buffer | QuorateError> {
     return new Promise((resolve) => {
       this.#client.makeUnaryRequest(
@@ -26,7 +26,7 @@ export class RawRpc {
     });
   }
 
-  /** Whether a service says that it serves; `undefined` if the node cannot be asked. */
+  /** Whether the health check reports SERVING; `undefined` if the check fails. */
   async isServing(service: string): Promise<boolean | undefined> {
     const name = Buffer.from(service);
     const request = Buffer.concat([Uint8Array.of(0x0a, name.length), name]);
@@ -36,7 +36,7 @@ export class RawRpc {
     return answer[0] === 0x08 && answer[1] === 1;
   }
 
-  /** Calls a method that streams its answer. @returns the first message, and the code at the end. */
+  /** Calls a server-streaming method. @returns the first message and the final status code. */
   stream(path: string, request: Uint8Array) {
     const encode = (bytes: Uint8Array) => Buffer.from(bytes);
     const call = this.#client.makeServerStreamRequest(path, encode, (bytes) => bytes, request);

@@ -7,7 +7,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type HeldLock, QuorateClient, QuorateError } from '../../src/client/index.ts';
 
-/** What the parent is told. */
+/** Messages to the parent process. */
 export type WorkerNews =
   | { readonly kind: 'ready' }
   /** A job was run here. */
@@ -27,17 +27,17 @@ export type WorkerNews =
       readonly value: number | undefined;
     };
 
-/** What the parent says. */
+/** Messages from the parent process. */
 export type WorkerOrder =
   | 'begin'
   | 'stop'
   | { readonly job: number }
-  /** `value` is what the number is, or `undefined` if the token is too old. */
+  /** `value` is the current number, or `undefined` if the fencing token is stale. */
   | { readonly id: number; readonly value: number | undefined };
 
 const tell = (news: WorkerNews) => process.send?.(news);
 
-/** Makes a call, and tells how it has ended. */
+/** Makes a call and reports its outcome to the parent. */
 async function attempt(job: number, call: () => Promise<unknown>): Promise<void> {
   try {
     await call();
@@ -48,7 +48,7 @@ async function attempt(job: number, call: () => Promise<unknown>): Promise<void>
   }
 }
 
-/** Settles when the parent says so. */
+/** Resolves when the parent sends this command. */
 function told(word: 'begin' | 'stop'): Promise<void> {
   return new Promise((resolve) => {
     process.on('message', (order: WorkerOrder) => {
@@ -69,7 +69,7 @@ async function runJobs(client: QuorateClient): Promise<void> {
 const answers = new Map<number, (value: number | undefined) => void>();
 let lastId = 0;
 
-/** Asks the parent. */
+/** Reads or writes the parent's number under a fencing token. */
 function ask(token: string, value?: number): Promise<number | undefined> {
   const id = ++lastId;
   return new Promise((resolve) => {
@@ -94,7 +94,7 @@ async function takeTurns(client: QuorateClient, clients: number, ttlMs: number):
   const takeTurn = async () => {
     while (!isOver) {
       await attempt(0, () => client.lock('number', { ttlMs }, addOne));
-      // Whoever has just had the lock is the first to know that it is free.
+      // Let other clients in: the previous holder is the first to know that the lock is free.
       await sleep(200);
     }
   };
@@ -104,7 +104,7 @@ async function takeTurns(client: QuorateClient, clients: number, ttlMs: number):
 
 const [url = '', role, clients, ttlMs] = process.argv.slice(2);
 const client = await QuorateClient.connect(url, { connectTimeoutMs: 20_000 });
-// Both listen before the parent is told.
+// Both workloads register their listeners before this process reports that it is ready.
 const working =
   role === 'jobs' ? runJobs(client) : takeTurns(client, Number(clients), Number(ttlMs));
 tell({ kind: 'ready' });

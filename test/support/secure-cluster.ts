@@ -1,4 +1,4 @@
-/** Nodes with certificates, in this process, and what it takes to attack them. */
+/** An in-process TLS cluster with helpers for authentication and authorization tests. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { NodeClient, type NodeClientOptions } from '../../src/client/transport/node-client.ts';
@@ -15,7 +15,7 @@ import { freePorts, temporaryFolder, until } from './processes.ts';
 
 export const clusterName = 'shop';
 
-/** Clients reach the first node by a door in a process of its own, and the others directly. */
+/** Clients reach the first node through a worker process, and the other nodes directly. */
 export class SecureCluster {
   readonly folder = temporaryFolder();
   readonly nodes: readonly NodeAddress[];
@@ -28,11 +28,11 @@ export class SecureCluster {
     this.nodes = ports.map((port, index) => ({ name: `replica${index}`, host: '127.0.0.1', port }));
   }
 
-  /** @param change what is not as usual; it may write files first. */
+  /** @param change returns configuration overrides; it may write files first. */
   static async start(
     change: (cluster: SecureCluster) => Partial<QuorateNodeOptions> = () => ({}),
     users: readonly string[] = ['ada'],
-    /** How far the clock of whoever made the certificates was behind. */
+    /** How far the certificates are backdated. */
     ageMs = 0,
   ): Promise<SecureCluster> {
     const cluster = new SecureCluster(await freePorts(3));
@@ -63,7 +63,7 @@ export class SecureCluster {
     );
   }
 
-  /** Makes the certificate of a user as it would be if time had passed. */
+  /** Issues a user certificate backdated by `ageMs`. */
   makeOldCertificate(name: string, ageMs: number): void {
     const path = this.certificate(`users/${name}`);
     const at = (file: string) => readTextFile(join(this.folder.path, 'certificates', file));

@@ -37,26 +37,26 @@ export interface SimulatedClusterOptions {
   readonly mode?: RepairMode;
   readonly seed?: number;
   readonly replicationFactor?: number;
-  /** By their first byte by default, so that tests can say where keys live. */
+  /** Byte-ordered by default, so that tests can choose a key's replicas. */
   readonly partitioner?: Partitioner;
   readonly hintLimits?: Partial<HintLimits>;
   readonly logger?: Logger;
-  /** What a node finds on its disk at each start, in place of empty memory. */
+  /** Supplies a node's storage at each start; empty memory by default. */
   readonly diskOf?: (node: string, clock: Clock) => Partial<Disk>;
   /** Disks that outlive their nodes; without it all is in memory. */
   readonly isDurable?: boolean;
-  /** The identity of the cluster; empty for nodes that have to found it. */
+  /** The cluster id; empty if the nodes must form a new cluster. */
   readonly clusterId?: string;
   /** How long each flush of a disk takes; 1 ms by default. */
   readonly flushMs?: FlushMs;
-  /** Who tells a node which others came back; they meet on their links without it. */
+  /** Creates the membership service. By default nodes detect restarts through their peer links. */
   readonly membershipOf?: (ring: RingView, clock: Clock) => Membership;
   /** What every node announces to its peers; this release by default. */
   readonly release?: Release | undefined;
   readonly scrubPassMs?: number;
   readonly tombstoneAgeMs?: number;
   readonly onOutdated?: (node: string) => void;
-  /** The nodes that give up records that several replicas have lost. */
+  /** Whether a node accepts the loss of records that several replicas have lost. */
   readonly acceptsLoss?: (node: string) => boolean;
 }
 
@@ -92,7 +92,7 @@ export class SimulatedCluster {
     });
   }
 
-  /** All nodes, in the order in which they came. */
+  /** All nodes, in the order in which they were added. */
   get names(): readonly string[] {
     return this.#names;
   }
@@ -115,21 +115,21 @@ export class SimulatedCluster {
     const context = this.#context(node, host);
     const limits = { ...defaultHintLimits, ...this.#options.hintLimits };
     this.#running.set(node, { host, engine: undefined });
-    // As the process does, at once: nothing may be acknowledged after it.
+    // Crash immediately, like a real process: nothing may be acknowledged after a failure.
     const onFailure = () => this.kill(node);
     const directory = this.#options.isDurable
       ? this.#directory(node)
       : new MemoryDirectory(this.#clusterId);
     const options = { limits, firstRing: this.#firstRing, onFailure };
     return openDisk(context, directory.open(host), options).then(async (disk) => {
-      // A newcomer is told of the ring before it starts.
+      // A joining node receives the ring before it starts.
       if (!disk.ring.current.nodes.includes(node)) await disk.ring.adopt(this.ring);
       if (!host.isDead) return this.#run(context, host, disk);
       return new Promise(() => undefined);
     });
   }
 
-  /** A node that was not there before joins the ring, and starts. Time must advance for that. */
+  /** Adds a new node to the ring and starts it. The caller must advance time. */
   async join(node: string, by: string): Promise<void> {
     const { ringChanges } = this.engine(by);
     await ringChanges.decide((ring) => {
@@ -187,7 +187,7 @@ export class SimulatedCluster {
     this.#disks.get(node)?.cut(isFlushingKept);
   }
 
-  /** Asks a node to stop; settles when it has. Time must advance for that. */
+  /** Stops a node gracefully. The caller must advance time. */
   async stopNode(node: string): Promise<void> {
     const { host } = this.#get(node);
     const engine = this.engine(node);
@@ -198,7 +198,7 @@ export class SimulatedCluster {
     this.network.detach(node);
   }
 
-  /** Takes the disk of a killed node away: it rebuilds a new one at its next boot. */
+  /** Wipes the disk of a killed node, which rebuilds at its next boot. */
   wipe(node: string): void {
     this.disk(node).wipe();
   }
@@ -332,7 +332,7 @@ export class SimulatedCluster {
     await this.time.settle(this.engine(node).storage.applyBatch([{ key, record }]));
   }
 
-  /** The text that one node itself holds; `undefined` if none. */
+  /** The text in a node's local storage; `undefined` if absent. */
   held(node: string, key: number): string | undefined {
     const value = this.engine(node).storage.get(Uint8Array.of(key))?.value;
     return value && textOf(value);
@@ -349,7 +349,7 @@ export class SimulatedCluster {
     );
   }
 
-  /** An operator gives tokens other owners, through one of the nodes. Time must advance for that. */
+  /** Reassigns tokens through node `by`. The caller must advance time. */
   changeRing(by: string, ownersOf: (ring: Ring) => readonly string[]): Promise<void> {
     return this.engine(by).ringChanges.decide((ring) => {
       const change = { id: '', command: '', isPaused: false, without: [] };
@@ -357,7 +357,7 @@ export class SimulatedCluster {
     });
   }
 
-  /** An operator has a node leave the ring. Time must advance for that. */
+  /** Decommissions a node through node `by`. The caller must advance time. */
   leave(by: string, node: string): Promise<void> {
     return this.carryOut(by, (ring) =>
       ring.nodes.includes(node) ? planLeave(ring, node) : undefined,
@@ -365,9 +365,9 @@ export class SimulatedCluster {
   }
 
   /**
-   * An operator has a plan carried out, unless a change is under way. Time must advance for that.
+   * Executes a ring change plan unless a change is in progress. The caller must advance time.
    *
-   * @param without nodes that are gone for good.
+   * @param without permanently lost nodes.
    */
   carryOut(
     by: string,
@@ -399,7 +399,7 @@ export class SimulatedCluster {
     return ring.preferenceList(ring.partitioner.tokenOf(key));
   }
 
-  /** Whether all nodes of the ring run, and none keeps a hint for another or wants a copy for it. */
+  /** Whether all ring members are running and their repair backlogs are empty. */
   owesNothing(): boolean {
     return this.ring.nodes.every((holder) => this.isUp(holder) && this.#owesNothing(holder));
   }
@@ -409,7 +409,7 @@ export class SimulatedCluster {
     return this.engine(holder).backlog.hintCount(target);
   }
 
-  /** The floor of a token on one node; 0 if it has none. */
+  /** A token's GC threshold on one node; 0 if it has none. */
   gcThresholdOf(node: string, token: number): bigint {
     return this.engine(node).floors.gcThresholdOf(token);
   }

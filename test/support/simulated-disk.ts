@@ -21,10 +21,7 @@ import type { SeededRandom } from './simulated-time.ts';
 /** How long the next flush of a file takes. */
 export type FlushMs = (file: 'tables' | 'state') => number;
 
-/**
- * The disk of a simulated node, tables and state file: what was flushed is there after a kill or a
- * power cut, until it is wiped.
- */
+/** The tables and state file of a simulated node. Flushed data survives kills and power cuts. */
 export class SimulatedDisk {
   readonly #clock: Clock;
   readonly #flushMs: FlushMs;
@@ -54,7 +51,7 @@ export class SimulatedDisk {
     return this.#stateFile;
   }
 
-  /** What a node finds when it starts. */
+  /** Opens the data directory for a starting node. */
   open(): OpenDirectory {
     const { tables } = this.#power;
     const isRebuilt = this.#generation > 1;
@@ -90,7 +87,7 @@ export class SimulatedDisk {
     this.#ringFile.cut(isFlushingKept);
   }
 
-  /** Another disk takes the place of this one: empty, with another id. */
+  /** Replaces the disk with an empty one that has a new id. */
   wipe(): void {
     this.#power = new PowerCutTables(this.#clock, () => this.#flushMs('tables'));
     this.#stateFile = this.#newStateFile('');
@@ -138,7 +135,7 @@ export class SimulatedDisk {
     return findCorruptRow(metaRows(tables)) !== undefined;
   }
 
-  /** Puts an older state of the whole disk in its place. */
+  /** Rolls the whole disk back to earlier contents. */
   putBack(contents: readonly TableChange[]): void {
     this.#power = new PowerCutTables(this.#clock, () => this.#flushMs('tables'));
     this.#power.tables.writeNow(contents);

@@ -8,8 +8,8 @@ import type {
 import type { SimulatedHost, SimulatedTime } from './simulated-time.ts';
 
 /**
- * Streams between simulated hosts: in order, delayed, and broken when an end dies. A cut holds
- * frames back, as TCP does, until it is healed.
+ * An endpoint of the simulated network. Streams are ordered, have latency, and break when either
+ * host dies. As with TCP, a partition delays frames until it heals.
  */
 export interface NetworkPeer {
   readonly host: SimulatedHost;
@@ -23,7 +23,7 @@ export class SimulatedNetwork {
   readonly #streams = new Set<SimulatedStream>();
   /** How long a frame from one node to another takes. */
   delayMs: (from: string, to: string) => number = () => 1;
-  /** Told of each frame that arrives. */
+  /** Called for each delivered frame. */
   onArrival: (from: string, to: string) => void = () => undefined;
 
   constructor(time: SimulatedTime) {
@@ -42,7 +42,7 @@ export class SimulatedNetwork {
     }
   }
 
-  /** Holds back all that goes from one node to another, one way. */
+  /** Creates a one-way partition. */
   cut(from: string, to: string): void {
     this.#cuts.add(`${from}>${to}`);
   }
@@ -57,8 +57,8 @@ export class SimulatedNetwork {
   }
 
   /**
-   * Resets the streams from one node to another: the caller notices at once, and what is on its way
-   * to it is lost. What it had sent still arrives for `lingerMs`, perhaps after what it sends anew.
+   * Resets the streams from one node to another. The caller notices immediately and loses in-flight
+   * responses. Its requests still arrive for `lingerMs`, possibly after those on a new stream.
    */
   reset(from: string, to: string, lingerMs: number): void {
     for (const stream of [...this.#streams]) {
@@ -66,7 +66,7 @@ export class SimulatedNetwork {
     }
   }
 
-  /** Ends all cuts; what was held back arrives. */
+  /** Heals all partitions and delivers the delayed frames. */
   heal(): void {
     this.#cuts.clear();
     for (const stream of this.#streams) stream.release();
@@ -162,7 +162,7 @@ interface SimulatedStream {
   readonly from: string;
   readonly to: string;
   isOpen: boolean;
-  /** Whether the caller has given it up while the callee still hears what was sent. */
+  /** Whether the caller has abandoned the stream while the callee still receives its frames. */
   isCallerGone: boolean;
   release: () => void;
   onCallerBroken?: (reason: string) => void;

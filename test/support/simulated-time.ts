@@ -2,8 +2,8 @@ import type { Clock, Timer } from '../../src/runtime/clock.ts';
 import type { Random } from '../../src/runtime/random.ts';
 
 /**
- * Virtual time: callbacks in the order of their moment, then of their scheduling. It advances only
- * when a test says so, and after each callback it lets all promises settle.
+ * A discrete-event scheduler. Callbacks run by due time, then in scheduling order. Time advances
+ * only on request, and microtasks drain after each callback.
  */
 export class SimulatedTime {
   /** A binary heap. */
@@ -16,7 +16,7 @@ export class SimulatedTime {
     return this.#nowMs;
   }
 
-  /** How many callbacks are still to come, as those of timers, which keep a process alive. */
+  /** The number of pending callbacks, which as real timers would keep a process alive. */
   get pending(): number {
     return this.#events.filter(({ callback }) => callback !== undefined).length;
   }
@@ -35,7 +35,7 @@ export class SimulatedTime {
     };
   }
 
-  /** Runs all that happens in the next `durationMs`. One at a time: time is one. */
+  /** Runs all events in the next `durationMs`. Calls must not overlap. */
   async advance(durationMs: number): Promise<void> {
     const untilMs = this.#nowMs + durationMs;
     await this.#run(untilMs, () => false);
@@ -71,7 +71,7 @@ export class SimulatedTime {
     return promise;
   }
 
-  /** Advances until a condition holds, at most `limitMs`, and looks every `stepMs`. */
+  /** Advances by up to `limitMs` until a condition holds, checking every `stepMs`. */
   async until(condition: () => boolean, limitMs = 60_000, stepMs = 1): Promise<void> {
     const untilMs = this.#nowMs + limitMs;
     while (!condition()) {
@@ -81,8 +81,8 @@ export class SimulatedTime {
   }
 
   /**
-   * Runs events until one would be later, or `isOver`. Each runs in an immediate of its own, since
-   * all promises settle between two of them; many are asked for at once, since that costs less.
+   * Runs events up to `untilMs` or until `isOver`. Each runs in its own immediate so that
+   * microtasks drain between events. Immediates are scheduled in batches for speed.
    */
   #run(untilMs: number, isOver: () => boolean): Promise<void> {
     if (this.#isAdvancing) {
@@ -119,7 +119,7 @@ export class SimulatedTime {
     });
   }
 
-  /** Takes out the first event that was not cancelled; `undefined` if it would be later. */
+  /** Pops the next uncancelled event; `undefined` if none is due by `untilMs`. */
   #takeUntil(untilMs: number): SimulatedEvent | undefined {
     for (;;) {
       const [first] = this.#events;
@@ -173,12 +173,12 @@ function isBefore(left: SimulatedEvent, right: SimulatedEvent): boolean {
   return left.atMs < right.atMs || (left.atMs === right.atMs && left.sequence < right.sequence);
 }
 
-/** Lets everything that waits for promises only go on. */
+/** Drains the microtask queue. */
 export function settlePromises(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
 
-/** Where a node runs: its clock may be wrong, its process may be paused or gone. */
+/** A simulated node's clock and process, which tests can skew, pause or kill. */
 export class SimulatedHost implements Clock {
   readonly #time: SimulatedTime;
   readonly #held: (() => void)[] = [];
@@ -186,7 +186,7 @@ export class SimulatedHost implements Clock {
   #state: 'running' | 'paused' | 'dead' = 'running';
   /** How far this clock is ahead of the true one. */
   skewMs = 0;
-  /** How many milliseconds it gains in one. */
+  /** Clock drift, in milliseconds gained per millisecond. */
   drift = 0;
   /** How often it was paused. */
   pauses = 0;
@@ -250,7 +250,7 @@ export class SimulatedHost implements Clock {
 /** 2026-01-01: the real time at which simulated time is 0. */
 export const realtimeStartMs = 1_767_225_600_000;
 
-/** Chance from a seed (mulberry32 by Tommy Ettinger). */
+/** A seeded pseudorandom generator (mulberry32 by Tommy Ettinger). */
 export class SeededRandom implements Random {
   #state: number;
 

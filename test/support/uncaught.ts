@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 
-/** Waits for an exception that nobody catches, and would end any other process. */
+/** Intercepts the next uncaught exception, which would otherwise crash the process. */
 export async function nextUncaught(): Promise<unknown> {
   const others = process.listeners('uncaughtException');
   process.removeAllListeners('uncaughtException');

@@ -8,39 +8,40 @@ import { type SimulatedCluster, textOf } from './simulated-cluster.ts';
 import type { SeededRandom } from './simulated-time.ts';
 
 /**
- * A client that keeps a copy of what is in a range of keys by watching it. When its node is gone or ends the
- * watch, it goes on at another one from its last position. It complains of whatever must not happen.
+ * Options for a client that mirrors a key range through a watch and records violations of the watch
+ * guarantees. If its node dies or closes the watch, it resumes from its last position on another
+ * node.
  */
 export interface WatchingClientOptions {
   readonly range: KeyRange;
-  /** All calls that were made so far, for what a watch has to tell. */
+  /** The call history, which determines the events that the watch must deliver. */
   readonly calls?: readonly Call[];
-  /** How long it rests between two pieces of news, at most. */
+  /** The maximum pause between two watch responses. */
   readonly restMsMax?: number;
-  /** The share of news after which it moves to another node. */
+  /** The probability of switching nodes after a response. */
   readonly moves?: number;
 }
 
-/** What the client knows of a key: a text, or that it is gone. */
+/** The last observed state of a key: its text, or a deletion. */
 interface Seen {
   readonly version: string;
   readonly text: string | undefined;
 }
 
-/** A client notices that its node is silent, and looks for another. */
+/** The client fails over after this long without a response. */
 const silenceMsMax = 3_000;
 const lookEveryMs = 50;
 
 export class WatchingClient {
   readonly #problems: string[] = [];
-  /** By key what was not told, though that is right if the key was gone. */
+  /** Missing events, which are violations unless the key may have been deleted or expired. */
   readonly #untold: { readonly key: string; readonly problem: string }[] = [];
   readonly seen = new Map<string, Seen>();
-  /** Each change that it was told of, as `key=text`. */
+  /** Every change received, as `key=text`. */
   readonly told: string[] = [];
   restarts = 0;
   isCurrent = false;
-  /** Where it goes on next; anywhere by default. */
+  /** The node on which to resume; any node by default. */
   next: string | undefined;
   readonly #cluster: SimulatedCluster;
   readonly #random: SeededRandom;
@@ -66,7 +67,10 @@ export class WatchingClient {
     }
   }
 
-  /** What it was told wrong, or not at all. Deletes that go on for long are known only when all calls have ended. */
+  /**
+   * Wrong or missing events. Read this after all calls have completed, because a slow delete may
+   * explain a missing event.
+   */
   get problems(): readonly string[] {
     const missed = this.#untold.filter(({ key }) => !this.#mayBeGone(key));
     return [...this.#problems, ...missed.map(({ problem }) => problem)];
@@ -82,7 +86,7 @@ export class WatchingClient {
     const query = { range, includesCurrent: true, position: this.#position };
     let cancel: () => void = () => undefined;
     this.isCurrent = false;
-    // It gets everything, and nothing of what is gone.
+    // Without a position, the watch sends a full snapshot that omits deleted keys.
     if (this.#position === undefined) this.seen.clear();
     this.#beganMs = this.#cluster.time.nowMs;
     const watch = this.#cluster.engine(by).watches.watch(query, (callback) => {
@@ -149,14 +153,14 @@ export class WatchingClient {
     this.told.push(`${name}=${text ?? 'gone'}`);
     const isBack = known !== undefined && version < known.version;
     const isAgain = known?.version === version && known.text === undefined && text !== undefined;
-    // Two nodes may judge an expiry differently that is less than 500 ms away.
+    // Nodes may disagree about an expiry within 500 ms of its time.
     if (isBack || (isAgain && expireTimeMs === undefined)) {
       this.#problems.push(`key ${name} went back from ${known.version} to ${version}`);
     }
     this.seen.set(name, { version, text });
   }
 
-  /** When a watch is current, it has told of all that was acknowledged before it began. */
+  /** A caught-up watch must have delivered every write acknowledged before it started. */
   #checkTold({ key, kind, level, outcome, endMs, version }: Call): void {
     const isCounted = kind !== 'get' && (level === 'QUORUM' || level === 'ALL');
     const isAcknowledged = outcome === 'ok' && endMs !== undefined && endMs < this.#beganMs;
@@ -168,7 +172,7 @@ export class WatchingClient {
     else this.#untold.push({ key, problem });
   }
 
-  /** A key that is gone need not be told of, nor that it is gone once more. */
+  /** A watch may omit a deleted or expired key, and repeated deletions of it. */
   #mayBeGone(key: string): boolean {
     const calls = this.#options.calls?.filter((call) => call.key === key) ?? [];
     return calls.some(({ kind, expireTimeMs }) => kind === 'delete' || expireTimeMs !== undefined);

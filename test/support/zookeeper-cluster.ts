@@ -1,6 +1,6 @@
 /**
- * Real nodes with a real ZooKeeper of their own, and what tests ask of the two together: what each
- * node sees, what it has logged, and a session of the test's own to look into ZooKeeper.
+ * A process cluster with its own ZooKeeper server. Tests can inspect each node's view and log, and
+ * open their own ZooKeeper sessions.
  */
 import assert from 'node:assert/strict';
 import type { LocalZookeeper } from '../../src/cli/cluster/local-zookeeper.ts';
@@ -16,7 +16,7 @@ import { freePorts, ProcessCluster, until } from './processes.ts';
 import { RawRpc } from './raw-rpc.ts';
 import { startZookeeper } from './zookeeper.ts';
 
-/** Whether the tests run at length. */
+/** Whether to run the full-length tests. */
 export const isLong = process.env['QUORATE_TEST_LONG'] === '1';
 
 const rootDefault = '/quorate';
@@ -44,7 +44,7 @@ export class ZookeeperCluster {
     this.nodes = nodes;
   }
 
-  /** Nodes that have not been started, and a ZooKeeper that runs. */
+  /** Starts ZooKeeper and configures the nodes without starting them. */
   static async prepare(options: ZookeeperClusterOptions = {}): Promise<ZookeeperCluster> {
     const zookeeper = await startZookeeper(options.sessionMsMax);
     assert.ok(zookeeper !== undefined, 'there is a ZooKeeper');
@@ -56,7 +56,7 @@ export class ZookeeperCluster {
     return new ZookeeperCluster(zookeeper, nodes);
   }
 
-  /** All nodes run, have met and are registered. */
+  /** Starts all nodes and waits until they are connected and registered. */
   static async start(options: ZookeeperClusterOptions = {}): Promise<ZookeeperCluster> {
     const cluster = await ZookeeperCluster.prepare(options);
     try {
@@ -85,7 +85,7 @@ export class ZookeeperCluster {
     return this.client(name).describeCluster();
   }
 
-  /** What these nodes see of one node: whether each sees this run of it registered and up. */
+  /** Whether every node in `by` sees this incarnation of the node as registered and up. */
   async isSeen(name: string, incarnation?: string, by = this.names): Promise<boolean> {
     const views = await Promise.all(by.map((observer) => this.seenBy(observer)));
     return views.every(({ nodes, membershipState }) => {
@@ -102,7 +102,7 @@ export class ZookeeperCluster {
       const seen = await Promise.all(this.names.map((name) => this.isSeen(name)));
       return seen.every(Boolean);
     } catch {
-      // A channel that was refused before its node listened waits for its next try.
+      // A channel refused before its node was listening is still in reconnect backoff.
       return false;
     }
   }
@@ -111,19 +111,19 @@ export class ZookeeperCluster {
     return until('every node sees all registered and up', () => this.isWhole(), timeoutMs);
   }
 
-  /** What a node's health says of a service; `undefined` if it cannot be asked. */
+  /** Whether a node reports a service as SERVING; `undefined` if the check fails. */
   isServing(name: string, service: string): Promise<boolean | undefined> {
     const rpc = this.#rpcs.get(name) ?? new RawRpc(this.nodes.address(name));
     this.#rpcs.set(name, rpc);
     return rpc.isServing(`quorate.v1.${service}`);
   }
 
-  /** What the run of a node that was started last has logged under this name. */
+  /** The log events with this name from the node's latest process. */
   logged(name: string, event: string): readonly LogEvent[] {
     return logEvents(this.nodes.node(name).stderr).filter((line) => line.event === event);
   }
 
-  /** A session of the test's own; ended with the cluster. */
+  /** Opens a ZooKeeper session that is closed with the cluster. */
   async openSession(sessionTimeoutMs = 6_000): Promise<ZookeeperSession> {
     const session = createSession(this.zookeeper, { sessionTimeoutMs });
     this.#sessions.push(session);
@@ -193,7 +193,7 @@ export function createSession(
   );
 }
 
-/** The median and the greatest of some times, for the report of a test. */
+/** Formats the median and maximum duration for a test report. */
 export function describeTimes(times: readonly number[]): string {
   const sorted = [...times].sort((left, right) => left - right);
   const median = sorted[Math.floor(sorted.length / 2)] ?? 0;

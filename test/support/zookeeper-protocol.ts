@@ -2,8 +2,8 @@ import jute from 'node-zookeeper-client/lib/jute/index.js';
 import type { FakeOperation, FakeStat } from './fake-znodes.ts';
 
 /**
- * ZooKeeper's protocol as a server sees it, on the records of the client: frames, requests,
- * replies. Only what a session of ours sends.
+ * The server side of the ZooKeeper wire protocol, built on the client library's Jute records.
+ * Covers only the requests that Quorate sends.
  */
 type JuteRecord = InstanceType<(typeof jute.protocol)[string]>;
 

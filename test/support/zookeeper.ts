@@ -1,7 +1,6 @@
 /**
- * A real ZooKeeper for tests: the one of this machine, on Debian installed first if need be and
- * the user is root. Where there is none, tests say so and run on the fake server only. What starts
- * a server is `src/cli/cluster/local-zookeeper.ts`, as for users.
+ * Starts the system's ZooKeeper for tests through `src/cli/cluster/local-zookeeper.ts`. On Debian,
+ * as root, it is installed if missing. Without ZooKeeper, only the tests on the fake server run.
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -32,7 +31,7 @@ export async function startZookeeper(sessionMsMax?: number): Promise<LocalZookee
   return zookeeper;
 }
 
-/** Where ZooKeeper is on this machine; installs it where that is allowed and says so. */
+/** Locates ZooKeeper, installing it with a notice if permitted. */
 export function zookeeperInstallation(): ZookeeperInstallation | undefined {
   if (hasLooked) return found;
   hasLooked = true;
