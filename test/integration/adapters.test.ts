@@ -1,4 +1,4 @@
-/** The adapters under the libraries that they are for, and under those libraries' own tests. */
+/** Tests each adapter with its target library, including the library's own conformance tests. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
@@ -85,7 +85,7 @@ describe('a session of express-session', () => {
     };
   }
 
-  it('is the same in all processes', async () => {
+  it('is shared by all processes', async () => {
     const visit = browser();
     assert.equal(await visit(0, 'visit'), 1);
     assert.equal(await visit(1, 'visit'), 2);
@@ -93,7 +93,7 @@ describe('a session of express-session', () => {
     assert.equal(await browser()(0, 'look'), 0);
   });
 
-  it('ends everywhere, also if it is touched at the same time', async () => {
+  it('is destroyed in all processes despite a concurrent touch', async () => {
     const visit = browser();
     await visit(0, 'visit');
     await Promise.all([visit(1, 'leave'), visit(0, 'look'), visit(0, 'look')]);
@@ -103,7 +103,7 @@ describe('a session of express-session', () => {
     assert.equal(await visit(0, 'look'), 0);
   });
 
-  it('lives as long as its cookie, from its last use on', async () => {
+  it('expires one cookie lifetime after its last use', async () => {
     const store = sessionStore(session, client);
     const cookie = { originalMaxAge: 60_000 };
     const call = (start: (done: (error?: unknown) => void) => void) =>
@@ -120,7 +120,7 @@ describe('a session of express-session', () => {
     assert.equal(await client.get('session:a'), undefined);
     await call((done) => store.touch('b', { cookie }, done));
     assert.equal(await client.get('session:b'), undefined);
-    // The answer of the page must not fail because a session could not be prolonged.
+    // A failure to extend the session must not fail the page request.
     const refusing = sessionStore(session, client, { prefix: 'x'.repeat(1_024) });
     await call((done) => refusing.touch('a', { cookie }, done));
     await assert.rejects(call((done) => refusing.set('a', { cookie }, done)));
@@ -145,7 +145,7 @@ describe('a limit of express-rate-limit', () => {
     for (const { server } of [first, second]) server.close();
   });
 
-  it('begins anew after its window, and when it is reset', async () => {
+  it('restarts the count after the window or a reset', async () => {
     const store = rateLimitStore(client, 'window:');
     store.init({ windowMs: 1_500 });
     const { totalHits, resetTime } = await store.increment('a');
@@ -162,7 +162,7 @@ describe('a limit of express-rate-limit', () => {
 });
 
 describe('a job of node-cron', () => {
-  it('runs in one of all processes each time it is due', async () => {
+  it('runs in exactly one process each time it is due', async () => {
     const ran: string[] = [];
     const tasks = ['p', 'q', 'r'].map((process) =>
       cron.schedule('* * * * * *', ({ dateLocalIso }) => void ran.push(dateLocalIso), {
@@ -210,7 +210,7 @@ describe('a storage of unstorage', () => {
     storage = createStorage({ driver });
   });
 
-  it('keeps values of every kind, and says which keys there are', async () => {
+  it('stores values of every type and lists keys', async () => {
     await storage.setItem('a:one', { count: 1 });
     await storage.setItem('a:two', 'text');
     await storage.setItemRaw('b', Buffer.of(0, 255));
@@ -229,7 +229,7 @@ describe('a storage of unstorage', () => {
     assert.equal(await storage.getItem('a:two'), null);
   });
 
-  it('clears what is under a base, and nothing else of the cluster', async () => {
+  it('clears only the keys under a base', async () => {
     await client.put('no-storage', 'stays');
     await storage.setItem('c:one', 1);
     // A storage clears only whole drivers.
@@ -240,13 +240,13 @@ describe('a storage of unstorage', () => {
     assert.equal(await client.get('no-storage'), 'stays');
   });
 
-  it('forgets a value after its time', async () => {
+  it('expires a value after its TTL', async () => {
     await storage.setItem('short', 1, { ttl: 60 });
     const { expireTimeMs = 0 } = await client.getEntry('storage:short');
     assert.ok(Math.abs(expireTimeMs - Date.now() - 60_000) < 5_000);
   });
 
-  it('tells what changes', async () => {
+  it('reports changes', async () => {
     const seen: string[] = [];
     const unwatch = await storage.watch((event, key) => void seen.push(`${event} ${key}`));
     await client.put('storage:x:y', 1);
@@ -257,7 +257,7 @@ describe('a storage of unstorage', () => {
     assert.deepEqual(seen, ['update x:y', 'remove x:y']);
   });
 
-  it('goes on to tell what changes after a key that is no text, and after a listener that throws', async () => {
+  it('keeps reporting changes after a binary key or a throwing listener', async () => {
     const seen: string[] = [];
     const thrown = new RangeError('no');
     const unwatch = await unstorageDriver(client).watch((_event, key) => {

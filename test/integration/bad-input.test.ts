@@ -104,7 +104,7 @@ describe('bad input', () => {
     });
   }
 
-  it('with two key forms in one frame counts the last one', async () => {
+  it('with two key fields in one message uses the last one', async () => {
     const first = PutRequest.encode(request({ keyForm: { $case: 'key', value: 9 } })).finish();
     const secondKey = Buffer.concat([Buffer.of((2 << 3) | 2, 4), Buffer.from('last')]);
     const answer = await raw.unary(put, Buffer.concat([first, secondKey]));
@@ -129,7 +129,7 @@ describe('bad input', () => {
     }
   });
 
-  it('of random bytes in place of a request ends the call and nothing else', async () => {
+  it('of random bytes fails only that call', async () => {
     for (let round = 0; round < 500; round++) {
       const answer = await raw.unary(put, randomBytes(1 + (round % 60)));
       if (answer instanceof QuorateError) assert.match(answer.code, /^INVALID_/);
@@ -140,7 +140,7 @@ describe('bad input', () => {
     await stillServes();
   });
 
-  it('that claims to repeat a write from the future blocks no key', async () => {
+  it('that retries a write with a future version does not block the key', async () => {
     const forged = request({
       keyForm: { $case: 'textKey', value: 'last' },
       condition: { $case: 'ifAbsent', value: true },
@@ -154,7 +154,7 @@ describe('bad input', () => {
     client.close();
   });
 
-  it('that claims to repeat a write with numbers beyond all bounds cuts no node off', async () => {
+  it('that retries a write with out-of-range numbers does not disconnect a node', async () => {
     const root = '0000000000000001-replica0';
     for (const attempt of [
       `${root}!e1fffffffffffff/1////mine`,
@@ -176,7 +176,7 @@ describe('bad input', () => {
     await stillServes();
   });
 
-  it('that an error would repeat at length silences no connection', async () => {
+  it('that would produce a huge error message does not stall the connection', async () => {
     const client = cluster.client('replica0');
     const refusal = { code: 'INVALID_ARGUMENT', message: /^The ring has no node "x+…$/ };
     await assert.rejects(client.dropHints('x'.repeat(100_000)), refusal);
@@ -184,7 +184,7 @@ describe('bad input', () => {
     client.close();
   });
 
-  it('on the port that is for others finds nothing there', async () => {
+  it('on the wrong port reaches no service', async () => {
     const answer = await peers.unary(put, PutRequest.encode(request({})).finish());
     assert.ok(answer instanceof QuorateError);
     assert.equal(answer.code, 'UNIMPLEMENTED');
@@ -192,7 +192,7 @@ describe('bad input', () => {
     assert.deepEqual([received.length, code], [0, 12]);
   });
 
-  it('of random frames after a forged hello ends that stream only, and is never welcome', async () => {
+  it('of random frames after a forged hello is rejected and closes only that stream', async () => {
     await cluster.kill('replica3');
     await cluster.untilSeen('replica0', 'replica3', 'down');
     for (let round = 0; round < 1_000; round++) {
@@ -213,7 +213,7 @@ describe('bad input', () => {
     await stillServes();
   });
 
-  it('as a second process of a name that runs is told to stop, exit 2', async () => {
+  it('from a process with a duplicate node name makes it exit with 2', async () => {
     const [port = 0] = await freePorts(1);
     const ports = cluster.names.map((name) => Number(cluster.address(name).split(':')[1]));
     const elsewhere = [undefined, undefined, port + peerPortOffset];
@@ -228,7 +228,7 @@ describe('bad input', () => {
     await stillServes();
   });
 
-  it('as a node of another cluster is told both names, exit 2', async () => {
+  it('from a node of another cluster makes it exit with 2, naming both clusters', async () => {
     await cluster.kill('replica3');
     const port = cluster.address('replica3').split(':')[1] ?? '';
     const args = ['replica', 'replica3', port, cluster.replicasFile, 'BOTH'];
@@ -267,7 +267,7 @@ function nested(levels: number): unknown {
   return value;
 }
 
-/** What replica3 of this cluster would say. */
+/** The handshake message that replica3 of this cluster would send. */
 function helloOf(names: readonly string[]): Hello {
   const ring = new Ring({
     epoch: 1,

@@ -1,6 +1,6 @@
 /**
- * Who a node is, and what its peers believe of it: strangers, another cluster, an old copy of a disk
- * and a rebuild with a wrong clock, each with the sentence that an operator reads.
+ * Node identity checks and their error messages: impostors, nodes of another cluster, stale copies
+ * of a disk, and rebuilds under clock skew.
  */
 import assert from 'node:assert/strict';
 import { cpSync, rmSync } from 'node:fs';
@@ -31,7 +31,7 @@ describe('the peers of a node', () => {
   });
   after(() => cluster?.stop());
 
-  it('believe nobody who says that he is the node, and take it back afterwards', async () => {
+  it('reject an impostor and accept the real node afterwards', async () => {
     const raw = new RawRpc(cluster.peerAddress('replica0'));
     const replicas = cluster.names.map((name) => ({ name, host: 'localhost', port: 1 }));
     const forged: Hello = {
@@ -66,14 +66,14 @@ describe('the peers of a node', () => {
     await cluster.untilMet();
   });
 
-  it('refuse an old copy of its directory, however often it is started', async () => {
+  it('reject a stale copy of its data directory on every start', async () => {
     const directory = cluster.directory('replica1');
     await cluster.stopNode('replica1');
     cpSync(directory, `${directory}-copy`, { recursive: true });
     await cluster.restart('replica1');
     await cluster.untilMet();
     await cluster.client('replica1').put('key', text('later'));
-    // The others hear of the new mark with the next ping, which is after half a second.
+    // Peers learn the new disk marker from the next ping, within 500 ms.
     await sleep(1_500);
     await cluster.kill('replica1');
     rmSync(directory, { recursive: true });
@@ -88,7 +88,7 @@ describe('the peers of a node', () => {
     await cluster.untilMet();
   });
 
-  it('let it rebuild its disk with a right clock only, and once more after that', async () => {
+  it('allow a rebuild only without clock skew, and allow a second rebuild', async () => {
     await cluster.kill('replica1');
     rmSync(cluster.directory('replica1'), { recursive: true });
     cluster.skew('replica1', yearMs);
@@ -106,12 +106,12 @@ describe('the peers of a node', () => {
   });
 });
 
-describe('two clusters of one name', () => {
+describe('two clusters with the same name', () => {
   const clusters: ProcessCluster[] = [];
   let port: ((from: string, to: string) => number | undefined) | undefined;
   after(() => Promise.all(clusters.map((cluster) => cluster.stop())));
 
-  it('stay apart when lines of a replicas file lead from one into the other', async () => {
+  it('do not merge when a replicas file points to nodes of the other cluster', async () => {
     for (const name of ['first', 'second']) {
       const peerPort = (from: string, to: string) =>
         name === 'first' ? port?.(from, to) : undefined;
@@ -136,7 +136,7 @@ describe('two clusters of one name', () => {
     await assert.rejects(first.restart('replica1'), sentence);
     assert.equal(first.node('replica1').exit?.code, 2);
 
-    // Nor does a node without data end up in the other one.
+    // An empty node must not join the other cluster either.
     await first.kill('replica1');
     rmSync(first.directory('replica1'), { recursive: true });
     await assert.rejects(

@@ -16,7 +16,7 @@ describe('quorate bench', () => {
     }
   };
 
-  it('says how fast a running cluster answers, and takes its keys away', async () => {
+  it('reports the performance of a running cluster and deletes its keys', async () => {
     const server = cluster.address('replica1');
     const brief = ['--seconds', '0.1', '--in-flight', '4,64', '--keys', '20'];
     const { code, stdout, stderr } = await runCli(['bench', ...brief, '-s', server]);
@@ -35,7 +35,7 @@ describe('quorate bench', () => {
     await noKeyIsLeft();
   });
 
-  it('runs the full benchmark for its typed flags, but not for settings', async () => {
+  it('selects the full benchmark from command-line flags but not from settings', async () => {
     const brief = [
       'bench',
       '--seconds=0.1',
@@ -63,7 +63,7 @@ describe('quorate bench', () => {
     assert.deepEqual(JSON.parse(plain.stdout).results[0].errors, {});
   });
 
-  it('takes its keys away on Ctrl-C too', async () => {
+  it('deletes its keys on Ctrl-C', async () => {
     const server = cluster.address('replica1');
     const bench = new CliProcess(['bench', '--seconds', '600', '-s', server]);
     await bench.until('it begins', () => bench.stderr.includes('measurements'));

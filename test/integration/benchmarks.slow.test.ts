@@ -1,4 +1,4 @@
-/** The benchmarks of this repository, briefly: own clusters, and a comparison with what is installed. */
+/** Smoke tests for `npm run bench` and `npm run bench:compare`. */
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -18,7 +18,7 @@ async function run<Report>(name: string, args: readonly string[]): Promise<Repor
 describe('npm run bench', () => {
   const brief = ['--seconds', '0.1', '--rounds', '1', '--keys', '20', '--levels', 'QUORUM'];
 
-  it('measures own clusters beside the echo: closed loops, then more than is possible', async () => {
+  it('measures its own clusters and the echo server in closed loops and under overload', async () => {
     const load = ['--in-flight', '4', '--rate', '100%,300000', '--connections', '2'];
     const { results } = await run<{
       readonly results: readonly {
@@ -36,7 +36,7 @@ describe('npm run bench', () => {
     assert.ok(results.slice(6).every(({ unsent }) => unsent > 0));
   });
 
-  it('stops all that it started on Ctrl-C', async () => {
+  it('stops all its processes on Ctrl-C', async () => {
     const bench = spawn(process.execPath, [mainOf('own'), '--seconds', '30'], {
       stdio: ['ignore', 'pipe', 'pipe'],
     });
@@ -45,7 +45,7 @@ describe('npm run bench', () => {
     assert.deepEqual(await once(bench, 'exit'), [130, null]);
   });
 
-  it('compares with all that is installed without a failure, and says what is not', async () => {
+  it('compares with the installed tools without errors and reports missing ones', async () => {
     const { rows } = await run<{
       readonly rows: readonly {
         readonly tool: string;

@@ -1,4 +1,4 @@
-/** Who gets in at the port for nodes: only nodes, each under its own name. */
+/** Peer port authentication: only nodes may connect, each under the name in its certificate. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { ChannelCredentials } from '@grpc/grpc-js';
@@ -12,7 +12,7 @@ import { parseIdentity } from '../../src/tls/tls-identity.ts';
 import { dataOf, helloOf } from '../server/peers/fake-streams.ts';
 import { clusterName, SecureCluster } from '../support/secure-cluster.ts';
 
-describe('the port for nodes', () => {
+describe('the peer port', () => {
   let cluster: SecureCluster;
   before(async () => {
     cluster = await SecureCluster.start(undefined, ['ada', 'replica1']);
@@ -28,7 +28,7 @@ describe('the port for nodes', () => {
       secure: true,
     }));
   };
-  /** Says hello with data that nobody knows, which makes nodes refuse the real one. */
+  /** Sends a hello with an unknown data id. If accepted, it would lock out the real node. */
   const sayHello = (credentials: ChannelCredentials, node: string) =>
     new Promise<{ frames: readonly ResponseFrame[]; reason: string }>((resolve) => {
       const [target] = cluster.nodes;
@@ -52,13 +52,13 @@ describe('the port for nodes', () => {
       comingWith(cluster.certificate('nodes/replica1', 'foreign')),
   };
   for (const [who, credentials] of Object.entries(strangers)) {
-    it(`hears nothing of a stranger ${who}`, async () => {
+    it(`rejects a caller ${who}`, async () => {
       const { frames } = await sayHello(credentials(), 'replica1');
       assert.deepEqual(frames, []);
     });
   }
 
-  it('tells a node that it comes with the certificate of another', async () => {
+  it('rejects a node that presents the certificate of another node', async () => {
     const credentials = comingWith(cluster.certificate('nodes/replica1'));
     const { frames } = await sayHello(credentials, 'replica2');
     assert.deepEqual(frames, [
@@ -73,18 +73,18 @@ describe('the port for nodes', () => {
     ]);
   });
 
-  it('serves its own nodes as if nothing had been', async () => {
+  it('keeps serving cluster members after rejecting callers', async () => {
     const client = cluster.client({ certificate: cluster.certificate('users/ada') });
     await client.put('key', { kind: 'text', text: 'value' }, { consistency: 'ALL' });
     assert.equal((await client.get('key', { consistency: 'ALL' })).value?.kind, 'text');
     const refused = cluster.log.filter((line) => line.startsWith('audit') && /Connect/.test(line));
-    // Each in one line, however often a stranger comes back.
+    // Each rejection is logged once, however often the caller retries.
     assert.equal(refused.length, 3, refused.join('\n'));
   });
 });
 
-describe('a cluster whose certificates ran out while it was off', () => {
-  it('starts, says what to do, and serves clients once it has new ones', async () => {
+describe('a cluster whose certificates expired while it was stopped', () => {
+  it('starts, explains the fix, and serves clients after renewal', async () => {
     const dayMs = 86_400_000;
     const cluster = await SecureCluster.start(undefined, ['ada'], 400 * dayMs);
     try {

@@ -1,4 +1,4 @@
-/** The commands of `quorate` against real nodes: what they print, and how they end. */
+/** Output and exit codes of `quorate` commands against real nodes. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { closeSync, openSync, writeFileSync } from 'node:fs';
@@ -19,7 +19,7 @@ import {
 
 const main = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url));
 
-describe('the commands of a client', () => {
+describe('client commands', () => {
   let cluster: ProcessCluster;
   before(async () => {
     cluster = await startCluster({ nodes: 4 });
@@ -45,7 +45,7 @@ describe('the commands of a client', () => {
     assert.deepEqual([get.code, get.stdout, get.stderr], [0, 'hello\n', '']);
   });
 
-  it('give values back as they were written', async () => {
+  it('return values exactly as written', async () => {
     await run('replica0', ['put', 'a', '{"n": [1, null, "x"]}', '--json']);
     const { version, writeTime, ...rest } = await json('replica1', ['get', 'a']);
     assert.deepEqual(rest, { key: 'a', found: true, kind: 'json', value: { n: [1, null, 'x'] } });
@@ -76,7 +76,7 @@ describe('the commands of a client', () => {
     assert.equal((await json('replica1', ['get', 'f']))['value'], '');
   });
 
-  it('write only if a condition holds, and show what is there instead', async () => {
+  it('write conditionally and show the current value on a conflict', async () => {
     const put = (...words: string[]) => run('replica0', ['put', 'seat', ...words]);
     const first = await put('Ada', '--if-absent');
     const [version = ''] = /\S+$/.exec(first.stdout.trim()) ?? [];
@@ -136,7 +136,7 @@ describe('the commands of a client', () => {
     assert.deepEqual([code, stdout.trim()], [0, 'limited:a                 1']);
   });
 
-  it('count', async () => {
+  it('increment counters', async () => {
     const add = (...words: string[]) => run('replica0', ['increment', 'hits', ...words]);
     assert.deepEqual([(await add()).stdout, (await add('41')).stdout], ['1\n', '42\n']);
     assert.equal((await add('--', '-2')).stdout, '40\n');
@@ -148,7 +148,7 @@ describe('the commands of a client', () => {
     assert.match(refused.stderr, /NOT_A_NUMBER: the value of the key is not a 64-bit integer/);
   });
 
-  it('store what expires, for a while', async () => {
+  it('store values with a TTL', async () => {
     assert.equal((await run('replica0', ['put', 'short', 'x', '--ttl', '1m'])).code, 0);
     const kept = await json('replica1', ['get', 'short']);
     const writtenMs = Date.parse(String(kept['writeTime']));
@@ -172,7 +172,7 @@ describe('the commands of a client', () => {
     assert.match(refused.stderr, /INVALID_TTL/);
   });
 
-  it('end with 1 for an absent key, also a deleted one', async () => {
+  it('exit with 1 for an absent or deleted key', async () => {
     const never = await run('replica0', ['get', 'never']);
     assert.deepEqual([never.code, never.stdout, never.stderr], [1, '', 'Key does not exist\n']);
     await run('replica0', ['put', 'gone', 'x']);
@@ -180,7 +180,7 @@ describe('the commands of a client', () => {
     assert.equal((await run('replica2', ['get', 'gone'])).code, 1);
   });
 
-  it('explain which replicas said what', async () => {
+  it('explain the response of each replica', async () => {
     const { explanation } = await json('replica0', ['put', '9', 'x', '-c', 'all', '--explain']);
     const { consistency, replicas } = explanation as {
       consistency: string;
@@ -196,7 +196,7 @@ describe('the commands of a client', () => {
     assert.match(table.stderr, /coordinator replica0, ring epoch 1, token 9; QUORUM needs 2/);
   });
 
-  it('show the cluster, the ring, places, hints and entries', async () => {
+  it('show the cluster, ring, key placement, hints and entries', async () => {
     const status = await json('replica3', ['status']);
     assert.equal(status['node'], 'replica3');
     assert.deepEqual([status['serverId'], status['nodeCount']], [4, 4]);
@@ -288,7 +288,7 @@ describe('the commands of a client', () => {
     assert.doesNotMatch(stdout, /\[string\]|\[boolean\]/);
   });
 
-  it('end with 2 for what the server is not asked, naming the next step', async () => {
+  it('exit with 2 on a usage error and suggest a fix', async () => {
     const wrong: readonly (readonly [readonly string[], RegExp])[] = [
       [['get', '7', '--servr', 'x'], /--servr is not a flag\. Did you mean --server\?/],
       [['gte', '7'], /no command "gte".*Did you mean get\?/],
@@ -328,7 +328,7 @@ describe('the commands of a client', () => {
     assert.match(stderr, /is not the address of a ZooKeeper/);
   });
 
-  it('refuse bytes where they read text, and store them nowhere', async () => {
+  it('reject binary input where text is expected and store nothing', async () => {
     const { code, stderr } = await run('replica0', ['put', 'h', '-'], Buffer.of(255, 254));
     assert.equal(code, 2);
     assert.match(stderr, /not UTF-8 text/);
@@ -338,7 +338,7 @@ describe('the commands of a client', () => {
     assert.equal((await run('replica0', ['get', 'h'])).code, 1);
   });
 
-  it('read no more of a file that never ends than a value may have', async () => {
+  it('stop reading an endless file at the value size limit', async () => {
     const { code, stderr } = await run('replica0', ['put', 'h', '--file', '/dev/zero']);
     assert.equal(code, 2);
     assert.match(
@@ -347,7 +347,7 @@ describe('the commands of a client', () => {
     );
   });
 
-  it('say in a line that their output cannot be written', () => {
+  it('report an output write failure in one line', () => {
     const full = openSync('/dev/full', 'w');
     const stdio = ['ignore', full, 'pipe'] as const;
     const { status, stderr } = spawnSync(process.execPath, [main, '--version'], {
@@ -358,7 +358,7 @@ describe('the commands of a client', () => {
     assert.match(stderr.toString(), /^quorate: cannot write the output: ENOSPC.*\n$/);
   });
 
-  it('say so if the disk has room for a part of their output only', async () => {
+  it('report output truncated by a full disk', async () => {
     await run('replica0', ['put', 'long', '-'], 'x'.repeat(100_000));
     const { path, remove } = temporaryFolder();
     const script = 'ulimit -f 8; exec "$@" > "$0"';
@@ -369,7 +369,7 @@ describe('the commands of a client', () => {
     assert.match(stderr.toString(), /^quorate: cannot write the output: EFBIG.*\n$/);
   });
 
-  it('end with 4 for what the server refuses', async () => {
+  it('exit with 4 when the server rejects the request', async () => {
     const long = await run('replica0', ['get', 'k'.repeat(1_025)]);
     assert.equal(long.code, 4);
     assert.match(long.stderr, /INVALID_KEY/);
@@ -382,14 +382,14 @@ describe('the commands of a client', () => {
     assert.match(rpc.stderr, /INVALID_KEY/);
   });
 
-  it('end with 3 if nothing answers, also for a write, which was certainly not sent', async () => {
+  it('exit with 3 when no node is reachable, including for an unsent write', async () => {
     const [port] = await freePorts(1);
     const { code, stderr } = await runCli(['put', '7', 'x', '-s', `127.0.0.1:${port}`]);
     assert.equal(code, 3);
     assert.match(stderr, /nothing answers at/);
   });
 
-  it('go through another node when one is down, wherever several can be named', async () => {
+  it('fail over to another node wherever several can be configured', async () => {
     await run('replica1', ['put', 'several', 'x']);
     await cluster.kill('replica0');
     const nodes = ['replica0', 'replica1'].map((name) => cluster.address(name)).join(',');
@@ -422,7 +422,7 @@ describe('the commands of a client', () => {
     }
   });
 
-  it('take settings from the environment and a file, the command line first', async () => {
+  it('read settings from the environment and a file, with flags taking precedence', async () => {
     const path = join(cluster.folder.path, 'settings.json');
     writeFileSync(path, JSON.stringify({ server: cluster.address('replica2'), output: 'json' }));
     const env = { QUORATE_SERVER: cluster.address('replica1') };
@@ -438,7 +438,7 @@ describe('the commands of a client', () => {
     assert.equal(await nodeOf(own, { env }), 'replica0');
   });
 
-  it('end quietly when the reader of stdout is gone', async () => {
+  it('exit quietly when stdout is closed', async () => {
     const client = cluster.client('replica0');
     const bytes = Buffer.alloc(100_000, 1);
     for (let key = 0; key < 16; key++) await client.put(key, { kind: 'bytes', bytes });
@@ -449,9 +449,9 @@ describe('the commands of a client', () => {
     assert.equal(entries.stderr, '');
   });
 
-  it('end with 5 for a write that may have been applied, and 3 once the nodes are known down', async () => {
-    // Both other replicas of key 7 are frozen: the store leaves, and nobody acknowledges it. A
-    // command that starts so slowly that they are known down by then proves nothing.
+  it('exit with 5 for a write with unknown outcome, and 3 once the replicas are marked down', async () => {
+    // Both other replicas of key 7 are paused, so the write is sent but never acknowledged. The
+    // attempt is inconclusive if they are marked down before the command starts.
     const put = ['put', '7', 'x', '-c', 'TWO', '--timeout', '500ms'];
     let { code, stderr } = { code: 3, stderr: '' } as { code: number | null; stderr: string };
     for (let tries = 0; code === 3 && tries < 5; tries++) {
@@ -487,7 +487,7 @@ describe('a node', () => {
     return node;
   };
 
-  it('drains and ends with 0 at SIGTERM', async () => {
+  it('drains and exits with 0 on SIGTERM', async () => {
     const [port = 0] = await freePorts(1);
     const replicasFile = writeReplicas(folder.path, [port]);
     const node = await startNode({ name: 'replica0', port, replicasFile });
@@ -500,7 +500,7 @@ describe('a node', () => {
     assert.equal(node.stdout, '');
   });
 
-  it('says that it may open too few files, and ends with 2', () => {
+  it('exits with 2 when the open file limit is too low', () => {
     const bin = fileURLToPath(new URL('../../../bin/quorate.js', import.meta.url));
     for (const max of [30, 64, 100]) {
       const replica = `"${process.execPath}" "${bin}" replica a 9 replicas.txt BOTH`;
@@ -511,7 +511,7 @@ describe('a node', () => {
     }
   });
 
-  it('says that its port is taken, and ends with 2', async () => {
+  it('exits with 2 when its port is in use', async () => {
     const [port = 0] = await freePorts(1);
     const replicasFile = writeReplicas(folder.path, [port]);
     started.push(await startNode({ name: 'replica0', port, replicasFile }));
@@ -539,7 +539,7 @@ describe('a node', () => {
     }
   });
 
-  it('refuses what it does not know', async () => {
+  it('rejects unrecognized arguments', async () => {
     const [port = 0] = await freePorts(1);
     const path = writeReplicas(folder.path, [port]);
     const wrong: readonly (readonly [readonly string[], RegExp])[] = [
@@ -565,7 +565,7 @@ describe('a node', () => {
     }
   });
 
-  it('is refused by nodes that read the file in another order, and ends with 2', async () => {
+  it('exits with 2 when its peers list the replicas in a different order', async () => {
     const [first = 0, second = 0] = await freePorts(2);
     const one = writeReplicas(folder.path, [first, second]);
     await start(['replica', 'replica0', String(first), one, 'BOTH']);
@@ -576,7 +576,7 @@ describe('a node', () => {
     assert.match(node.stderr, /^quorate: /m);
   });
 
-  it('warns if it listens elsewhere than the file says', async () => {
+  it('warns if its listen address differs from the replicas file', async () => {
     const [port = 0, elsewhere = 0] = await freePorts(2);
     const replicasFile = writeReplicas(folder.path, [port]);
     const node = await startNode({ name: 'replica0', port: elsewhere, replicasFile });

@@ -16,7 +16,7 @@ for (const pipelining of [true, false]) {
 
     after(() => cluster.stop());
 
-    it('create a key once, and show what is there instead', async () => {
+    it('create a key once and return the current value on a conflict', async () => {
       const first = await client.put('seat', 'Ada', { ifAbsent: true });
       assert.ok(first.applied && first.version !== '');
       const second = await client.put('seat', 'Bob', { ifAbsent: true });
@@ -38,7 +38,7 @@ for (const pipelining of [true, false]) {
       assert.equal((await client.put('cart', {}, { ifAbsent: true })).applied, true);
     });
 
-    it('give views their own types', async () => {
+    it('use the value type of a view', async () => {
       const names = client.view(text, { prefix: 'name:' });
       await names.put('1', 'Ada', { ifAbsent: true });
       const outcome = await names.put('1', 'Bob', { ifAbsent: true });
@@ -46,7 +46,7 @@ for (const pipelining of [true, false]) {
       assert.equal(found, 'Ada');
     });
 
-    it('lose no update, however many update at once', async () => {
+    it('lose no concurrent updates', async () => {
       const counts = client.view(json<{ count: number }>());
       const add = () =>
         counts.update('count', (found = { count: 0 }) => ({ count: found.count + 1 }));
@@ -55,7 +55,7 @@ for (const pipelining of [true, false]) {
       assert.deepEqual(await client.get('count'), { count: 8 });
     });
 
-    it('store nothing when the change throws', async () => {
+    it('store nothing when the update function throws', async () => {
       const change = () => {
         throw new RangeError('too many');
       };
@@ -63,7 +63,7 @@ for (const pipelining of [true, false]) {
       assert.equal(await client.get('seat'), 'Ada');
     });
 
-    it('count', async () => {
+    it('increment counters', async () => {
       const sums = await Promise.all(Array.from({ length: 20 }, () => client.increment('hits')));
       assert.equal(new Set(sums.map(({ value }) => value)).size, 20);
       const { value, expireTimeMs } = await client.increment('hits', -5, { ttlMs: 60_000 });
@@ -76,7 +76,7 @@ for (const pipelining of [true, false]) {
       await assert.rejects(client.increment('seat'), { code: 'NOT_A_NUMBER' });
     });
 
-    it('count no further than numbers are exact', async () => {
+    it('reject increments beyond the safe integer range', async () => {
       await client.put('large', String(Number.MAX_SAFE_INTEGER));
       await assert.rejects(client.increment('large'), {
         code: 'NOT_A_NUMBER',
@@ -87,7 +87,7 @@ for (const pipelining of [true, false]) {
       await assert.rejects(client.increment('large', 0.5), { code: 'INVALID_ARGUMENT' });
     });
 
-    it('carry locks, leaders, claims and jobs that run once', async () => {
+    it('support locks, leader election, idempotency keys and run-once jobs', async () => {
       const runs = await Promise.all([1, 2, 3].map((each) => client.runOnce('mail', () => each)));
       assert.equal(runs.filter(({ ran }) => ran).length, 1);
       let holders = 0;

@@ -1,4 +1,4 @@
-/** Conditional writes of real nodes, as a client in any language makes them. */
+/** Conditional writes against real nodes through the generated gRPC client. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { credentials, Metadata, type ServiceError } from '@grpc/grpc-js';
@@ -19,7 +19,7 @@ import { type ProcessCluster, startCluster } from '../support/processes.ts';
 const keyOf = (value: string) => ({ $case: 'textKey', value }) as const;
 const textOf = (value: string) => ({ $case: 'value', value }) as const;
 
-/** Many write one key at once, perhaps on a busy machine. */
+/** Allows for heavy contention on one key on a busy machine. */
 const patienceMs = 20_000;
 
 const none = new Uint8Array();
@@ -37,7 +37,7 @@ const increment = (key: string, part: Partial<IncrementRequest> = {}): Increment
 
 type Callback<Response> = (error: ServiceError | null, response: Response) => void;
 
-/** Settles with an answer, or rejects with the error that the details of its status tell. */
+/** Resolves with the response, or rejects with the error decoded from the status details. */
 function answered<Response>(start: (callback: Callback<Response>) => unknown): Promise<Response> {
   return new Promise((resolve, reject) => {
     start((error, response) => {
@@ -48,7 +48,7 @@ function answered<Response>(start: (callback: Callback<Response>) => unknown): P
   });
 }
 
-describe('a write that depends on what is there', () => {
+describe('a conditional write', () => {
   let cluster: ProcessCluster;
   let clients: readonly KeyValueServiceClient[];
   const client = (at: number) => {
@@ -76,7 +76,7 @@ describe('a write that depends on what is there', () => {
     await cluster.stop();
   });
 
-  it('creates, replaces and deletes only what it names, and shows what is there instead', async () => {
+  it('creates, replaces or deletes if its condition holds, and otherwise returns the current value', async () => {
     const ifAbsent = { condition: { $case: 'ifAbsent', value: true } } as const;
     const created = await putIf(0, put('a', 'one', ifAbsent));
     assert.equal(created.applied, true);
@@ -99,7 +99,7 @@ describe('a write that depends on what is there', () => {
     assert.equal((await putIf(0, put('a', 'x', {}))).applied, true);
   });
 
-  it('adds up what all add at once, through every node', async () => {
+  it('sums concurrent increments through all nodes', async () => {
     const sums = await Promise.all(
       Array.from({ length: 60 }, (_, index) => add(index, increment('hits'))),
     );
@@ -111,7 +111,7 @@ describe('a write that depends on what is there', () => {
     );
   });
 
-  it('goes through a pipeline as well', async () => {
+  it('works in a pipeline', async () => {
     const stream = client(1).pipeline();
     const answers = new Map<number, PipelineAnswer['answer']>();
     const done = new Promise<void>((resolve, reject) => {
@@ -133,7 +133,7 @@ describe('a write that depends on what is there', () => {
     assert.deepEqual(sums.sort(), [10n, 5n]);
   });
 
-  it('is refused where its promise cannot be kept, with the field that is wrong', async () => {
+  it('rejects options that would break its guarantee, naming the field', async () => {
     const refusals: readonly (readonly [Promise<unknown>, QuorateError['code'], string])[] = [
       [add(0, increment('b', { consistency: 1 })), 'INVALID_CONSISTENCY', 'consistency'],
       [

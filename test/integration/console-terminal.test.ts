@@ -1,4 +1,4 @@
-/** The console on a terminal: what keys do there, and what a screen shows. */
+/** Key handling and screen output of the console on a terminal. */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
@@ -37,7 +37,7 @@ describe('the console on a terminal', { skip }, () => {
     return terminal;
   }
 
-  it('stops a listing at each screenful, until there is enough', async () => {
+  it('pages a listing until the user quits', async () => {
     const terminal = await openConsole();
     await terminal.press('display\r', 'any key for more');
     assert.doesNotMatch(terminal.shown, /value 20/);
@@ -49,7 +49,7 @@ describe('the console on a terminal', { skip }, () => {
     assert.equal(await terminal.exitCode, 0);
   });
 
-  it('finds what was typed in an earlier console with Ctrl-R', async () => {
+  it('searches the history of an earlier console with Ctrl-R', async () => {
     const first = await openConsole();
     await first.press('get user:15\r', 'value 15');
     await first.press('get user:16\r', 'value 16');
@@ -63,7 +63,7 @@ describe('the console on a terminal', { skip }, () => {
     assert.equal(await second.exitCode, 0);
   });
 
-  it('ends a watch with Ctrl-C', async () => {
+  it('cancels a watch with Ctrl-C', async () => {
     const terminal = await openConsole();
     await terminal.press('watch user:\r', 'watching');
     await cluster.client('replica0').put('user:new', { kind: 'text', text: 'fresh' });
@@ -74,7 +74,7 @@ describe('the console on a terminal', { skip }, () => {
     assert.equal(await terminal.exitCode, 0);
   });
 
-  it('ends an import with Ctrl-C', async () => {
+  it('cancels an import with Ctrl-C', async () => {
     const file = join(cluster.folder.path, 'many.ndjson');
     const version = '01a28332561d0000-replica0';
     const record = { tombstone: false, kind: 'text', value: 'imported', version };
@@ -106,7 +106,7 @@ describe('the console on a terminal', { skip }, () => {
 class Terminal {
   readonly exitCode: Promise<number | null>;
   readonly #child: ChildProcess;
-  /** What it has shown since the last key. */
+  /** Output since the last key press. */
   shown = '';
 
   constructor(command: string, stateFolder: string) {

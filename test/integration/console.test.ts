@@ -1,4 +1,4 @@
-/** The console on real nodes through a pipe: its data, its exit codes, and what it survives. */
+/** The console with piped input against real nodes: output, exit codes and error handling. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { CliProcess, type ProcessCluster, runCli, startCluster } from '../support/processes.ts';
@@ -11,7 +11,7 @@ before(async () => {
 
 after(() => cluster?.stop());
 
-/** Runs a console on these lines to its end. */
+/** Runs the console to completion with this input. */
 function runConsole(lines: readonly string[] | Uint8Array, ...args: readonly string[]) {
   const input = lines instanceof Uint8Array ? lines : lines.map((line) => `${line}\n`).join('');
   return runCli(['console', cluster.address('replica0'), ...args], { input });
@@ -42,14 +42,14 @@ describe('the console in a pipe', () => {
     assert.equal(code, 0);
   });
 
-  it('takes host and port as two words', async () => {
+  it('accepts host and port as separate arguments', async () => {
     const [host = '', port = ''] = cluster.address('replica1').split(':');
     const { code, stderr } = await runCli(['console', host, port], { input: 'status' });
     assert.equal(code, 0);
     assert.match(stderr, /^seen by node 2 of 4 \(replica1\) of quorate/m);
   });
 
-  it('ends with 1 if the last command was a get of an absent key', async () => {
+  it('exits with 1 if the last command was a get of an absent key', async () => {
     assert.equal((await runConsole(['get never-written'])).code, 1);
   });
 
@@ -59,18 +59,18 @@ describe('the console in a pipe', () => {
     assert.match(stderr, /Did you mean put\?/);
   });
 
-  it('goes on after an error if told to', async () => {
+  it('continues after an error when configured to', async () => {
     const { code, stdout } = await runConsole(['put 300 --json {', 'level'], '--keep-going');
     assert.deepEqual({ code, stdout }, { code: 2, stdout: 'QUORUM\n' });
   });
 
-  it('takes none of its lines for a value', async () => {
+  it('never consumes its command input as a value', async () => {
     const { code, stdout } = await runConsole(['put 301 -', 'get 301']);
     assert.equal(code, 0);
     assert.match(stdout, /^stored at .*\n-\n$/);
   });
 
-  it('survives bytes of any kind', async () => {
+  it('survives arbitrary binary input', async () => {
     const bytes = Buffer.alloc(64 * 1024);
     let state = 1;
     for (let index = 0; index < bytes.length; index++) {
@@ -83,7 +83,7 @@ describe('the console in a pipe', () => {
     assert.match(stdout, /\nend\n$/);
   });
 
-  it('displays what each node holds and names a node that is gone', async () => {
+  it('displays the entries of each node and reports an unreachable node', async () => {
     await runConsole(['put 200 here']);
     await cluster.kill('replica3');
     const { code, stdout, stderr } = await runConsole(['display']);
@@ -93,7 +93,7 @@ describe('the console in a pipe', () => {
     assert.match(stderr, /^replica3 at \S+ cannot be reached/);
   });
 
-  it('says when its coordinator is gone, and is with it again when it is back', async () => {
+  it('reports the loss of its coordinator and reconnects when it returns', async () => {
     const name = 'replica2';
     const console = new CliProcess(['console', cluster.address(name), '--keep-going']);
     console.type('put 130 before');

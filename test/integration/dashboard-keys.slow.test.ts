@@ -28,7 +28,7 @@ describe('keys on the dashboard', { skip: skipWithoutBrowser }, () => {
     await page.route('**/dashboard/state?*', (route) =>
       route.fulfill({ json: invent({ seconds: 3 }, Date.now()) }),
     );
-    // The engine has no changes to tell.
+    // The test engine produces no watch events.
     await page.route('**/v1/watch?*', () => undefined);
   });
 
@@ -42,7 +42,7 @@ describe('keys on the dashboard', { skip: skipWithoutBrowser }, () => {
   const turnTo = (verb: string) => page.getByText(verb, { exact: true }).first().click();
   const shown = (text: string) => page.locator('.said', { hasText: text }).waitFor();
 
-  it('writes JSON as JSON, as often as one likes', async () => {
+  it('preserves the JSON type across repeated saves', async () => {
     await put('cart', '{"total":1}', 'application/json');
     await page.goto(door.address);
     await choose('cart');
@@ -101,7 +101,7 @@ describe('keys on the dashboard', { skip: skipWithoutBrowser }, () => {
     assert.equal(seen, '  new  key');
   });
 
-  it('lists and reads at the level that is set', async () => {
+  it('lists and reads at the selected consistency level', async () => {
     await put('seat', 'free');
     await page.goto(door.address);
     const listed = page.waitForRequest(/\/v1\/keys\?.*consistency=ONE/);
@@ -112,7 +112,7 @@ describe('keys on the dashboard', { skip: skipWithoutBrowser }, () => {
     assert.equal(door.engine.asked.at(-1)?.level, 'ONE');
   });
 
-  it('shows text from right to left where it runs like that', async () => {
+  it('renders right-to-left text in the correct direction', async () => {
     await put('ברכה', 'שלום abc');
     await page.goto(door.address);
     await choose('ברכה');
@@ -129,7 +129,7 @@ describe('keys on the dashboard', { skip: skipWithoutBrowser }, () => {
     assert.equal(isReversed, true);
   });
 
-  it('asks for one list at a time, however long it takes', async () => {
+  it('keeps at most one list request in flight', async () => {
     await page.clock.install();
     let asked = 0;
     await page.route('**/v1/keys?*', () => {
@@ -144,7 +144,7 @@ describe('keys on the dashboard', { skip: skipWithoutBrowser }, () => {
     assert.equal(asked, 1);
   });
 
-  it('shows the key that was chosen last, whichever answer comes first', async () => {
+  it('shows the last selected key regardless of response order', async () => {
     await put('slow', 'the slow value');
     await put('swift', 'the swift value');
     await page.goto(door.address);
@@ -164,7 +164,7 @@ describe('keys on the dashboard', { skip: skipWithoutBrowser }, () => {
     assert.match((await page.locator('.said').textContent()) ?? '', /the swift value/);
   });
 
-  it('goes on to show changes after its node could not watch the key', async () => {
+  it('resumes live updates after a watch fails', async () => {
     await put('seat', 'free');
     let asked = 0;
     await page.route('**/v1/watch?*', async (route) => {
@@ -203,7 +203,7 @@ describe('keys on the dashboard', { skip: skipWithoutBrowser }, () => {
     assert.equal(next, 'replica1', 'one step leads past the list');
   });
 
-  it('does not read the age of a value aloud every second', async () => {
+  it('does not announce the age of a value to screen readers every second', async () => {
     await put('seat', 'free');
     const writeTime = new Date().toISOString();
     await page.route('**/*KeyValueService/Get', (route) =>
@@ -217,7 +217,7 @@ describe('keys on the dashboard', { skip: skipWithoutBrowser }, () => {
       [await answer.getAttribute('aria-live'), await answer.getAttribute('aria-relevant')],
       ['polite', 'additions'],
     );
-    // What is in it changes its text, and is not made anew.
+    // The elements must be updated in place, not recreated.
     await page.evaluate(`
       globalThis.additions = 0;
       new MutationObserver((records) => { additions += records.length; })

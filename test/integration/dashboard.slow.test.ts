@@ -1,4 +1,4 @@
-/** The dashboard in a real browser: over invented states, and over a cluster of real nodes. */
+/** The dashboard in a real browser, with synthetic states and with a real cluster. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import type { Browser, Page } from 'playwright-core';
@@ -20,13 +20,13 @@ describe('the dashboard', { skip: skipWithoutBrowser }, () => {
   });
   after(() => browser.close());
 
-  describe('in any situation', () => {
+  describe('with synthetic states', () => {
     const door = new HttpTestServer();
     before(() => door.start());
     after(() => door.stop());
 
     for (const [name, situation] of Object.entries(situations)) {
-      it(`${name}: says it first, and fits on a phone`, async () => {
+      it(`${name}: leads with the health summary and fits on a phone`, async () => {
         const page = await browser.newPage({ viewport: { width: 360, height: 740 } });
         const faults = faultsOf(page);
         const state = invent(situation, Date.now());
@@ -60,7 +60,7 @@ describe('the dashboard', { skip: skipWithoutBrowser }, () => {
     }
   });
 
-  it('asks once a second for what is new, and not while nobody looks', async () => {
+  it('polls once a second, except while the page is hidden', async () => {
     const door = new HttpTestServer();
     await door.start();
     const page = await browser.newPage();
@@ -90,7 +90,7 @@ describe('the dashboard', { skip: skipWithoutBrowser }, () => {
     await door.stop();
   });
 
-  it('never says that there are no keys when it could not read them', async () => {
+  it('does not show a failed listing as empty', async () => {
     const door = new HttpTestServer();
     await door.start();
     const page = await browser.newPage();
@@ -110,7 +110,7 @@ describe('the dashboard', { skip: skipWithoutBrowser }, () => {
     await door.stop();
   });
 
-  it('loads itself anew when its node comes back with another page', async () => {
+  it('reloads when its node restarts with a different dashboard build', async () => {
     const door = new HttpTestServer();
     await door.start();
     const page = await browser.newPage();
@@ -134,7 +134,7 @@ describe('the dashboard', { skip: skipWithoutBrowser }, () => {
     await door.stop();
   });
 
-  describe('of a cluster that was started in a terminal', () => {
+  describe('of a cluster started from the CLI', () => {
     const folder = temporaryFolder();
     let launcher: CliProcess;
     let page: Page;
@@ -162,7 +162,7 @@ describe('the dashboard', { skip: skipWithoutBrowser }, () => {
     const missedBy = (node: string) =>
       page.getByRole('row', { name: node }).locator('td').last().textContent();
 
-    it('writes a key, reads it, and shows what each replica said', async () => {
+    it('writes a key, reads it, and shows the response of each replica', async () => {
       await says('All is well · any one node may fail');
       assert.equal(await hollow(), 0);
       await page.getByText('Write', { exact: true }).first().click();
@@ -182,7 +182,7 @@ describe('the dashboard', { skip: skipWithoutBrowser }, () => {
       assert.equal(await page.locator('.ring .mark').count(), 1);
     });
 
-    it('lists keys by how they begin, and shows a value change while somebody looks', async () => {
+    it('lists keys by prefix and shows live value changes', async () => {
       const put = (key: string, body: string) =>
         fetch(`${address}/v1/keys/${key}`, { method: 'PUT', body });
       for (let index = 0; index < 60; index++) await put(`seat:${100 + index}`, 'free');
@@ -199,7 +199,7 @@ describe('the dashboard', { skip: skipWithoutBrowser }, () => {
       await page.locator('.sentence', { hasText: 'Deleted' }).waitFor();
     });
 
-    it('says within 3 s of the death of a node what still works, and what waits for it', async () => {
+    it('shows remaining availability and pending hints within 3 s of a node failure', async () => {
       launcher.type('kill replica2');
       await launcher.until('the death', () => launcher.stderr.includes('replica2 has exited'));
       await says('replica2 is down · reads and writes at QUORUM go on', 3_000);
@@ -212,7 +212,7 @@ describe('the dashboard', { skip: skipWithoutBrowser }, () => {
       await until('the missed writes are there', isCounted);
     });
 
-    it('shows them run down to none once it is back', async () => {
+    it('shows the hints draining to zero after the node returns', async () => {
       launcher.type('restart replica2');
       await says('All is well · any one node may fail', 60_000);
       assert.equal(await missedBy('replica2'), '–');
@@ -220,7 +220,7 @@ describe('the dashboard', { skip: skipWithoutBrowser }, () => {
       assert.deepEqual(faults, []);
     });
 
-    it('says so when its own node dies, keeps what it knew, and comes back by itself', async () => {
+    it('reports the loss of its own node, keeps the last state and reconnects', async () => {
       launcher.type('kill replica0');
       await page.getByRole('heading', { name: 'replica0 is not responding' }).waitFor();
       assert.equal(await page.getByRole('row').count(), 5);

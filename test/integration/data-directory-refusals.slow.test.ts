@@ -1,4 +1,4 @@
-/** What a node says about a bad data directory: one sentence, the exit code 2, within 2 s. */
+/** A node rejects a bad data directory within 2 s, with a one-line error and exit code 2. */
 import assert from 'node:assert/strict';
 import {
   chmodSync,
@@ -47,7 +47,7 @@ describe('quorate replica with a data directory', () => {
   }
 
   async function refuses(flags: readonly string[], sentence: RegExp, name?: string): Promise<void> {
-    // The fastest of a few: other tests and the machine slow a start down as well.
+    // Use the fastest of several runs, to filter out machine load.
     const tookMs: number[] = [];
     let limitMs = 2_000;
     do {
@@ -63,14 +63,14 @@ describe('quorate replica with a data directory', () => {
     assert.ok(Math.min(...tookMs) < limitMs, `${tookMs} ms, the limit is ${limitMs} ms`);
   }
 
-  /** How long the program takes now to do nothing: on a machine that is slow today, everything is. */
+  /** Measures a no-op run, as a baseline for the machine's current speed. */
   async function emptyRunMs(): Promise<number> {
     const startMs = performance.now();
     await new CliProcess(['--version']).exited;
     return Math.round(performance.now() - startMs);
   }
 
-  it('refuses what is not certainly its own, and goes on after kill -9', async () => {
+  it('rejects data that it cannot verify as its own, and restarts after kill -9', async () => {
     ports = await freePorts(2);
     replicasFile = writeReplicas(folder, ports);
     const flags = ['--data-dir', directory];
@@ -95,7 +95,7 @@ describe('quorate replica with a data directory', () => {
     rmSync(join(directory, 'state'));
     await refuses(flags, /data\.mdb is missing or empty.*--rebuild/);
 
-    // It has to hear from the others which cluster it is in.
+    // The node must learn the cluster id from its peers.
     const rebuilding = start([...flags, '--rebuild']);
     const waits = () =>
       rebuilding.stderr.includes(
@@ -110,7 +110,7 @@ describe('quorate replica with a data directory', () => {
     await rebuilding.kill();
   });
 
-  it('keeps the partitioner that its keys were placed with, also through a rebuild', async () => {
+  it('keeps its original partitioner, even across a rebuild', async () => {
     ports = await freePorts(1);
     replicasFile = writeReplicas(folder, ports);
     const flags = ['--data-dir', join(folder, 'placed')];
@@ -121,7 +121,7 @@ describe('quorate replica with a data directory', () => {
     const first = await ready(flags);
     assert.equal(await partitionerOf(), 'hash', 'that of a new cluster');
     await first.kill();
-    // Nothing is placed yet, so that a forgotten flag does no harm.
+    // No keys are stored yet, so the partitioner can still be corrected.
     const second = await ready([...flags, '--partitioner', 'byte-ordered']);
     await runCli(['put', 'user:1', 'x', '-s', `127.0.0.1:${ports[0]}`]);
     await second.kill();
@@ -136,7 +136,7 @@ describe('quorate replica with a data directory', () => {
     }
   });
 
-  it('stops a node that has lost its data as soon as another one knows it', async () => {
+  it('stops a node that lost its data as soon as a peer detects the loss', async () => {
     ports = await freePorts(2);
     replicasFile = writeReplicas(folder, ports);
     const flagsOf = (name: string) => ['--data-dir', join(folder, 'known', name)];
@@ -145,7 +145,7 @@ describe('quorate replica with a data directory', () => {
     );
     for (const node of nodes) await node.until('met', () => node.stderr.includes('peer is live'));
     for (const node of nodes) await node.kill();
-    // So does one that forgot its flag.
+    // The same applies to a node accidentally started in memory.
     for (const flags of [flagsOf('new'), ['--in-memory']]) {
       const lost = start(flags);
       const knowing = await ready(flagsOf('replica1'), 'replica1');
@@ -158,8 +158,8 @@ describe('quorate replica with a data directory', () => {
     }
   });
 
-  it('says of a file that it may not read to make it readable, not to rebuild', async (context) => {
-    // Modes do not stop root.
+  it('suggests fixing permissions, not rebuilding, for an unreadable file', async (context) => {
+    // File permissions do not apply to root.
     const user = process.getuid?.() === 0 ? 65_534 : undefined;
     const { code } = await runCli(['--version'], { user, cwd: '/' });
     if (code !== 0) return context.skip('NOT TESTED: another user may not read this checkout');
@@ -190,7 +190,7 @@ describe('quorate replica with a data directory', () => {
     await last.until('ready', () => last.isReady);
   });
 
-  it('refuses the directory of another program, and a place where none can be', async () => {
+  it('rejects the directory of another program and an unusable path', async () => {
     const photos = join(folder, 'photos');
     mkdirSync(photos);
     writeFileSync(join(photos, 'holiday.jpg'), '');

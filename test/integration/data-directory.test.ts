@@ -1,6 +1,6 @@
 /**
- * Data directories with real processes: the look at the data is a child process, and locks are
- * held, left and raced for by others.
+ * Data directory tests that need real processes: the integrity check runs in a child process, and
+ * other processes hold, abandon and race for the lock.
  */
 
 import assert from 'node:assert/strict';
@@ -81,7 +81,7 @@ describe('a data directory', () => {
     await opened.close();
   });
 
-  /** A copy of the sound directory, changed. */
+  /** Copies the healthy directory and applies a change. */
   function copy(change: (directory: string) => void = () => undefined): string {
     const directory = join(folder, `copy-${count++}`);
     cpSync(sound, directory, { recursive: true });
@@ -89,7 +89,7 @@ describe('a data directory', () => {
     return directory;
   }
 
-  /** Checks that a start is refused soon, says all it has to, and leaves everything as it is. */
+  /** Asserts that opening fails promptly with the expected message and modifies nothing. */
   async function refuses(
     directory: string,
     sentence: RegExp,
@@ -121,7 +121,7 @@ describe('a data directory', () => {
     await opened.close();
   });
 
-  it('is made where there is none, and with a new id each', async () => {
+  it('is created if missing, with a unique id', async () => {
     const opened = await open(join(folder, 'a', 'b', 'c'));
     assert.notEqual(opened.identity.dataId, dataId);
     await opened.close();
@@ -175,14 +175,14 @@ describe('a data directory', () => {
     it(`is refused with ${what}`, () => refuses(copy(change), sentence));
   }
 
-  it('is refused for another node and for another cluster, to be rebuilt also', async () => {
+  it('is refused for another node or cluster, even with --rebuild', async () => {
     const sentence = /holds the data of node replica0 of cluster quorate, not of node replica1 of/;
     await refuses(copy(), sentence, { node: 'replica1' });
     await refuses(copy(), sentence, { node: 'replica1', rebuild: true });
     await refuses(copy(), /not of node replica0 of cluster other/, { clusterName: 'other' });
   });
 
-  it('is refused from when numbers were no text, to be rebuilt also, with the way over', async () => {
+  it('is refused with migration advice if it has legacy numeric keys, even with --rebuild', async () => {
     const directory = copy();
     const former = await open(directory);
     const identity = JSON.parse(
@@ -221,7 +221,7 @@ describe('a data directory', () => {
     }
   });
 
-  it('is opened as it was before there was a journal', async () => {
+  it('opens in the format that predates the journal', async () => {
     const directory = copy((at) => rmSync(join(at, 'journal')));
     const former = new LmdbTables(components, join(directory, 'data.mdb'));
     const identity = decodeIdentity(former.get('meta', metaKeys.identity) ?? new Uint8Array());
@@ -235,7 +235,7 @@ describe('a data directory', () => {
     await (await open(directory)).close();
   });
 
-  it('is refused with another ring than the one that its data belongs to', async () => {
+  it('is refused if its data belongs to a different ring', async () => {
     const directory = copy();
     const first = await open(directory);
     await first.bindToRing('epoch=1 owners=0-255:a');
@@ -248,14 +248,14 @@ describe('a data directory', () => {
       code: 'CONFIGURATION',
       message: /placed by the ring .*0-255:a, not by .*0-255:b: .*--data-dir/,
     });
-    // It is closed: the next start, with the right ring, finds nobody in it.
+    // The failed open released the lock, so opening with the correct ring succeeds.
     await (await open(directory)).close();
     const empty = await open(join(folder, 'of no ring yet'));
     for (const owner of ['a', 'b']) await empty.bindToRing(`epoch=1 owners=0-255:${owner}`);
     await empty.close();
   });
 
-  it('is refused with the state file of other data', async () => {
+  it('is refused with a state file from another directory', async () => {
     const other = join(folder, 'other');
     await (await open(other)).close();
     const directory = copy((at) => cpSync(join(other, 'state'), join(at, 'state')));
@@ -277,24 +277,24 @@ describe('a data directory', () => {
     assert.deepEqual(readdirSync(directory), ['holiday.jpg']);
   });
 
-  it('is made on a file system of its own', async () => {
+  it('can be created at the root of a dedicated file system', async () => {
     const directory = join(folder, 'mounted');
     mkdirSync(join(directory, 'lost+found'), { recursive: true });
     await (await open(directory)).close();
   });
 
-  it('is refused where it cannot be made', async () => {
+  it('is refused if it cannot be created', async () => {
     writeFileSync(join(folder, 'file'), '');
     await refuses(join(folder, 'file', 'data'), /cannot be used as a data directory \(ENOTDIR/);
   });
 
-  it('may have grown behind its last page', async () => {
+  it('tolerates trailing bytes after the last page', async () => {
     const directory = copy((at) => appendFileSync(join(at, 'data.mdb'), 'half a page'));
     await (await open(directory)).close();
   });
 
   describe('with --rebuild', () => {
-    it('begins without data, keeps the old aside, and goes on until it is done', async () => {
+    it('starts empty, moves the old data aside, and resumes until complete', async () => {
       const directory = copy();
       const first = await open(directory, { rebuild: true });
       const { dataId: newId } = first.identity;
@@ -332,7 +332,7 @@ describe('a data directory', () => {
       await done.close();
     });
 
-    it('loses nothing that outlives the data if it fails at first, as on a full disk', async () => {
+    it('preserves node state if the first attempt fails, as on a full disk', async () => {
       const directory = copy();
       const { origin } = nodeRing({ replicas: [{ name: 'replica0', host: 'h', port: 1 }] });
       const before = await open(directory);
@@ -354,14 +354,14 @@ describe('a data directory', () => {
       await opened.close();
     });
 
-    it('moves aside what was there once, however often it fails', async () => {
+    it('moves the old data aside only once across repeated failures', async () => {
       const directory = copy();
       const fail = () => assert.fail('no room');
       const failing = { ...components, random: { uint64: fail, fraction: fail } };
       const options = { ...replica0, rebuild: true };
       for (let time = 0; time < 3; time++) {
         await assert.rejects(DataDirectory.open(failing, directory, options), /no room/);
-        // The next one may fail later, when it has begun some files.
+        // A later attempt may fail after creating some files.
         writeFileSync(join(directory, 'journal'), 'begun');
       }
       const discarded = readdirSync(directory).filter((name) => name.startsWith('discarded-'));
@@ -372,14 +372,14 @@ describe('a data directory', () => {
 
     for (const [what, , change] of bad) {
       if (what === 'a folder for data') continue;
-      it(`takes ${what}`, async () => {
+      it(`accepts ${what}`, async () => {
         const opened = await open(copy(change), { rebuild: true });
         assert.ok(opened.isRebuilding);
         await opened.close();
       });
     }
 
-    it('takes a directory that is empty', async () => {
+    it('accepts an empty directory', async () => {
       const opened = await open(join(folder, 'new'), { rebuild: true });
       assert.ok(opened.isRebuilding);
       await opened.close();
@@ -390,7 +390,7 @@ describe('a data directory', () => {
     });
   });
 
-  it('is begun again when a crash stopped its beginning, as what it was to be', async () => {
+  it('restarts an interrupted initialization in its original mode', async () => {
     for (const isRebuilding of [false, true]) {
       for (const left of [['data.mdb', 'state'], ['state'], ['data.mdb'], []]) {
         const directory = copy((at) => {
@@ -435,7 +435,7 @@ describe('the lock of a data directory among processes', () => {
       await assert.rejects(DataDirectory.open(components, directory, replica0), {
         message: new RegExp(`is in use by process ${holder.pid}: stop that process first`),
       });
-      // Not even waiting until the system has told of its end.
+      // Deliberately do not wait for the exit event.
       holder.kill('SIGKILL');
       const lock = await DirectoryLock.take(directory, components);
       assert.ok(lock instanceof DirectoryLock);
@@ -443,7 +443,7 @@ describe('the lock of a data directory among processes', () => {
     }
   });
 
-  it('is never held by two, with three that race for what a dead one left', async () => {
+  it('stays exclusive when three processes race for a stale lock', async () => {
     const directory = join(folder, 'raced');
     mkdirSync(directory);
     const racers = [1, 2, 3].map(() => start('race', directory, '400'));
@@ -475,7 +475,7 @@ describe('on a file system of 1 MiB', () => {
     remove();
   });
 
-  it('a state that was there before takes writes when the disk is full', async (context) => {
+  it('an existing state file accepts writes when the disk is full', async (context) => {
     if (!isMounted) return context.skip('needs a user who may mount a tmpfs');
     const path = join(folder, 'state');
     const dataId = 'ab'.repeat(16);

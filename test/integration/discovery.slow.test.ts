@@ -1,4 +1,4 @@
-/** Clients that find real nodes in a real ZooKeeper, and go through another when one dies. */
+/** Client discovery and failover with real nodes and a real ZooKeeper. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import type { LocalZookeeper } from '../../src/cli/cluster/local-zookeeper.ts';
@@ -45,7 +45,7 @@ describe('a client with the address of a ZooKeeper', { skip }, () => {
     return { started, coordinator: said() ?? '' };
   }
 
-  it('asks a node with every command that asks one', async () => {
+  it('discovers a node in every client command', async () => {
     const put = await runCli(['put', '7', 'found', '--zookeeper', target]);
     assert.equal(put.code, 0, put.stderr);
     const ways = [
@@ -66,7 +66,7 @@ describe('a client with the address of a ZooKeeper', { skip }, () => {
     assert.match((await runCli(['hints', '--zookeeper', target])).stderr, /asking replica\d at /);
   });
 
-  it('is a program with the typed client', async () => {
+  it('discovers nodes with the typed client', async () => {
     await using client = await QuorateClient.connect(`zookeeper://${target}?consistency=all`);
     await client.put('typed', 'found');
     const { value, explanation } = await client.getEntry('typed', { explain: true });
@@ -75,7 +75,7 @@ describe('a client with the address of a ZooKeeper', { skip }, () => {
     await assert.rejects(empty, { code: 'NO_COORDINATOR', message: /has no cluster at \/nobody/ });
   });
 
-  it('takes what was typed before what the environment says, and never two', async () => {
+  it('prefers flags to the environment and rejects conflicting targets', async () => {
     const both = await runCli(['get', '7', '--zookeeper', target, '-s', '127.0.0.1:1']);
     assert.equal(both.code, 2);
     assert.match(
@@ -91,7 +91,7 @@ describe('a client with the address of a ZooKeeper', { skip }, () => {
     assert.deepEqual([console.code, console.stdout], [0, 'found\n']);
   });
 
-  it('says in one sentence, with exit code 3, that there is no cluster', async () => {
+  it('exits with 3 and a one-line error when there is no cluster', async () => {
     const [port = 0] = await freePorts(1);
     const away = await runCli(['get', '7', '--zookeeper', `127.0.0.1:${port}`]);
     assert.equal(away.code, 3);
@@ -110,13 +110,13 @@ describe('a client with the address of a ZooKeeper', { skip }, () => {
     }
   });
 
-  it('stays in its console when the coordinator is killed: the next command says so', async () => {
+  it('keeps the console open when the coordinator is killed and reports it on the next command', async () => {
     const { started, coordinator } = await startConsole();
     started.type('put 8 before');
     await started.until('it is stored', () => started.stdout.includes('stored at'));
     assert.equal(started.stderr, '');
     await cluster.kill(coordinator);
-    // A write might be on its way before the console hears of the death, and would be uncertain.
+    // Use a read: a write sent before the console detects the failure has an unknown outcome.
     started.type('get 8');
     started.type('put 9 after');
     started.type('get 9');
@@ -131,7 +131,7 @@ describe('a client with the address of a ZooKeeper', { skip }, () => {
     assert.notEqual(moved.exec(started.stderr)?.[1], coordinator);
     started.closeInput();
     assert.deepEqual(await started.exited, { code: 0, signal: null });
-    // Its registration lives on for a while: commands pass over it.
+    // The dead node stays registered for a while, so commands must skip it.
     const reads = await Promise.all(
       [1, 2, 3, 4].map(() => runCli(['get', '9', '--zookeeper', target])),
     );
@@ -142,7 +142,7 @@ describe('a client with the address of a ZooKeeper', { skip }, () => {
     await cluster.untilMet();
   });
 
-  it('calls a write uncertain when its coordinator stops, and does not send it again', async () => {
+  it('reports an unknown outcome without retrying when the coordinator stops during a write', async () => {
     const { started, coordinator } = await startConsole();
     cluster.pause(coordinator);
     try {

@@ -19,10 +19,9 @@ import {
 import { temporaryFolder } from '../support/processes.ts';
 
 /**
- * What LMDB and its binding do on a disk that is really full, and when calls of the system fail.
- * The first needs the right to mount a small file system, the second a C compiler; where they are
- * missing the tests say so, and the same rules are tested with faults handed in, in
- * test/server/storage/tables/group-commit.test.ts.
+ * LMDB and its binding on a full disk (requires mount privileges) and with failing system calls
+ * (requires a C compiler). Tests are skipped without their prerequisite.
+ * test/server/storage/tables/group-commit.test.ts checks the same rules with simulated faults.
  */
 const folder = temporaryFolder();
 after(folder.remove);
@@ -36,7 +35,7 @@ describe('LmdbTables on a disk that is full', () => {
     if (!skip) unmount(path);
   });
 
-  it('refuses writes without harm, and takes them when there is space', { skip }, async () => {
+  it('rejects writes safely and accepts them once space is freed', { skip }, async () => {
     const ballast = join(path, 'ballast');
     writeFileSync(ballast, new Uint8Array(4 * 1024 * 1024));
     const tables = new LmdbTables({ clock }, join(path, 'data.mdb'));
@@ -85,7 +84,7 @@ describe('LmdbTables on a disk that is full', () => {
   });
 });
 
-describe('LmdbTables when the system fails a call', () => {
+describe('LmdbTables when a system call fails', () => {
   const shim = join(folder.path, 'shim.so');
   const skip = whyNoShim(shim);
   const script = fileURLToPath(new URL('../support/failing-disk.js', import.meta.url));
@@ -110,7 +109,7 @@ describe('LmdbTables when the system fails a call', () => {
   const { EIO, ENOSPC } = errnos;
 
   for (const call of ['fdatasync', 'pwrite', 'meta']) {
-    it(`acknowledges nothing any more after EIO from ${call}`, { skip }, async () => {
+    it(`stops acknowledging writes after EIO from ${call}`, { skip }, async () => {
       const seen = await run(call, EIO);
       assert.deepEqual(seen, {
         before: 'acknowledged',
@@ -124,7 +123,7 @@ describe('LmdbTables when the system fails a call', () => {
   }
 
   for (const call of ['fdatasync', 'pwrite']) {
-    it(`takes writes again after ENOSPC from ${call}`, { skip }, async () => {
+    it(`accepts writes again after ENOSPC from ${call}`, { skip }, async () => {
       const seen = await run(call, ENOSPC);
       assert.deepEqual(seen, {
         before: 'acknowledged',
@@ -137,7 +136,7 @@ describe('LmdbTables when the system fails a call', () => {
     });
   }
 
-  it('ends when the page that names the newest tree did not fit', { skip }, async () => {
+  it('fails permanently after ENOSPC on the meta page', { skip }, async () => {
     const seen = await run('meta', ENOSPC);
     assert.deepEqual(seen['states'], ['read-only', 'failed']);
     assert.deepEqual([seen['during'], seen['after']], ['NO_SPACE', 'FAILED']);

@@ -1,4 +1,7 @@
-/** Nodes whose doors are processes of their own. What doors answer is compared in test/server/api/grpc/direct-calls.test.ts. */
+/**
+ * Lifecycle of worker processes. Their responses are tested in
+ * test/server/api/grpc/direct-calls.test.ts.
+ */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { after, before, describe, it } from 'node:test';
@@ -9,7 +12,7 @@ import { isRunning, type ProcessCluster, startCluster, until } from '../support/
 
 const kills = process.env['QUORATE_TEST_LONG'] ? 60 : 3;
 
-describe('the doors of a node', () => {
+describe('the worker processes of a node', () => {
   let cluster: ProcessCluster;
 
   before(async () => {
@@ -17,7 +20,7 @@ describe('the doors of a node', () => {
   });
   after(() => cluster.stop());
 
-  /** Those that are ready: a door takes its name then. */
+  /** Finds ready workers by their process title, which they set once ready. */
   const doorsOf = (name: string) => {
     const { pid } = cluster.node(name);
     const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8');
@@ -28,7 +31,7 @@ describe('the doors of a node', () => {
 
   for (const pipelining of [true, false]) {
     const calls = pipelining ? 'pipelined' : 'single';
-    it(`may be killed every second: all reads and no wrong answer, ${calls} calls`, async (t) => {
+    it(`can be killed every second with no failed read or wrong result (${calls} calls)`, async (t) => {
       const servers = cluster.names.map((name) => cluster.address(name)).join();
       const client = await QuorateClient.connect(`quorate://${servers}?timeout=10s`, {
         pipelining,
@@ -48,12 +51,12 @@ describe('the doors of a node', () => {
       t.diagnostic(`${load.rounds} rounds, ${load.failedWrites.length} writes uncertain`);
       assert.deepEqual(load.wrong, []);
       assert.deepEqual(load.failedReads, []);
-      // What had not been sent was sent again.
+      // Unsent writes were retried, so only writes with unknown outcome may fail.
       for (const { code, mayHaveApplied } of load.failedWrites) assert.ok(mayHaveApplied, code);
     });
   }
 
-  it('leave signals to the node, and end with it', async () => {
+  it('leave signal handling to the node and exit with it', async () => {
     await until('both run', () => doorsOf('replica0').length === 2);
     const doors = doorsOf('replica0');
     for (const door of doors)

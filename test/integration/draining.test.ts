@@ -10,7 +10,7 @@ import { startCluster, until } from '../support/processes.ts';
 import { RawRpc } from '../support/raw-rpc.ts';
 
 describe('SIGTERM to one node under load', () => {
-  it('drains it: exit 0, and no call fails that is tried once more elsewhere', async (t) => {
+  it('drains it with exit code 0, and every call succeeds within one retry on another node', async (t) => {
     const cluster = await startCluster();
     try {
       const leaving = cluster.client('replica0');
@@ -52,7 +52,7 @@ describe('SIGTERM to one node under load', () => {
 });
 
 describe('SIGTERM to a node whose health is watched', () => {
-  it('gives the watcher 3 s and no more', async () => {
+  it('waits at most 3 s for the watcher', async () => {
     const cluster = await startCluster({ nodes: 1 });
     const raw = new RawRpc(cluster.address('replica0'));
     try {
@@ -70,8 +70,8 @@ describe('SIGTERM to a node whose health is watched', () => {
   });
 });
 
-describe('SIGTERM to a node that is being asked', () => {
-  it('lets it answer from its disk, and logs no error', async () => {
+describe('SIGTERM to a node with a request in flight', () => {
+  it('lets it serve the request from disk without logging an error', async () => {
     const cluster = await startCluster({ nodes: 1, isDurable: true });
     const [host = '', port] = cluster.address('replica0').split(':');
     const dial = () => connect({ host, port: Number(port) }).on('error', () => undefined);
@@ -79,7 +79,7 @@ describe('SIGTERM to a node that is being asked', () => {
       const asking = dial();
       asking.write('GET /metrics HTTP/1.1\r\nHost: 127.0.0.1\r\n');
       await once(asking, 'connect');
-      // A node takes connections in turn: once this is answered, it has the other one.
+      // Connections are accepted in order, so this response proves the earlier one was accepted.
       await fetch(`http://${host}:${port}/healthz`).then((answer) => answer.text());
       const node = cluster.node('replica0');
       node.signal('SIGTERM');

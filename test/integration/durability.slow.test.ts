@@ -7,19 +7,19 @@ import { SeededRandom } from '../support/simulated-time.ts';
 
 const isLong = process.env['QUORATE_TEST_LONG'] !== undefined;
 const cycles = Number(process.env['QUORATE_TEST_CYCLES'] ?? (isLong ? 300 : 6));
-/** The load and the kills follow from it, as far as processes let them. */
+/** Determines the load and the kills, apart from process scheduling. */
 const seed = Number(process.env['QUORATE_TEST_SEED'] ?? process.pid);
 
 describe('a cluster with its data on disk', () => {
   let cluster: ProcessCluster;
 
   before(async () => {
-    // Without read repair nothing but hints and copies of DIRTY tokens makes the replicas equal.
+    // Without read repair, replicas converge only through hints and streaming of dirty tokens.
     cluster = await startCluster({ mode: 'HINTED-HANDOFF', isDurable: true });
   });
   after(() => cluster.stop());
 
-  it(`has all that it acknowledged after each of ${cycles} kills of one node or all`, async (t) => {
+  it(`keeps all acknowledged writes across ${cycles} kills of one node or all`, async (t) => {
     t.diagnostic(`seed ${seed}`);
     const random = new SeededRandom(seed);
     const load = new KillLoad(cluster, random, {
@@ -54,7 +54,7 @@ describe('a cluster with its data on disk', () => {
   });
 });
 
-/** Whether nobody owes anything to anybody, and each key has one version on all its replicas. */
+/** Whether all repair backlogs are empty and the replicas agree on every key's version. */
 async function areEqual(cluster: ProcessCluster): Promise<boolean> {
   const versions = new Map<string, string[]>();
   for (const name of cluster.names) {

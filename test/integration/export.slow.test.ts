@@ -1,4 +1,6 @@
-/** A whole cluster as lines of JSON, and back into another one, with interruptions on both ways. */
+/**
+ * Exports a cluster as JSON Lines and imports it into another, with interruptions of both steps.
+ */
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -18,7 +20,7 @@ function lineOf(key: string, fields: object): string {
   return JSON.stringify({ key, token, ...fields });
 }
 
-/** An export without the versions of conditional writes, among them those of --as-new: an import makes new ones. */
+/** Strips the versions of conditional writes (including --as-new), which an import reassigns. */
 function withoutNumbered(lines: string): string {
   return lines.replaceAll(/"version":"[^"]+(!|-imported)[^"]+"|"checksum":"\w+"/g, '');
 }
@@ -42,7 +44,7 @@ describe('export and import', () => {
   before(async () => {
     cluster = await startCluster({ isDurable: true });
     file = join(cluster.folder.path, 'cluster.ndjson');
-    // Many keys quickly, by the import itself; those that the test is about are written below.
+    // Bulk-load filler keys through import. The keys under test are written below.
     const version = `${(BigInt(Date.now() - 60_000) << 16n).toString(16).padStart(16, '0')}-replica9`;
     const lines = Array.from({ length: keyCount }, (_, index) => {
       const key = `${'0Az~'[index % 4]}fill${index}`;
@@ -55,7 +57,7 @@ describe('export and import', () => {
   });
   after(() => cluster.stop());
 
-  it('has what was acknowledged while a node is down, and nothing is lost on the way back', async () => {
+  it('round-trips all acknowledged writes while a node is down', async () => {
     const client = cluster.client('replica1');
     await client.put(7, { kind: 'json', json: { deep: [1, null, { a: 'b' }] } });
     await client.put('raw', { kind: 'bytes', bytes: Uint8Array.of(0, 255, 10) });
@@ -92,7 +94,7 @@ describe('export and import', () => {
     assert.deepEqual(found.value, { kind: 'bytes', bytes: Buffer.from([0, 255, 10]) });
   });
 
-  it('keeps what is newer, and names what it leaves out', async () => {
+  it('keeps newer values and reports skipped records', async () => {
     const client = cluster.client('replica1');
     await client.put('Afill1', { kind: 'text', text: 'newer' });
     const ahead = `${(BigInt(Date.now() + 60_000) << 16n).toString(16).padStart(16, '0')}-replica0`;
@@ -119,7 +121,7 @@ describe('export and import', () => {
     assert.equal((await client.get('ahead')).version, '');
   });
 
-  it('brings back what was deleted, and leaves alone what holds a value', async () => {
+  it('restores deleted keys without overwriting existing values', async () => {
     const client = cluster.client('replica1');
     const { expireTimeMs } = await client.get('expires');
     for (const key of ['zfill2', 'zfill6', 'expires', 'Afill5']) await client.delete(key);
@@ -160,7 +162,7 @@ describe('export and import', () => {
     assert.match(lonely.stderr, /--dry-run needs --as-new/);
   });
 
-  it('goes on after an interruption, and has every line once', async () => {
+  it('resumes an interrupted export without missing or duplicate lines', async () => {
     const whole = await exportTo(join(cluster.folder.path, 'whole.ndjson'));
     const path = join(cluster.folder.path, 'parts.ndjson');
     const partial = `${path}.partial`;
@@ -168,7 +170,7 @@ describe('export and import', () => {
     const sizeOf = () => statSync(partial, { throwIfNoEntry: false })?.size ?? 0;
     await until('some lines are written', () => sizeOf() > 1_000 || existsSync(path));
     await interrupted.kill();
-    // If it was done before it was killed, it is cut short here.
+    // Truncate the file in case the export finished before the kill.
     const written = existsSync(path) ? path : partial;
     truncateSync(written, Math.min(statSync(written).size, Math.floor(whole.length / 2)) - 5);
     assert.equal(await exportTo(path, '--resume'), whole);
@@ -178,7 +180,7 @@ describe('export and import', () => {
     assert.match(again.stderr, /parts\.ndjson exists: name another file/);
   });
 
-  it('imports all when the import is interrupted and run again', async () => {
+  it('completes an interrupted import when run again', async () => {
     const whole = await exportTo(join(cluster.folder.path, 'before.ndjson'));
     await restartEmpty();
     const path = join(cluster.folder.path, 'before.ndjson');
@@ -192,7 +194,7 @@ describe('export and import', () => {
     assert.equal(withoutNumbered(after), withoutNumbered(whole));
   });
 
-  it('fails while too few replicas of some keys can be asked, and goes on later', async () => {
+  it('fails while too few replicas are reachable and resumes later', async () => {
     const whole = readFileSync(join(cluster.folder.path, 'after.ndjson'), 'utf8');
     for (const name of ['replica2', 'replica3']) {
       await cluster.kill(name);

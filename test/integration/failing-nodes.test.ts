@@ -25,8 +25,9 @@ const folder = temporaryFolder();
 after(folder.remove);
 
 /**
- * Puts to one key, in turn, and lets the disk fail after some. @returns the last that was
- * acknowledged, and the error that ended it.
+ * Writes one key repeatedly and triggers a disk failure partway through.
+ *
+ * @returns the last acknowledged write and the final error.
  */
 async function putUntilFailure(client: NodeClient, failDisk: () => void) {
   let acknowledged = 0;
@@ -48,7 +49,7 @@ describe('a node whose disk fails', () => {
   const skip = whyNoShim(shim);
 
   for (const call of ['fdatasync', 'pwrite']) {
-    it(`by EIO from ${call} ends at once and has all it acknowledged`, {
+    it(`with EIO from ${call} exits immediately and keeps all acknowledged writes`, {
       skip,
     }, async (test) => {
       const path = temporaryFolder();
@@ -73,8 +74,7 @@ describe('a node whose disk fails', () => {
       const { acknowledged, error } = await putUntilFailure(client, () => writeFileSync(flag, ''));
       assert.equal(error.mayHaveApplied, true);
       const { code, signal } = await node.exited;
-      // A page that could not be written leaves lmdb's heap in disorder: the C library may end the
-      // process first, at the same moment.
+      // A failed page write corrupts lmdb's heap, so libc may abort the process before it exits.
       assert.ok(code === 6 || signal === 'SIGABRT', `${code} ${signal}: ${node.stderr}`);
       assert.match(node.stderr, /the disk has failed/);
       rmSync(flag);
@@ -97,7 +97,9 @@ describe('a node whose disk is full', async () => {
     await cluster.stop();
   });
 
-  it('is done without, reads, and takes what it missed when there is room', { skip }, async () => {
+  it('does not block writes, serves reads, and catches up once space is freed', {
+    skip,
+  }, async () => {
     await cluster.start();
     const ballast = join(directory, 'ballast');
     // Several hints come at once, and LMDB needs room for all of them before it frees any.
@@ -119,7 +121,7 @@ describe('a node whose disk is full', async () => {
     rmSync(ballast);
     await until('it takes writes again', async () => (await stateOf('after')) !== 'down');
     const hasAll = async () => (await own.describeCluster()).entries === keys + 1;
-    // The others look every 10 s whether it takes them.
+    // Peers retry hint delivery every 10 s.
     await until('it has all it missed', hasAll, 20_000);
   });
 });

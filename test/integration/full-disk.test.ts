@@ -25,7 +25,7 @@ describe('a node that was killed on a full disk', () => {
     await cluster.stop();
   });
 
-  it('starts read-only, and takes writes when there is room', async (context) => {
+  it('starts read-only and accepts writes once space is freed', async (context) => {
     cluster = new ProcessCluster({ nodes: 3, isDurable: true }, await freePorts(3));
     directory = cluster.directory('replica0');
     const skip = whyNotMounted(directory);
@@ -153,7 +153,7 @@ describe('a cluster whose disks are all full', async () => {
   });
 });
 
-/** Takes all the room that is left. */
+/** Fills the remaining disk space. */
 function fill(path: string): void {
   const descriptor = openSync(path, 'w');
   try {

@@ -1,4 +1,4 @@
-/** Both ports of a node under messages that are almost right. QUORATE_TEST_LONG=1 sends a million. */
+/** Fuzzes the client and peer ports. QUORATE_TEST_LONG=1 sends a million messages. */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { after, before, describe, it } from 'node:test';
@@ -8,17 +8,17 @@ import { SeededRandom } from '../support/simulated-time.ts';
 
 const isLong = process.env['QUORATE_TEST_LONG'] !== undefined;
 const rounds = isLong ? 100 : 1;
-/** In each round, to each port: so many calls, and a tenth as many connections. */
+/** Calls per port per round. Each round also opens a tenth as many connections. */
 const callsPerRound = isLong ? 4_500 : 1_500;
 
-describe('a node whose ports get messages that are almost right', () => {
+describe('a node receiving fuzzed messages', () => {
   let cluster: ProcessCluster;
   before(async () => {
     cluster = await startCluster({ nodes: 3, isDurable: true });
   });
   after(() => cluster.stop());
 
-  it('goes on, and keeps neither memory nor descriptors', async (context) => {
+  it('keeps serving and leaks neither memory nor file descriptors', async (context) => {
     const seed = Date.now() % 1_000_000;
     const random = new SeededRandom(seed);
     const pid = cluster.node('replica0').pid;
@@ -39,7 +39,7 @@ describe('a node whose ports get messages that are almost right', () => {
       memory.push(mebibytesOf(pid));
     }
     context.diagnostic(`seed ${seed}: ${memory.join(', ')} MiB`);
-    // What broke off in the middle of a request is given up within a minute.
+    // Connections with incomplete requests time out within a minute.
     const isClosed = () => descriptorsOf(pid) < descriptors + 20;
     await until('no descriptors stay open', isClosed, 90_000);
     assert.equal(cluster.node('replica0').exit, undefined);
@@ -54,7 +54,7 @@ function descriptorsOf(pid: number | undefined): number {
   return readdirSync(`/proc/${pid}/fd`).length;
 }
 
-/** What the process has for itself; the pages of the data's file come and go. */
+/** The process's private memory, excluding file-backed pages. */
 function mebibytesOf(pid: number | undefined): number {
   const status = readFileSync(`/proc/${pid}/status`, 'utf8');
   return Math.round(Number(/RssAnon:\s+(\d+) kB/.exec(status)?.[1]) / 1_024);

@@ -10,7 +10,7 @@ import { type greedyKinds, largeKey } from '../support/greedy-clients.ts';
 import { type ProcessCluster, startCluster } from '../support/processes.ts';
 
 const attackMs = process.env['QUORATE_TEST_LONG'] ? 120_000 : 4_000;
-/** What may wait for clients, twice over for garbage, and the node itself. */
+/** Twice the response memory quota, to allow for garbage, plus the node's baseline. */
 const residentMiBMax = 650;
 const residentMiBMin = 220;
 
@@ -20,7 +20,7 @@ describe('a node', () => {
     ['1,000 connections', 'readers', 1_000],
   ];
   for (const [who, kind, count] of attacks) {
-    it(`outlives ${who} that ask for large values and read nothing`, async (t) => {
+    it(`survives ${who} that request large values and never read them`, async (t) => {
       const cluster = await startCluster({ nodes: 3, isDurable: true });
       const client = cluster.client('replica0', { timeoutMs: 10_000 });
       await client.put(largeKey, { kind: 'text', text: 'x'.repeat(1024 * 1024) });
@@ -34,7 +34,7 @@ describe('a node', () => {
       }, 50);
       try {
         const during = await latencies(client, attackMs);
-        // Until they hold what they can get: that takes a slow machine a while.
+        // Wait until memory stops growing, which takes a while on a slow machine.
         let knownMiB = 0;
         while (residentMiB < residentMiBMax) {
           if (residentMiB > residentMiBMin && residentMiB < 1.05 * knownMiB) break;
@@ -53,7 +53,7 @@ describe('a node', () => {
   }
 });
 
-/** What one more client sees, in milliseconds. @throws QuorateError if a call fails for good. */
+/** Measures another client's latencies in ms. @throws QuorateError if a call keeps failing. */
 async function latencies(client: NodeClient, durationMs: number) {
   const tookMs: number[] = [];
   const endMs = performance.now() + durationMs;
@@ -70,7 +70,7 @@ async function latencies(client: NodeClient, durationMs: number) {
   return { median: at(0.5), p99: at(0.99) };
 }
 
-/** Tries again what the node refused for lack of room, as clients do. */
+/** Retries a call rejected for overload, as real clients do. */
 async function insist(call: () => Promise<unknown>): Promise<void> {
   for (;;) {
     try {

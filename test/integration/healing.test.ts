@@ -4,8 +4,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { NodeClient } from '../../src/client/transport/node-client.ts';
 import { type ProcessCluster, startCluster, until } from '../support/processes.ts';
 
-describe('a node that was killed and started again', () => {
-  it('holds within 5 s and without traffic what it missed, in HINTED-HANDOFF', async (t) => {
+describe('a node that was killed and restarted', () => {
+  it('receives missed writes within 5 s without traffic, in HINTED-HANDOFF', async (t) => {
     const cluster = await startCluster({ mode: 'HINTED-HANDOFF' });
     try {
       await missOnePut(cluster);
@@ -19,7 +19,7 @@ describe('a node that was killed and started again', () => {
     }
   });
 
-  it('is healed by one read and not before, in READ-REPAIR', async () => {
+  it('stays stale until a read repairs it, in READ-REPAIR', async () => {
     const cluster = await startCluster({ mode: 'READ-REPAIR' });
     try {
       await missOnePut(cluster);
@@ -43,7 +43,7 @@ async function missOnePut(cluster: ProcessCluster): Promise<void> {
   await cluster.client('replica0').put(7, { kind: 'text', text: 'hello' });
 }
 
-/** What the node itself holds. */
+/** Reads the node's local storage. */
 async function held(client: NodeClient): Promise<string | undefined> {
   for await (const { key, value } of client.listEntries()) {
     if (key === '7' && value?.kind === 'text') return value.text;

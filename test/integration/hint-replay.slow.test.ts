@@ -10,7 +10,7 @@ const replayMsMax = isLong ? 60_000 : 15_000;
 const coordinators = ['replica0', 'replica2', 'replica3'];
 
 describe('a node that missed many writes', () => {
-  it(`has ${missed} of them within ${replayMsMax / 1_000} s, and clients hardly notice`, async (t) => {
+  it(`receives ${missed} hints within ${replayMsMax / 1_000} s with little effect on clients`, async (t) => {
     const options = { mode: 'HINTED-HANDOFF', isDurable: true, args: [byFirstByte] } as const;
     const cluster = await startCluster(options);
     try {
@@ -20,7 +20,7 @@ describe('a node that missed many writes', () => {
       await cluster.kill('replica1');
       for (const name of coordinators) await cluster.untilSeen(name, 'replica1', 'down');
       await missWrites(clients);
-      // A write from before may still have been under way to the node that was killed.
+      // An earlier write may have been in flight to the killed node, adding a hint.
       assert.ok((await waiting(clients)) >= missed);
       let replayMs = 0;
       await cluster.restart('replica1');
@@ -37,7 +37,7 @@ describe('a node that missed many writes', () => {
         `${missed} hints in ${(replayMs / 1_000).toFixed(1)} s; QUORUM p99 ${before.toFixed(1)} ms before, ${during.toFixed(1)} ms meanwhile`,
       );
       assert.equal(await held(cluster, 'replica1', isMissed), missed);
-      // In the short form the replay is over before a p99 means anything.
+      // In the short run, the replay is too brief for a meaningful p99.
       if (isLong) assert.ok(during <= before * 1.5 + 1, `p99 ${during} ms after ${before} ms`);
     } finally {
       await cluster.stop();
@@ -45,8 +45,8 @@ describe('a node that missed many writes', () => {
   });
 });
 
-describe('a node that was killed while it kept hints', () => {
-  it('has them after its restart and delivers them without any traffic', async () => {
+describe('a node that was killed while storing hints', () => {
+  it('recovers them on restart and delivers them without traffic', async () => {
     const cluster = await startCluster({ mode: 'HINTED-HANDOFF', isDurable: true });
     try {
       await cluster.kill('replica1');
@@ -56,7 +56,7 @@ describe('a node that was killed while it kept hints', () => {
       await cluster.kill('replica0');
       await cluster.restart('replica0');
       const again = cluster.client('replica0');
-      // The last may have died between its answer and its flush: then its token is DIRTY.
+      // The kill may have preceded the last hint's flush, in which case its token is dirty.
       assert.ok((await waiting([again])) >= 19);
       await cluster.restart('replica1');
       const isNumber = (key: EntryResult['key']) => Number.isInteger(Number(key));
@@ -83,7 +83,7 @@ async function missWrites(clients: readonly NodeClient[]): Promise<void> {
   await Promise.all(Array.from({ length: 48 }, worker));
 }
 
-/** The 99th percentile of QUORUM puts and gets, 100 of each a second, while something goes on. */
+/** Measures the p99 latency of QUORUM puts and gets, at 100 per second each. */
 async function measure(
   clients: readonly NodeClient[],
   name: string,
@@ -115,7 +115,7 @@ async function waiting(clients: readonly NodeClient[]): Promise<number> {
   return kept.reduce((sum, { count }) => sum + count, 0);
 }
 
-/** How many keys of some kind a node itself holds. */
+/** Counts the matching keys in a node's local storage. */
 async function held(
   cluster: ProcessCluster,
   name: string,

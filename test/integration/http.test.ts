@@ -1,4 +1,4 @@
-/** Plain HTTP against a cluster, with the programs that people have: curl and buf. */
+/** The HTTP API of a real cluster, tested with curl and buf. */
 import assert from 'node:assert/strict';
 import { execFile, execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -44,7 +44,7 @@ describe('curl', { skip }, () => {
       assert.ok(photo !== undefined && copy !== undefined);
       writeFileSync(photo, randomBytes(1024 * 1024));
       const versions = ['--http1.1'];
-      // It waits for 100 Continue before it sends a file as long as this.
+      // curl waits for 100 Continue before sending a file this large.
       if (curlVersion?.includes('HTTP2')) versions.push('--http2-prior-knowledge');
       for (const [index, version] of versions.entries()) {
         const path = `URL/v1/keys/photo${index}?consistency=ALL`;
@@ -60,7 +60,7 @@ describe('curl', { skip }, () => {
     }
   });
 
-  it('reads what the client wrote, and the client what it wrote', async () => {
+  it('interoperates with the client in both directions', async () => {
     const client = await cluster.connect();
     await client.put('greeting', 'hello');
     assert.equal(await curl('replica2', 'URL/v1/keys/greeting'), 'hello');
@@ -76,7 +76,7 @@ describe('curl', { skip }, () => {
   });
 });
 
-it('of many who would create a key at any node, one does', async () => {
+it('lets exactly one concurrent create succeed across nodes', async () => {
   const statuses = await Promise.all(
     Array.from({ length: 12 }, async (_, index) => {
       const node = cluster.address(`replica${index % 4}`);
@@ -99,7 +99,7 @@ it('buf curl needs no flags', async () => {
   assert.match(await call('ClusterService/ListEntries', '{"limit": 1}'), /"entries": \[/);
 });
 
-it('a name that the operator allows is a name of the node', { skip }, async () => {
+it('a node accepts a host name that the operator allowed', { skip }, async () => {
   const shop = await startCluster({
     nodes: 1,
     args: ['--allowed-hosts', 'shop.example,b.example'],
@@ -116,7 +116,7 @@ it('a name that the operator allows is a name of the node', { skip }, async () =
   }
 });
 
-it('a node that cannot reach a quorum says so, and how soon to ask again', async () => {
+it('a node without a quorum reports the error and a retry delay', async () => {
   const key = 'somewhere';
   const [first = '', ...others] = cluster.replicasOf(key);
   for (const other of others) await cluster.kill(other);

@@ -16,7 +16,7 @@ import { freePorts, temporaryFolder, until } from '../support/processes.ts';
 const host = '127.0.0.1';
 
 /** Nodes in this process, on disk and with certificates. */
-describe('a node that no replicas file names', () => {
+describe('a node that is not in the replicas file', () => {
   const folder = temporaryFolder();
   const certificates = new CertificateFolder(
     { clock: new SystemClock(), random: new SystemRandom() },
@@ -54,7 +54,7 @@ describe('a node that no replicas file names', () => {
     folder.remove();
   });
 
-  it('joins by one word, serves while it holds nothing, and knows its cluster ever after', async () => {
+  it('joins with one argument, serves while empty, and remembers its cluster', async () => {
     const ada = { certificate: certificates.pathOf('user', 'ada') };
     const client = new NodeClient(`${host}:${portOf(1)}`, ada);
     for (const options of [{ join: through(), port: portOf(1) }, {}]) {
@@ -121,19 +121,19 @@ describe('a node that no replicas file names', () => {
     ],
   ];
   for (const [what, options, message] of refusals) {
-    it(`is refused ${what}, and told what to do`, async () => {
+    it(`is refused ${what}, with a suggested fix`, async () => {
       await assert.rejects(open('replica2', options()), { message });
     });
   }
 
-  it('is refused under a name that another node has', async () => {
+  it('is refused if its name is already in use', async () => {
     const dataDirectory = join(folder.path, 'another');
     const options = { join: through(), port: portOf(2), dataDirectory };
     const message = /there is a node replica1 already, at .*: choose another name, or/;
     await assert.rejects(open('replica1', options), { message });
   });
 
-  it('comes back with new data after it has left, also for those who were away when it joined', async () => {
+  it('rejoins with new data after leaving, even for peers that missed the join', async () => {
     const client = new NodeClient(through(), { certificate: certificates.pathOf('user', 'ada') });
     const start = async (index: number) => {
       const node = await open(`replica${index}`, { join: through(), port: portOf(index) });
@@ -162,7 +162,7 @@ describe('a node that no replicas file names', () => {
     }
   });
 
-  it('is the only one of its name, also when two come at once', async () => {
+  it('keeps its name unique when two nodes join concurrently', async () => {
     const opened = (await freePorts(2)).map((port) => {
       const dataDirectory = join(folder.path, `twin at ${port}`);
       return open('replica3', { join: through(), port, dataDirectory });
@@ -174,7 +174,7 @@ describe('a node that no replicas file names', () => {
     assert.equal(refusals.length, 1);
   });
 
-  it('is refused at another address than the replicas file has for its name', async () => {
+  it('is refused if the replicas file lists its name at a different address', async () => {
     const own = await freePorts(3);
     const [first = 0, second = 0, third = 0] = own;
     const replicas = [first, second].map((port, index) => ({
@@ -204,7 +204,7 @@ describe('a node that no replicas file names', () => {
     }
   });
 
-  it('starts though somebody who has called its port for peers never hangs up', async () => {
+  it('starts even if a caller holds a connection to its peer port open', async () => {
     const port = peerPortOf({ name: '', host, port: portOf(1) });
     const callers: Socket[] = [];
     const hasCalled = new Promise<void>((resolve) => {
@@ -228,7 +228,7 @@ describe('a node that no replicas file names', () => {
     }
   });
 
-  it('gets its name back on another machine, after its own has died with its disk', async () => {
+  it('reuses its name on a new machine after losing the old machine and disk', async () => {
     const dataDirectory = join(folder.path, 'new machine');
     const place = { join: through(), port: portOf(3), dataDirectory };
     const node = await open('replica1', { ...place, rebuild: true });

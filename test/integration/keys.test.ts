@@ -1,4 +1,4 @@
-/** One key has one meaning, whoever names it and however. */
+/** Every API and key representation resolves to the same key. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { fileURLToPath } from 'node:url';
@@ -26,7 +26,7 @@ describe('a key', () => {
     await cluster.stop();
   });
 
-  it('that is a number is one key through every path, written by each of its spellings', async () => {
+  it('that is numeric is the same key in every API and representation', async () => {
     const bytes = Buffer.from('7');
     const writes: Readonly<Record<string, (value: string) => Promise<unknown>>> = {
       'client.put(7)': (value) => client.put(7, value),
@@ -51,7 +51,7 @@ describe('a key', () => {
     const { stdout } = await run(['locate', '7', '-o', 'json']);
     assert.equal(JSON.parse(stdout).token, 7);
   });
-  it('is spread with others like it, so that every node holds its share', async () => {
+  it('is distributed evenly across nodes along with similar keys', async () => {
     const keys = Array.from({ length: 2_000 }, (_, index) => `user:${index + 1}`);
     await Promise.all(keys.map((key) => client.put(key, 'x', { timeoutMs: 20_000 })));
     await client.delete(7);
@@ -62,7 +62,7 @@ describe('a key', () => {
     }
   });
 
-  it('of an export from when numbers were bytes is found under its number', async () => {
+  it('from a legacy export that encoded numbers as bytes is found by its number', async () => {
     const file = fileURLToPath(
       new URL('../../../test/fixtures/export-with-number-keys.ndjson', import.meta.url),
     );

@@ -1,4 +1,4 @@
-/** A node that starts on a large directory: soon ready, and small in memory. */
+/** Startup time and memory use of a node with a large data directory. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
@@ -46,7 +46,7 @@ async function fill(directory: string): Promise<void> {
   await opened.close();
 }
 
-/** Memory that is the process's own, without pages of files, in MiB; `undefined` elsewhere. */
+/** The process's anonymous memory in MiB; `undefined` if the platform does not report it. */
 function anonymousMiB(node: CliProcess): number | undefined {
   if (process.platform !== 'linux') return undefined;
   const status = readFileSync(`/proc/${node.pid}/status`, 'utf8');

@@ -11,7 +11,7 @@ describe('large values', () => {
   });
   after(() => cluster.stop());
 
-  it('do not end a listing of entries', async () => {
+  it('do not abort a listing of entries', async () => {
     const client = cluster.client('replica0');
     for (const [key, length] of [
       ['aa', 1],

@@ -1,4 +1,4 @@
-/** Lists and watches as any gRPC client sees them: requests and answers in JSON, over the contract. */
+/** Lists and watches through the public gRPC API, with messages written as JSON. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { callDynamically } from '../../src/client/transport/dynamic-call.ts';
@@ -28,7 +28,7 @@ async function put(textKey: string, value: string): Promise<void> {
 }
 
 describe('a list', () => {
-  it('has the keys under a prefix in order, without those that were deleted', async () => {
+  it('returns the keys under a prefix in order, excluding deleted keys', async () => {
     for (const key of ['list:b', 'list:a', 'list:c', 'lisu', 'lis']) await put(key, key);
     for await (const _ of call('Delete', { textKey: 'list:b' }));
     const found: Entry[] = [];
@@ -41,7 +41,7 @@ describe('a list', () => {
 });
 
 describe('a watch', () => {
-  it('sends what is there, then what changes', async () => {
+  it('sends the current state, then changes', async () => {
     await put('watch:a', '1');
     const seen: string[] = [];
     const watch = call('Watch', { prefix: 'watch:', includeCurrent: true });

@@ -1,4 +1,4 @@
-/** `quorate cluster`: all nodes of a file as processes of this machine. */
+/** `quorate cluster`, which runs every node of a replicas file as a local process. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -33,7 +33,7 @@ describe('the local cluster', () => {
   const launched: CliProcess[] = [];
   after(() => folder.remove());
   afterEach(async () => {
-    // Its nodes end by themselves, as one of the tests shows.
+    // Nodes exit with their launcher, as a test below verifies.
     await Promise.all(launched.splice(0).map((launcher) => launcher.kill()));
   });
 
@@ -45,7 +45,7 @@ describe('the local cluster', () => {
   async function launchWith(words: readonly string[], options: CliOptions = {}, nodes = 4) {
     const ports = await freePorts(nodes);
     const path = writeReplicas(folder.path, ports);
-    // From debug on the launcher shows what the nodes log before its banner too: their process ids.
+    // At debug level the launcher also prints the nodes' startup logs, with their process ids.
     const shown = ['--log-level', 'debug'];
     const launcher = new CliProcess(['cluster', '--replicas', path, ...shown, ...words], options);
     launched.push(launcher);
@@ -53,13 +53,13 @@ describe('the local cluster', () => {
     return { launcher, ports, path };
   }
 
-  /** The process ids that the nodes logged when they were ready, by node, the last one each. */
+  /** The process id from each node's latest ready event. */
   function pidsOf(launcher: CliProcess): ReadonlyMap<string, number> {
     const found = launcher.stderr.matchAll(/^(\S+) +\| .* ready address=\S+ pid=(\d+)$/gm);
     return new Map([...found].map(([, name = '', pid]) => [name, Number(pid)]));
   }
 
-  /** Never 0, which is this process with all those that it was started with. */
+  /** Never returns 0, which would signal the test's own process group. */
   function pidOf(launcher: CliProcess, name: string): number {
     const pid = pidsOf(launcher).get(name);
     assert.ok(pid, `${name} said no process id: ${launcher.stderr}`);
@@ -69,7 +69,7 @@ describe('the local cluster', () => {
   const untilGone = (pids: Iterable<number>, timeoutMs?: number) =>
     until('all nodes are gone', () => ![...pids].some(isRunning), timeoutMs);
 
-  it('says where it is, and serves at once at every node', async () => {
+  it('prints its addresses and immediately serves on every node', async () => {
     const { launcher, ports } = await launch(['--mode', 'read-repair'], {}, 4);
     for (const port of ports) assert.match(launcher.stdout, new RegExp(`127\\.0\\.0\\.1:${port}`));
     assert.match(launcher.stdout, /mode READ-REPAIR/);
@@ -82,7 +82,7 @@ describe('the local cluster', () => {
     assert.equal(get.stdout, 'x\n');
   });
 
-  it('closes the doors with --secure, and says how its owner gets in', async () => {
+  it('requires authentication with --secure and explains how to connect', async () => {
     const place = ['--secure', '--data-dir', join(folder.path, 'data')];
     const { launcher, ports } = await launch(place, { cwd: folder.path });
     const [, certificate = ''] = /export QUORATE_CERTIFICATE=(\S+)/.exec(launcher.stdout) ?? [];
@@ -100,7 +100,7 @@ describe('the local cluster', () => {
     assert.equal(got.stdout, 'x\n');
   });
 
-  it('stops everything within 5 s at SIGTERM and at SIGINT, and ends with 0', async () => {
+  it('stops all nodes within 5 s of SIGTERM or SIGINT and exits with 0', async () => {
     for (const signal of ['SIGTERM', 'SIGINT'] as const) {
       const { launcher } = await launch();
       const pids = [...pidsOf(launcher).values()];
@@ -113,7 +113,7 @@ describe('the local cluster', () => {
     }
   });
 
-  it('starts the ZooKeeper of this machine with it, and stops it', { skip }, async () => {
+  it('starts and stops the locally installed ZooKeeper', { skip }, async () => {
     const { launcher, ports } = await launchWith([]);
     const [, address = ''] =
       /ZooKeeper at (\S+), started for this cluster/.exec(launcher.stdout) ?? [];
@@ -134,7 +134,7 @@ describe('the local cluster', () => {
     await untilGone(pids);
   });
 
-  it('stops a node that hangs, too', async () => {
+  it('stops a hung node', async () => {
     const { launcher } = await launch();
     const pids = pidsOf(launcher);
     process.kill(pidOf(launcher, 'replica1'), 'SIGSTOP');
@@ -145,7 +145,7 @@ describe('the local cluster', () => {
     assert.deepEqual([...pids.values()].filter(isRunning), []);
   });
 
-  it('says so when a node ends, and starts it again when asked', async () => {
+  it('reports a node exit and restarts the node on request', async () => {
     const { launcher, ports } = await launch([], {}, 3);
     const first = pidOf(launcher, 'replica2');
     process.kill(first, 'SIGKILL');
@@ -164,7 +164,7 @@ describe('the local cluster', () => {
     assert.equal((await runCli(['ping', '-s', `127.0.0.1:${ports[2]}`])).code, 0);
   });
 
-  it('does what is typed', async () => {
+  it('executes interactive commands', async () => {
     const { launcher } = await launch();
     launcher.type('status');
     await launcher.until('the status', () =>
@@ -182,7 +182,7 @@ describe('the local cluster', () => {
     await launcher.until('help', () => launcher.stderr.includes('restart <node>'));
   });
 
-  it('grows and shrinks while it runs, and knows its nodes the next time', async () => {
+  it('adds and removes nodes while running and remembers them after a restart', async () => {
     const place = ['--data-dir', join(folder.path, 'grown')];
     const { launcher, path } = await launch(place);
     launcher.type('add');
@@ -206,7 +206,7 @@ describe('the local cluster', () => {
     assert.match(again.stdout, /replica0 .*\n +replica2 /);
   });
 
-  it('starts nodes again by itself with --restart', async () => {
+  it('restarts nodes automatically with --restart', async () => {
     const { launcher } = await launch(['--restart']);
     process.kill(pidOf(launcher, 'replica0'), 'SIGKILL');
     await launcher.until('it is back', () => launcher.stderr.includes('replica0 is ready again'));
@@ -218,7 +218,7 @@ describe('the local cluster', () => {
     assert.equal((await launcher.exited).code, 0);
   });
 
-  it('is refused a second time on the same ports, and the first one runs on', async () => {
+  it('rejects a second launch on the same ports without affecting the first', async () => {
     const { path, ports, launcher } = await launch();
     const second = await runCli(['cluster', '--no-zookeeper', '--replicas', path]);
     assert.equal(second.code, 2);
@@ -228,7 +228,7 @@ describe('the local cluster', () => {
     assert.equal((await runCli(['ping', '-s', `127.0.0.1:${ports[0]}`])).code, 0);
   });
 
-  it('hands its flags on to the nodes', async () => {
+  it('forwards its flags to the nodes', async () => {
     const flags = [
       '--partitioner',
       'byte-ordered',

@@ -35,21 +35,21 @@ describe('a real node that lost its disk', () => {
     return client.describeCluster().finally(() => client.close());
   };
 
-  it('is refused, takes writes with --rebuild, and answers no read before it holds everything', async () => {
+  it('is refused without --rebuild, then accepts writes but serves no reads until rebuilt', async () => {
     // A space is token 32, held by the nodes 0, 1 and 2.
     const keys = Array.from({ length: keyCount }, (_, index) => ` ${index}`);
     await put('replica3', keys, 'before');
     await cluster.kill('replica1');
     rmSync(cluster.directory('replica1'), { recursive: true });
     await assert.rejects(cluster.restart('replica1'), /--rebuild/);
-    // While this one is away the rebuild cannot end, however slow the machine is.
+    // Keeping replica2 down prevents the rebuild from finishing, regardless of timing.
     await cluster.kill('replica2');
     await cluster.restart('replica1', '--rebuild');
     await cluster.untilMet(['replica0', 'replica1', 'replica3']);
     const { rebuild } = await describeNode('replica1');
     assert.equal(rebuild?.sources, 3);
     await put('replica1', keys.slice(0, 10), 'after', 'ONE');
-    // The two that are left are no quorum while one of them does not know what it should hold.
+    // The two remaining replicas are not a read quorum while one is rebuilding.
     for (const by of ['replica0', 'replica1']) {
       await assert.rejects(textOf(by, ' 99'), { code: 'NOT_ENOUGH_REPLICAS' });
     }

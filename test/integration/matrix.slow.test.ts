@@ -8,8 +8,8 @@ import { keepsHints, type RepairMode, repairModes } from '../../src/model/repair
 import { type ProcessCluster, startCluster } from '../support/processes.ts';
 
 /**
- * What every operation answers at every level with so many of the key's replicas down, whatever
- * the mode and whether or not the coordinator holds a copy: OK, or NOT_ENOUGH_REPLICAS.
+ * The expected result (OK or NOT_ENOUGH_REPLICAS) by consistency level and number of replicas down.
+ * It is the same for every operation and repair mode, whether or not the coordinator is a replica.
  */
 const table = `
   down  operation  ONE  TWO  THREE  QUORUM  ALL
@@ -27,7 +27,7 @@ const table = `
   3     delete     no   no   no     no      no
 `;
 
-/** replica3 survives to the end. Of these keys it holds no copy, and one. */
+/** replica3 is never killed. It is a replica of `ownKey` but not of `foreignKey`. */
 const foreignKey = 7;
 const ownKey = 200;
 const coordinator = 'replica3';
@@ -56,7 +56,7 @@ async function observe(cluster: ProcessCluster, mode: RepairMode): Promise<numbe
       await cluster.kill(victim);
       await cluster.untilSeen(coordinator, victim, 'down');
     }
-    // replica2 holds no copy of the own key: its death takes no further replica away.
+    // replica2 is not a replica of `ownKey`, so killing it does not affect that key.
     const keys = down === 3 ? [foreignKey] : [foreignKey, ownKey];
     for (const key of keys) cells += await observeRows(client, key, down, mode);
   }

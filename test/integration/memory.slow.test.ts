@@ -38,7 +38,7 @@ describe('the memory of a node', () => {
   });
 });
 
-/** 1,000 keys again and again, then 5,000 more once: all of them miss replica1. */
+/** Overwrites 1,000 keys repeatedly, then writes 5,000 more once. replica1 misses them all. */
 async function putRound(client: NodeClient, round: number): Promise<void> {
   let next = 0;
   const total = puts + 5_000;

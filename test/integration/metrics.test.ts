@@ -1,6 +1,6 @@
 /**
- * What a node tells Prometheus, and what is built on it: the alerts and the board in deploy/. Tools of
- * Prometheus check more where they are installed.
+ * A node's Prometheus metrics, and the alerts and Grafana dashboard in deploy/. Additional checks
+ * run if promtool is installed.
  */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
@@ -24,14 +24,14 @@ const board = 'deploy/grafana/quorate.json';
 const hasPromtool = spawnSync('promtool', ['--version']).status === 0;
 const skip = hasPromtool ? false : 'NOT TESTED: promtool comes with the package "prometheus"';
 
-/** Runs promtool in the root of the repository. @returns what it says if it does not agree. */
+/** Runs promtool in the repository root. @returns its diagnostics. */
 function promtool(args: readonly string[], input?: string): string {
   const { status, stdout, stderr } = spawnSync('promtool', args, {
     cwd: root,
     input,
     encoding: 'utf8',
   });
-  // Advice on names comes with the status 3, what cannot be read with 1.
+  // promtool exits with 3 for lint warnings and 1 for parse errors.
   return status === 0 ? stderr : `${stdout}${stderr}`;
 }
 
@@ -66,13 +66,13 @@ function parseScrape(text: string): Scrape {
   return { types, series };
 }
 
-/** The names of our metrics and of those that all programs have, in an expression. */
+/** Extracts Quorate and standard process metric names from PromQL expressions. */
 function metricsIn(expressions: string): readonly string[] {
   const names = expressions.matchAll(/\b(?:quorate|grpc|process|nodejs)_\w+/g);
   return [...new Set([...names].map(([name]) => name))];
 }
 
-/** The names that no scrape has, or only without a value. */
+/** The metric names that have no series in the scrape. */
 function unknownMetrics(names: readonly string[], { series }: Scrape): readonly string[] {
   const known = new Set([...series.keys()].map((key) => key.replace(/\{.*/s, '')));
   return names.filter((name) => !known.has(name));
@@ -99,7 +99,7 @@ describe('the metrics of a node', () => {
     certificates.complete(replicas, []);
     for (const { name: node } of replicas) {
       const dataDirectory = join(folder.path, node);
-      // With a certificate, since one metric is about its end.
+      // Enable TLS so that the certificate expiry metric is exported.
       const tls = { certificate: certificates.pathOf('node', node), isRequired: false };
       const options = { node, replicas, mode: 'BOTH', dataDirectory, tls } as const;
       nodes.push(await QuorateNode.open({ logger: silentLogger }, options));
@@ -112,7 +112,7 @@ describe('the metrics of a node', () => {
     folder.remove();
   });
 
-  it('count each call once, whether it came alone or in a pipeline', async () => {
+  it('count each unary or pipelined call once', async () => {
     const address = nodes[0]?.address ?? '';
     const counted = 'quorate_requests_total{method="Put",level="QUORUM",outcome="OK"}';
     const { code } = await runCli(['put', 'alone', '1', '-s', address]);
@@ -138,8 +138,8 @@ describe('the metrics of a node', () => {
     assert.deepEqual(await started(), await started());
   });
 
-  it('show collections of garbage, and that the event loop was held up', async () => {
-    // The node runs in this process. It begins to look when it is asked for the first time.
+  it('report garbage collections and event loop delay', async () => {
+    // The node runs in this process, and starts monitoring on the first scrape.
     await scrape();
     const value = async (name: string) => (await scrape()).series.get(name) ?? 0;
     await until('the event loop is 100 ms late', async () => {
@@ -155,7 +155,7 @@ describe('the metrics of a node', () => {
     });
   });
 
-  it('have every name that the alerts and the board use', async () => {
+  it('include every metric used by the alerts and the Grafana dashboard', async () => {
     const expressions = readFileSync(join(root, alerts), 'utf8').replace(/^ *#.*/gm, '');
     const { panels } = JSON.parse(readFileSync(join(root, board), 'utf8')) as {
       readonly panels: readonly { readonly targets: readonly { readonly expr: string }[] }[];
@@ -164,13 +164,13 @@ describe('the metrics of a node', () => {
     const found = await scrape();
     assert.ok(metricsIn(expressions).length > 12 && metricsIn(shown).length > 10);
     assert.deepEqual(unknownMetrics(metricsIn(`${expressions}\n${shown}`), found), []);
-    // Renaming one has to fail.
+    // The check must detect a renamed metric.
     assert.deepEqual(unknownMetrics(metricsIn('rate(quorate_renamed_total[5m])'), found), [
       'quorate_renamed_total',
     ]);
   });
 
-  it('lead to alerts that all say what to do, and are all tried', () => {
+  it('have alerts that each include an action and a test', () => {
     const [rules = '', tried = ''] = [alerts, alertsTest].map((path) => {
       return readFileSync(join(root, path), 'utf8');
     });
@@ -181,12 +181,12 @@ describe('the metrics of a node', () => {
     assert.deepEqual(named(/alertname: (\w+)/g, tried), named(/alert: (\w+)/g, rules));
   });
 
-  it('are what promtool wants to read', { skip }, async () => {
+  it('pass promtool validation', { skip }, async () => {
     assert.equal(promtool(['check', 'metrics'], await text()), '');
     assert.match(promtool(['check', 'metrics'], 'quorate_ready yes\n'), /error/);
   });
 
-  it('lead to the alerts that they should, and to no others', { skip }, () => {
+  it('trigger exactly the expected alerts', { skip }, () => {
     assert.equal(promtool(['check', 'config', 'deploy/prometheus/prometheus.yml']), '');
     assert.equal(promtool(['test', 'rules', alertsTest]), '');
   });

@@ -1,4 +1,4 @@
-/** A mirror of keys that change all the time, while the nodes that it hears from die and freeze. */
+/** A mirror of constantly changing keys while nodes are killed and paused. */
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -7,7 +7,7 @@ import type { QuorateClient } from '../../src/client/index.ts';
 import { TestCluster } from '../../src/testing/index.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 
-it('a mirror has what the cluster has, whatever happens to the nodes, and never goes back', async () => {
+it('a mirror converges despite node failures and never returns to an older value', async () => {
   await using cluster = await TestCluster.start();
   const client = await cluster.connect({ timeoutMs: 10_000 });
   const mirror = client.mirror<number>('m:');
@@ -56,7 +56,7 @@ async function write(
   for (let number = 1; !signal.aborted; number++) {
     const key = `${prefix}:${random.below(10)}`;
     const writing = random.below(5) === 0 ? client.delete(key) : client.put(key, number);
-    // A write that may have been applied may come later, but not twice.
+    // A write with unknown outcome may apply late, but never twice.
     await writing.catch(() => undefined);
     await sleep(random.below(20));
   }

@@ -6,7 +6,7 @@ import { allRingSteps } from '../nemesis/ring-operator.ts';
 import { type NemesisOptions, runNemesis } from '../nemesis/run-nemesis.ts';
 
 const isLong = process.env['QUORATE_TEST_LONG'] !== undefined;
-/** The short form of `npm run nemesis`, beside other tests on a small machine. */
+/** A short `npm run nemesis` that can share a small machine with other tests. */
 const shortForm = {
   seed: 1,
   rate: 300,
@@ -16,7 +16,7 @@ const shortForm = {
   zookeeper: false,
   log: () => undefined,
 } satisfies Partial<NemesisOptions>;
-/** What is left of 99.9 % and of all where others need the machine as well. */
+/** The 99.9% and 100% success targets, relaxed for a shared machine. */
 const successPercentMin = 98;
 const operatedPercentMin = isLong ? 100 : 99.5;
 
@@ -29,7 +29,7 @@ function check(report: Report, t: TestContext): void {
 }
 
 describe('real nodes and real faults, one node at a time', () => {
-  it('break no promise and lose few calls, also while all are restarted in turn', async (t) => {
+  it('violate no guarantee and fail few calls, including during a rolling restart', async (t) => {
     const report = await runNemesis({
       ...shortForm,
       isDurable: true,
@@ -42,7 +42,7 @@ describe('real nodes and real faults, one node at a time', () => {
     assert.ok(report.whileFaulty.successPercent >= successPercentMin, 'enough calls succeed');
   });
 
-  it('lose no call while the ring changes, and leave every key on exactly its replicas', async (t) => {
+  it('fail no call during ring changes and leave every key on exactly its replicas', async (t) => {
     const report = await runNemesis({
       ...shortForm,
       ...(isLong ? { rate: 2_000, warmUpMs: 10_000 } : { rate: 100 }),
@@ -57,7 +57,7 @@ describe('real nodes and real faults, one node at a time', () => {
     check(report, t);
   });
 
-  it('find what three nodes lose that keep nothing on disk', async (t) => {
+  it('reveal the data loss of three in-memory nodes', async (t) => {
     const { violations } = await runNemesis({
       ...shortForm,
       isDurable: false,

@@ -1,4 +1,4 @@
-/** What is published, as a program sees it that has installed it. */
+/** Tests the published package from a project that has installed it. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -25,7 +25,7 @@ interface Manifest {
 const manifestOf = (folder: string) =>
   JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as Manifest;
 
-/** What a service says that makes plain gRPC calls. */
+/** Source of a program that makes plain gRPC calls. */
 const plainCalls = `
 import { credentials, type ServiceError } from '@grpc/grpc-js';
 import { ClusterServiceClient, ErrorInfo, GetRequest, KeyValueServiceClient, PutRequest, Status } from 'quorate/grpc';
@@ -63,7 +63,7 @@ function link(project: string, names: readonly string[]): void {
   }
 }
 
-/** All that a module imports, however indirectly: files, and the names of packages. */
+/** The files and packages that a module imports transitively. */
 function importsOf(entry: string) {
   const files = new Set<string>();
   const packages = new Set<string>();
@@ -96,18 +96,18 @@ describe('the package', () => {
     cpSync(join(root, 'examples', 'session-service'), project, { recursive: true });
     mkdirSync(library, { recursive: true });
     await run('tar', ['-xzf', tarball, '-C', library, '--strip-components=1']);
-    // What it says it depends on, and nothing else of what is installed here.
+    // Link only the declared dependencies.
     link(project, [...Object.keys(manifestOf(library).dependencies), '@types/node']);
   });
 
   after(() => folder.remove());
 
-  it('passes publint, and its types are found as its code is', async () => {
+  it('passes publint and resolves types consistently with code', async () => {
     await tool('publint', ['--strict', library]);
     await tool('attw', [tarball]);
   });
 
-  it('has nothing of a node behind quorate/client', () => {
+  it('imports no server code from quorate/client', () => {
     const entry = join(library, manifestOf(library).exports['./client'].default);
     const { files, packages } = importsOf(entry);
     const allowed =
@@ -127,13 +127,13 @@ describe('the package', () => {
     return (await run(process.execPath, args, { cwd: example, env })).stdout;
   }
 
-  it('serves a program that is compiled with all checks, and its test with quorate/testing', async () => {
+  it('supports a strictly compiled program and its test with quorate/testing', async () => {
     const stdout = await testExample(project);
     assert.match(stdout, /^# pass 3$/m);
     assert.match(stdout, /^# fail 0$/m);
   });
 
-  it('has stores for the libraries that a web service uses', async () => {
+  it('provides store adapters for web libraries', async () => {
     const example = join(folder.path, 'web-service');
     cpSync(join(root, 'examples', 'web-service'), example, { recursive: true });
     const { dependencies, devDependencies } = manifestOf(example);
@@ -148,7 +148,7 @@ describe('the package', () => {
     assert.match(stdout, /^# fail 0$/m);
   });
 
-  it('has the stubs of the contract as quorate/grpc', async () => {
+  it('exports the gRPC stubs as quorate/grpc', async () => {
     writeFileSync(join(project, 'src', 'plain-calls.ts'), plainCalls);
     await tool('tsc', ['-p', project]);
     await using cluster = await TestCluster.start();

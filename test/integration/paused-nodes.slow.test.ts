@@ -19,7 +19,7 @@ interface Tally {
 }
 
 describe('four coordinators with 50 clients each on the same keys', () => {
-  it('end every call in time while nodes are paused, and converge afterwards', async (t) => {
+  it('complete every call in time while nodes are paused, and converge afterwards', async (t) => {
     const cluster = await startCluster({ mode: 'BOTH' });
     try {
       const clients = cluster.names.map((name) => cluster.client(name, { timeoutMs }));
@@ -44,7 +44,7 @@ describe('four coordinators with 50 clients each on the same keys', () => {
   });
 });
 
-/** How many calls a second the cluster answers when nobody waits, in this process's eyes. */
+/** Measures the cluster's peak calls per second from this process. */
 async function measureCapacity(clients: readonly NodeClient[]): Promise<number> {
   const endMs = performance.now() + 1_500;
   let calls = 0;
@@ -104,7 +104,7 @@ async function pauseInTurn(cluster: ProcessCluster, runMs: number): Promise<void
   }
 }
 
-/** Whether each key's replicas hold the same, tombstones included. */
+/** Whether the replicas agree on every key, including tombstones. */
 async function agree(clients: readonly NodeClient[]): Promise<boolean> {
   const held = await Promise.all(clients.map(entriesByKey));
   for (let key = 0; key < keys; key++) {

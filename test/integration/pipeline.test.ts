@@ -1,4 +1,4 @@
-/** Pipelines of real nodes, used as a client in any language would use them. */
+/** The pipeline RPC against real nodes through the generated gRPC client. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -54,7 +54,7 @@ class Pipeline {
   readonly #client: KeyValueServiceClient;
   readonly stream: ClientDuplexStream<PipelineRequest, PipelineResponse>;
   readonly answers = new Map<number, PipelineAnswer['answer']>();
-  /** The gRPC code that it ended with. */
+  /** The final gRPC status code. */
   endedWith: number | undefined;
 
   constructor(address: string, isRead = true) {
@@ -97,7 +97,7 @@ describe('a pipeline', () => {
   let cluster: ProcessCluster;
 
   before(async () => {
-    // In memory, answers that wait would share the bytes of the one stored value.
+    // Use disk storage: in memory, queued responses would share one value buffer.
     cluster = await startCluster({ isDurable: true });
   });
 
@@ -114,7 +114,7 @@ describe('a pipeline', () => {
     }
   };
 
-  it('answers each of many calls, and what it wrote is there for all', () =>
+  it('responds to every call and makes its writes visible to other clients', () =>
     using('replica0', async (pipeline) => {
       const ids = Array.from({ length: 500 }, (_, id) => id);
       pipeline.send(...ids.map((id) => put(id, `many:${id}`, `value ${id}`)));
@@ -133,7 +133,7 @@ describe('a pipeline', () => {
       });
     }));
 
-  it('fails a bad call alone, with the status of its unary sibling', () =>
+  it('fails only the invalid call, with the same status as the unary RPC', () =>
     using('replica1', async (pipeline) => {
       const raw = new RawRpc(cluster.address('replica1'));
       const bad: readonly PutRequest[] = [
@@ -166,7 +166,7 @@ describe('a pipeline', () => {
       raw.close();
     }));
 
-  it('answers what it has taken after a half-close, and ends with OK', () =>
+  it('completes accepted calls after a half-close and closes with OK', () =>
     using('replica0', async (pipeline) => {
       pipeline.send(...Array.from({ length: 300 }, (_, id) => put(id, `half:${id}`, 'x')));
       pipeline.stream.end();
@@ -174,7 +174,7 @@ describe('a pipeline', () => {
       assert.deepEqual([pipeline.endedWith, pipeline.answers.size], [0, 300]);
     }));
 
-  it('that is cancelled leaves the node as it was', async () => {
+  it('can be cancelled without affecting the node', async () => {
     for (let round = 0; round < 20; round++) {
       const pipeline = new Pipeline(cluster.address('replica3'));
       pipeline.send(...Array.from({ length: 200 }, (_, id) => put(id, `gone:${id}`, 'x')));
@@ -189,7 +189,7 @@ describe('a pipeline', () => {
     });
   });
 
-  it('fills neither the node nor the client if nobody reads, and goes on when somebody does', async (t) => {
+  it('applies backpressure while responses are unread and resumes when they are read', async (t) => {
     const large = 'x'.repeat(512 * 1024);
     await using('replica0', async (writer) => {
       writer.send(put(1, 'large', large));
@@ -199,7 +199,7 @@ describe('a pipeline', () => {
     const pipeline = new Pipeline(cluster.address('replica0'), false);
     try {
       let sent = 0;
-      // 300 MiB of answers are asked for.
+      // Request 300 MiB of responses.
       while (sent < 600) {
         pipeline.send(...Array.from({ length: 100 }, () => get(sent++, 'large', 30_000)));
       }
@@ -218,7 +218,7 @@ describe('a pipeline', () => {
     }
   });
 
-  it('works for a stranger with reflection only', async () => {
+  it('works for a client that uses only reflection', async () => {
     const child = spawn(buf, [
       ...['curl', '--protocol', 'grpc', '--http2-prior-knowledge', '-d', '@-'],
       `http://${cluster.address('replica0')}/quorate.v1.KeyValueService/Pipeline`,
@@ -238,7 +238,7 @@ describe('a pipeline', () => {
     assert.match(stdout, /"id":\s*3,\s*"get":\s*{\s*"found":\s*false/);
   });
 
-  it('ends with OK when its node is stopped, which does not wait for it', () =>
+  it('closes with OK on node shutdown without delaying it', () =>
     using('replica2', async (pipeline) => {
       const ids = Array.from({ length: 200 }, (_, id) => id);
       pipeline.send(...ids.map((id) => put(id, `stop:${id}`, 'x')));

@@ -1,4 +1,4 @@
-/** A running cluster is closed step by step, as docs/security.md has it, while clients go on. */
+/** Migrates a cluster to TLS under load, following the steps in docs/security.md. */
 import assert from 'node:assert/strict';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,7 +9,7 @@ import { SystemRandom } from '../../src/runtime/system-random.ts';
 import { CertificateFolder } from '../../src/tls/certificate-folder.ts';
 import { startCluster, until } from '../support/processes.ts';
 
-it('no call fails from plain to TLS, and from old certificates to new ones', async (t) => {
+it('no call fails during migration to TLS or certificate rotation', async (t) => {
   const cluster = await startCluster({ nodes: 3, isDurable: true });
   const path = join(cluster.folder.path, 'certificates');
   const components = { clock: new SystemClock(), random: new SystemRandom() };
@@ -23,7 +23,7 @@ it('no call fails from plain to TLS, and from old certificates to new ones', asy
   const failures: string[] = [];
   let calls = 0;
 
-  /** A client that is never idle, until it is told to stop. */
+  /** Starts a client that makes calls continuously until stopped. */
   const startLoad = async (options: { readonly certificate?: string }) => {
     const target = `quorate://${cluster.names.map((name) => cluster.address(name)).join()}`;
     const client = await QuorateClient.connect(target, { ...options, timeoutMs: 20_000 });
@@ -60,7 +60,7 @@ it('no call fails from plain to TLS, and from old certificates to new ones', asy
     const callsBefore = calls;
     for (const name of cluster.names) rmSync(folder.pathOf('node', name));
     folder.complete(nodes, []);
-    // Clients that come now are shown the new ones, and those that are there go on.
+    // New connections get the new certificates, and existing connections keep working.
     const taken = () =>
       cluster.names.every((name) => cluster.node(name).stderr.includes('reloaded a changed file'));
     await until('the new certificates count', async () => {

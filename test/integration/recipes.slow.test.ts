@@ -1,8 +1,8 @@
 /**
- * Recipes in services of several processes, while the nodes that they depend on are killed, paused and
- * restarted, one after the other. QUORATE_TEST_LONG=1 makes each run take five minutes.
+ * Recipes in multi-process services while nodes are killed, paused and restarted in turn.
+ * QUORATE_TEST_LONG=1 extends each run to five minutes.
  *
- * How much they get done depends on the machine: only the outcomes are judged.
+ * Throughput depends on the machine, so only correctness is checked.
  */
 import assert from 'node:assert/strict';
 import { type ChildProcess, fork } from 'node:child_process';
@@ -21,7 +21,7 @@ const worker = fileURLToPath(new URL('../support/recipe-worker.js', import.meta.
 const urlOf = (cluster: ProcessCluster) =>
   `quorate://${cluster.names.map((name) => cluster.address(name)).join(',')}`;
 
-/** Processes of a service, and what they tell. */
+/** The processes of a service and their reports. */
 class Service {
   readonly processes: readonly ChildProcess[];
 
@@ -76,7 +76,7 @@ async function harass(cluster: ProcessCluster, stop: AbortSignal): Promise<numbe
   return faults;
 }
 
-/** Runs something while one node after the other is out of order. @returns how many faults there were. */
+/** Runs a workload while injecting faults into each node in turn. @returns the fault count. */
 async function whileHarassed(cluster: ProcessCluster, run: () => Promise<void>): Promise<number> {
   const stopping = new AbortController();
   const harassing = harass(cluster, stopping.signal);
@@ -89,7 +89,7 @@ async function whileHarassed(cluster: ProcessCluster, run: () => Promise<void>):
   return harassing;
 }
 
-/** Counts calls by how they have ended. */
+/** Counts calls by outcome. */
 function tally() {
   const codes = new Map<string, number>();
   const add = (code = 'OK') => codes.set(code, (codes.get(code) ?? 0) + 1);
@@ -97,11 +97,11 @@ function tally() {
 }
 
 describe('three processes with the same schedule', () => {
-  it('run each job once, or are told that nobody can know', async (t) => {
+  it('run each job once or report an unknown outcome', async (t) => {
     const cluster = await startCluster({ isDurable: true });
     const runs: number[] = [];
     const ended: number[] = [];
-    /** The jobs of which a process was told that it cannot know, or that nothing was done. */
+    /** Jobs for which a process got an unknown outcome or a definite failure. */
     const told = new Set<number>();
     const calls = tally();
     const service = new Service(3, [urlOf(cluster), 'jobs'], (news) => {
@@ -147,7 +147,7 @@ describe('three processes with the same schedule', () => {
 });
 
 describe('many clients of one lock', () => {
-  it('lose no write to a store that checks tokens, while they sleep past its ttl', async (t) => {
+  it('lose no write to a store that checks fencing tokens, even when paused past the TTL', async (t) => {
     const cluster = await startCluster({ nodes: 3, isDurable: true });
     const ttlMs = 2_000;
     let number = 0;
@@ -155,7 +155,7 @@ describe('many clients of one lock', () => {
     let writes = 0;
     let refused = 0;
     const turns = tally();
-    /** Whether the next holder is put to sleep between its read and its write, and who was. */
+    /** Whether to pause the next lock holder between its read and its write. */
     let isHunting = false;
     let sleeper: ChildProcess | undefined;
     const args = [urlOf(cluster), 'locks', isLong ? 10 : 4, ttlMs];
@@ -205,8 +205,8 @@ describe('many clients of one lock', () => {
   });
 });
 
-describe('100 clients that count', () => {
-  it('find the sum of what was acknowledged, and none or all of each uncertain addition', async (t) => {
+describe('100 clients incrementing a counter', () => {
+  it('apply every acknowledged increment, and each uncertain one fully or not at all', async (t) => {
     const cluster = await startCluster({ isDurable: true });
     const clients = await Promise.all(
       Array.from({ length: 5 }, () => QuorateClient.connect(urlOf(cluster), { timeoutMs: 10_000 })),

@@ -14,8 +14,8 @@ const contract = ['proto', 'third_party'].map((name) =>
   fileURLToPath(new URL(`../../../${name}`, import.meta.url)),
 );
 
-describe('a program that loads the contract when it starts', () => {
-  it('understands the node, and the node understands it', async () => {
+describe('a program that loads the proto files at runtime', () => {
+  it('interoperates with a node', async () => {
     await using cluster = await TestCluster.start();
     const definition = loadSync('quorate/v1/key_value.proto', { includeDirs: contract });
     const { quorate } = loadPackageDefinition(definition) as unknown as LoadedContract;
@@ -44,7 +44,7 @@ type LoadedCall = (
   callback: (error: Error | null, answer: Record<string, unknown>) => void,
 ) => void;
 
-/** What `@grpc/proto-loader` makes of the contract, as far as it is used here. */
+/** The subset of the `@grpc/proto-loader` output that this test uses. */
 interface LoadedContract {
   readonly quorate: {
     readonly v1: {
@@ -56,7 +56,7 @@ interface LoadedContract {
   };
 }
 
-describe('a stranger with reflection only', () => {
+describe('a client that uses only reflection', () => {
   let cluster: TestCluster;
 
   before(async () => {
@@ -74,7 +74,7 @@ describe('a stranger with reflection only', () => {
     return JSON.parse(stdout);
   };
 
-  it('puts and gets the lines of the contract through any node', async () => {
+  it('runs the example puts and gets through any node', async () => {
     const kv = 'quorate.v1.KeyValueService';
     await curl('replica0', `${kv}/Put`, '{"key": 7, "value": "hello", "consistency": "QUORUM"}');
     await curl('replica1', `${kv}/Put`, '{"text_key": "user:42", "json": {"name": "Ada"}}');
@@ -94,12 +94,12 @@ describe('a stranger with reflection only', () => {
     assert.deepEqual((ada as { json: unknown }).json, { name: 'Ada' });
   });
 
-  it('is told "found": false for an absent key', async () => {
+  it('receives "found": false for an absent key', async () => {
     const answer = await curl('replica0', 'quorate.v1.KeyValueService/Get', '{"key": 99}');
     assert.deepEqual(answer, { found: false });
   });
 
-  it('is told where keys live', async () => {
+  it('can look up the replicas of a key', async () => {
     const table: readonly (readonly [number, string])[] = [
       [0, '0 1 2'],
       [63, '0 1 2'],
@@ -123,7 +123,7 @@ describe('a stranger with reflection only', () => {
     );
   });
 
-  it('sees health, and error details can be decoded, by both versions of reflection', async () => {
+  it('resolves the health service and error details with both reflection versions', async () => {
     const health = await curl(
       'replica0',
       'grpc.health.v1.Health/Check',

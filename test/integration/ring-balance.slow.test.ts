@@ -3,18 +3,18 @@ import { describe, it } from 'node:test';
 import { QuorateClient } from '../../src/client/index.ts';
 import { byFirstByte, runCli, startCluster, until } from '../support/processes.ts';
 
-/** From here on the nodes go by keys. */
+/** The number of keys from which balancing uses key counts. */
 const keysMin = 10_000;
 
 describe('quorate ring balance', () => {
-  it('sees that one node has no keys, shows what would change, and evens it out', async (t) => {
+  it('detects a node without keys, previews the plan and rebalances', async (t) => {
     const cluster = await startCluster({ isDurable: true, args: [byFirstByte] });
     const client = await QuorateClient.connect(`quorate://${cluster.address('replica0')}`);
     try {
       const target = ['-s', cluster.address('replica1')];
       const isEven = await runCli(['ring', 'balance', ...target]);
       assert.match(isEven.stderr, /all nodes own equally many tokens already/);
-      // Text is between a and z: replica0 is no replica of any.
+      // The keys start with a to z, so replica0 stores none of them.
       for (let count = 0; count < 1.3 * keysMin; count += 500) {
         const keys = Array.from({ length: 500 }, (_, index) => {
           return `${String.fromCharCode(97 + (index % 26))}${count + index}`;

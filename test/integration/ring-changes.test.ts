@@ -6,7 +6,7 @@ import { type ProcessCluster, runCli, startCluster, until } from '../support/pro
 
 const keys = Array.from({ length: 200 }, (_, index) => String(index));
 
-/** Reads and writes until it is told to stop. @returns what went wrong. */
+/** Reads and writes until stopped. @returns the failures. */
 async function useKeys(client: QuorateClient, mark: string, isOver: () => boolean) {
   const problems: string[] = [];
   for (let round = 0; !isOver(); round++) {
@@ -24,7 +24,7 @@ async function useKeys(client: QuorateClient, mark: string, isOver: () => boolea
   return problems;
 }
 
-/** Uses the cluster while something happens that must not disturb anybody. */
+/** Runs `change` under load and checks that no call fails. */
 async function underLoad(client: QuorateClient, change: () => Promise<void>): Promise<void> {
   let isOver = false;
   const users = ['u0-', 'u1-', 'u2-', 'u3-'].map((mark) => useKeys(client, mark, () => isOver));
@@ -36,7 +36,7 @@ async function underLoad(client: QuorateClient, change: () => Promise<void>): Pr
   assert.deepEqual((await Promise.all(users)).flat(), []);
 }
 
-/** Has a plan made and carried out on the command line. */
+/** Creates and applies a ring plan through the CLI. */
 async function carryOut(target: readonly string[], command: readonly string[]): Promise<void> {
   const plan = await runCli([...command, ...target]);
   const advice = `nothing was changed; to do it: quorate ${command.join(' ')} --commit `;
@@ -46,7 +46,7 @@ async function carryOut(target: readonly string[], command: readonly string[]): 
   assert.match(begun.stderr, /the change has begun/);
 }
 
-/** Looks whether each key can be read, and waits until exactly its replicas hold it. */
+/** Checks that each key is readable, and waits until exactly its replicas store it. */
 async function checkKeys(cluster: ProcessCluster, nodes: readonly string[]): Promise<void> {
   const client = cluster.client('replica0');
   const replicas = new Map<string, string>();
@@ -69,7 +69,7 @@ async function checkKeys(cluster: ProcessCluster, nodes: readonly string[]): Pro
 }
 
 describe('a ring that changes', () => {
-  it('serves all the time while a node joins and another leaves, and has all keys afterwards', async (context) => {
+  it('stays available and keeps all keys while one node joins and another leaves', async (context) => {
     const cluster = await startCluster({ isDurable: true });
     const user = await QuorateClient.connect(`quorate://${cluster.address('replica0')}`);
     try {

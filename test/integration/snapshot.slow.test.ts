@@ -1,4 +1,4 @@
-/** Snapshots of nodes that serve: what they hold, what they may be used for, and what is refused. */
+/** Online snapshots: their contents, restoring from them, and rejected uses. */
 import assert from 'node:assert/strict';
 import { cpSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,7 +11,7 @@ import { DurableStorage } from '../../src/server/storage/records/durable-storage
 import { keyFromWire } from '../../src/wire/key-proto.ts';
 import { type ProcessCluster, runCli, startCluster } from '../support/processes.ts';
 
-/** Puts numbers that grow under some keys, until it is stopped. */
+/** Writes increasing numbers to a few keys until stopped. */
 class Load {
   /** The last number that was acknowledged for each key. */
   readonly acknowledged = new Map<string, number>();
@@ -49,7 +49,7 @@ describe('a snapshot', () => {
   const take = (name: string, directory: string) =>
     runCli(['snapshot', directory, '-s', cluster.address(name), '-o', 'json']);
 
-  /** Puts a copy of the snapshot of a node in the place of its data. */
+  /** Replaces a node's data directory with a copy of its snapshot. */
   function putBack(name: string): void {
     rmSync(cluster.directory(name), { recursive: true, force: true });
     cpSync(snapshotOf(name), cluster.directory(name), { recursive: true });
@@ -126,7 +126,7 @@ describe('a snapshot', () => {
     assert.match(stderr, /in memory only: use `quorate export` instead/);
   });
 
-  it('is no data for a node unless it says so, and then none for a cluster that lives on', async () => {
+  it('requires an explicit restore and cannot rejoin a live cluster', async () => {
     await cluster.kill('replica1');
     const own = `${cluster.directory('replica1')}-own`;
     renameSync(cluster.directory('replica1'), own);
@@ -142,7 +142,7 @@ describe('a snapshot', () => {
     await cluster.restart('replica1');
   });
 
-  it('brings back the whole cluster together with those of all other nodes', async () => {
+  it('restores the whole cluster together with the snapshots of the other nodes', async () => {
     await Promise.all(cluster.names.map((name) => cluster.kill(name)));
     for (const name of cluster.names) putBack(name);
     await Promise.all(cluster.names.map((name) => cluster.restart(name, '--restore')));
@@ -154,7 +154,7 @@ describe('a snapshot', () => {
     }
     await client.put('later', { kind: 'text', text: 'acknowledged' });
 
-    // Whoever restores one of them once more gets other data again.
+    // Restoring the same snapshot again produces a new data identity.
     await cluster.kill('replica1');
     putBack('replica1');
     await assert.rejects(

@@ -1,4 +1,4 @@
-/** `quorate/testing`: each fault has its effect, as a typed client sees it. */
+/** The effect of each `quorate/testing` fault, as observed by a typed client. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { after, before, describe, it } from 'node:test';
@@ -40,7 +40,7 @@ describe('a test cluster', () => {
     assert.ok(median < startMsMax, `it took ${median} ms`);
   });
 
-  it('takes calls at every level through every node as soon as it has started', async () => {
+  it('serves every consistency level on every node immediately after starting', async () => {
     await using fresh = await TestCluster.start({ nodes: 3 });
     for (const coordinator of fresh.nodes) {
       const one = await fresh.connect({ coordinator });
@@ -51,7 +51,7 @@ describe('a test cluster', () => {
     }
   });
 
-  it('goes on at QUORUM without one replica, and says honestly that it cannot without two', async () => {
+  it('serves QUORUM with one replica down and fails with two down', async () => {
     await client.put(key, 'of three');
     await cluster.kill(replica(0));
     assert.equal(await client.get(key), 'of three');
@@ -63,13 +63,13 @@ describe('a test cluster', () => {
     );
     const refused = { code: 'NOT_ENOUGH_REPLICAS', retryable: true, mayHaveApplied: false };
     await assert.rejects(client.get(key), refused);
-    // With little time left a write could be under way at its end, and be uncertain.
+    // With a short deadline, the write could time out in flight with an unknown outcome.
     await assert.rejects(client.put(key, 'of one'), refused);
     await Promise.all(replicas.slice(0, 2).map((name) => cluster.restart(name)));
     assert.equal(await client.get(key, { consistency: 'ALL' }), 'of two');
   });
 
-  it('keeps over a kill of all nodes what was acknowledged, and the addresses', async () => {
+  it('keeps acknowledged writes and addresses after all nodes are killed', async () => {
     const { connectionString } = cluster;
     await client.put(key, 'kept', { consistency: 'ALL' });
     for (const name of cluster.nodes) await cluster.kill(name);
@@ -79,7 +79,7 @@ describe('a test cluster', () => {
     assert.equal(await client.get(key, { timeoutMs: 5_000 }), 'kept');
   });
 
-  it('holds back what a paused node says and hears until it goes on', async () => {
+  it('delays the traffic of a paused node until it resumes', async () => {
     const own = await pinned(replica(0));
     const other = await pinned(replica(1));
     await cluster.pause(replica(0));
@@ -96,7 +96,7 @@ describe('a test cluster', () => {
     assert.equal(await client.get(key), 'held');
   });
 
-  it('resets the connections of a killed node, so that what was sent is uncertain at once', async () => {
+  it('resets the connections of a killed node, failing in-flight writes with unknown outcome', async () => {
     const own = await pinned(spare);
     await cluster.pause(spare);
     const put = own.put(key, 'sent', { timeoutMs: 10_000 });
@@ -111,7 +111,7 @@ describe('a test cluster', () => {
     assert.notEqual(await client.get(key), 'sent');
   });
 
-  it('cuts nodes off from each other, and not from clients', async () => {
+  it('partitions nodes from each other but not from clients', async () => {
     const alone = await pinned(replica(0));
     const joined = await pinned(replica(1));
     await client.put(key, 'whole', { consistency: 'ALL' });
@@ -133,7 +133,7 @@ describe('a test cluster', () => {
     await alone.put(key, 'healed', { consistency: 'ALL' });
   });
 
-  it('sets a clock wrong, which its node notices, and right again', async () => {
+  it('injects clock skew that the node detects, and removes it', async () => {
     const wrong = await pinned(replica(1));
     for (const milliseconds of [5_000, -5_000]) {
       await cluster.skew(replica(1), milliseconds);
@@ -148,7 +148,7 @@ describe('a test cluster', () => {
     await wrong.put(key, 'right', { consistency: 'ONE' });
   });
 
-  it('ends calls of its clients when it ends, and takes no more faults', async () => {
+  it('terminates client calls and rejects further faults once stopped', async () => {
     const ended = await TestCluster.start({ nodes: 1 });
     const own = await ended.connect();
     await own.put(key, 'alone');
@@ -158,7 +158,7 @@ describe('a test cluster', () => {
     await assert.rejects(ended.connect(), { code: 'CANCELLED' });
   });
 
-  it('refuses what is not valid and names the field', async () => {
+  it('rejects invalid input and names the field', async () => {
     const refused = (field: string, message: RegExp) => ({
       code: 'INVALID_ARGUMENT',
       details: { field },
@@ -187,7 +187,7 @@ describe('a test cluster', () => {
 });
 
 describe('the mode of a test cluster', () => {
-  /** Writes while a replica is dead. @returns what that has itself, once it is back. */
+  /** Writes while a replica is down, then restarts it to inspect its local data. */
   async function missedWrite(cluster: TestCluster) {
     const [missing = ''] = cluster.replicasOf(key);
     const client = await cluster.connect();
@@ -198,13 +198,13 @@ describe('the mode of a test cluster', () => {
     return () => own.get(key, { consistency: 'ONE' });
   }
 
-  it('brings a node that was dead its hints', async () => {
+  it('delivers hints to a restarted node', async () => {
     await using cluster = await TestCluster.start({ mode: 'HINTED-HANDOFF' });
     const held = await missedWrite(cluster);
     await until('the hint has arrived', async () => (await held()) === 'missed');
   });
 
-  it('leaves a node that was dead as it was, without anything that heals', async () => {
+  it('leaves a restarted node stale when repair is disabled', async () => {
     await using cluster = await TestCluster.start({ mode: 'NONE' });
     const held = await missedWrite(cluster);
     assert.equal(await held(), undefined);
@@ -215,7 +215,7 @@ describe('a test cluster with a data directory', () => {
   const folder = temporaryFolder();
   after(() => folder.remove());
 
-  it('keeps its data over a kill, and for the next cluster', async () => {
+  it('keeps its data across a kill and for the next cluster', async () => {
     const options = { nodes: 3, dataDirectory: `${folder.path}/data` };
     {
       await using cluster = await TestCluster.start(options);
@@ -236,7 +236,7 @@ describe('a test cluster with a data directory', () => {
 });
 
 describe('the process of a test cluster', () => {
-  it('can exit once the cluster has ended, whatever faults were in force', async () => {
+  it('can exit after the cluster stops, regardless of active faults', async () => {
     const module = new URL('../../src/testing/index.js', import.meta.url);
     const program = `
       import { TestCluster } from '${module}';

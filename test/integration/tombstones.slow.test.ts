@@ -14,7 +14,7 @@ describe('a cluster of processes whose tombstones are kept for a second', () => 
   });
   after(() => cluster.stop());
 
-  it('forgets deletes on all nodes, and ends a node that comes back with its disk of before', async () => {
+  it('collects tombstones on all nodes and stops a node that returns with an older disk', async () => {
     const client = cluster.client('replica0');
     await client.put('gone', { kind: 'text', text: 'x' }, { consistency: 'ALL' });
     await client.put('stays', { kind: 'text', text: 'y' }, { consistency: 'ALL' });
@@ -25,7 +25,7 @@ describe('a cluster of processes whose tombstones are kept for a second', () => 
     await cluster.restart('replica2');
     await cluster.untilMet();
     await client.delete('gone', { consistency: 'ALL' });
-    // Nothing is forgotten within 31 s, which need not be waited for.
+    // Tombstone GC waits at least 31 s, so advance the clocks instead of sleeping.
     for (const name of cluster.names) cluster.skew(name, 60_000);
     for (const name of cluster.names) {
       await until(
@@ -43,7 +43,7 @@ describe('a cluster of processes whose tombstones are kept for a second', () => 
     await cluster.kill('replica2');
     rmSync(directory, { recursive: true });
     cpSync(copy, directory, { recursive: true });
-    // It may be ready for a moment.
+    // The node may briefly become ready before it exits.
     await cluster.restart('replica2').catch(() => undefined);
     const { code } = await cluster.node('replica2').exited;
     assert.equal(code, 2);

@@ -5,7 +5,7 @@ import { QuorateClient, QuorateError } from '../../src/client/index.ts';
 import { keys, NumberLoad } from '../support/number-load.ts';
 import { type ProcessCluster, startCluster, until } from '../support/processes.ts';
 
-describe('the typed client over nodes that die', () => {
+describe('the typed client during node failures', () => {
   let cluster: ProcessCluster;
   let client: QuorateClient;
 
@@ -19,7 +19,7 @@ describe('the typed client over nodes that die', () => {
     await cluster.stop();
   });
 
-  it('answers all reads, and is wrong about no write', async () => {
+  it('completes every read and reports every write outcome correctly', async () => {
     const load = new NumberLoad(client);
     try {
       await load.more(100);
@@ -39,7 +39,7 @@ describe('the typed client over nodes that die', () => {
     for (const { code, mayHaveApplied } of load.failedWrites) assert.ok(mayHaveApplied, code);
   });
 
-  it('finds them again after all have gone, when they come back the other way round', async () => {
+  it('reconnects after all nodes go down and restart in reverse order', async () => {
     await Promise.all(keys.map((key) => client.put(key, `value ${key}`)));
     await Promise.all(cluster.names.map((name) => cluster.kill(name)));
     await assert.rejects(client.put(7, 'x', { timeoutMs: 300 }), QuorateError);

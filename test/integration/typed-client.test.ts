@@ -42,7 +42,7 @@ describe('the typed client', () => {
     await cluster.stop();
   });
 
-  it('reads what it wrote under each spelling of a key', async () => {
+  it('reads its writes under every representation of a key', async () => {
     for (const key of [7, 'text', 'köln', Uint8Array.of(0, 255, 7)]) {
       assert.equal(await client.get(key), undefined);
       const { version } = await client.put(key, `value of ${key}`);
@@ -56,7 +56,7 @@ describe('the typed client', () => {
     }
   });
 
-  it('keeps the types of values, and tells one from another', async () => {
+  it('preserves and distinguishes value types', async () => {
     const users: KeyView<User> = client.view(json<User>(), { prefix: 'user:' });
     const files = client.view(bytes, { prefix: 'file:' });
     const dates = client.view(date);
@@ -71,7 +71,7 @@ describe('the typed client', () => {
     await assert.rejects(dates.get('user:ada'), { code: 'INVALID_VALUE', message: /no date/ });
   });
 
-  it('gives values back as they were put, without a codec', async () => {
+  it('round-trips values without a codec', async () => {
     for (const value of ['{"a":1}', { a: [1, null] }, Buffer.of(0, 255), 7, null]) {
       await client.put('any', value);
       assert.deepEqual(await client.get('any'), value);
@@ -80,7 +80,7 @@ describe('the typed client', () => {
     assert.equal((await client.get<User>('user:ada'))?.name, 'Ada');
   });
 
-  it('passes on the level, the life of a value, and the wish for an explanation', async () => {
+  it('forwards the consistency level, TTL and explain option', async () => {
     const written = await client.put('explained', 'x', {
       consistency: 'ALL',
       ttlMs: 3_600_000,
@@ -92,7 +92,7 @@ describe('the typed client', () => {
     assert.ok((entry.expireTimeMs ?? 0) > Date.now() + 3_000_000);
   });
 
-  it('goes to one of the replicas of the key', async () => {
+  it('routes calls to a replica of the key', async () => {
     for (let byte = 0; byte < 256; byte += 8) {
       const { explanation } = await client.getEntry(byte, { explain: true });
       const replicas = explanation?.replicas.map(({ node }) => node) ?? [];
@@ -100,7 +100,7 @@ describe('the typed client', () => {
     }
   });
 
-  it('goes to the one coordinator that it was told', async () => {
+  it('routes calls to a pinned coordinator', async () => {
     await using pinned = await QuorateClient.connect(`${url}?coordinator=replica2`);
     for (let byte = 0; byte < 256; byte += 64) {
       const { explanation } = await pinned.getEntry(byte, { explain: true });
@@ -108,7 +108,7 @@ describe('the typed client', () => {
     }
   });
 
-  it('closes after work under a lock, which may still use it, and gives the lock back', async () => {
+  it('stays usable for work under a lock while closing, then releases the lock', async () => {
     const holder = await QuorateClient.connect(url);
     let closed: Promise<void> | undefined;
     await holder.lock('closing', async ({ signal }) => {
@@ -121,7 +121,7 @@ describe('the typed client', () => {
     await assert.rejects(holder.get('state'), { code: 'CANCELLED' });
   });
 
-  it('says the same without pipelining', async () => {
+  it('behaves the same without pipelining', async () => {
     await using plain = await QuorateClient.connect(url, { pipelining: false });
     const users = plain.view(json<User>());
     const written = await users.put('plain', { name: 'Bob' });
@@ -132,14 +132,14 @@ describe('the typed client', () => {
     await assert.rejects(plain.view(text).get('user:ada', { consistency: 'THREE' }), QuorateError);
   });
 
-  it('carries many calls at once', async () => {
+  it('handles many concurrent calls', async () => {
     const keys = Array.from({ length: 10_000 }, (_, index) => `many:${index}`);
     await Promise.all(keys.map((key) => client.put(key, key, { timeoutMs: 20_000 })));
     const values = await Promise.all(keys.map((key) => client.get(key, { timeoutMs: 20_000 })));
     assert.deepEqual(values, keys);
   });
 
-  it('carries what grows on its way, beside others', async () => {
+  it('sends values that expand when encoded alongside other calls', async () => {
     const lists = client.view(json<number[]>(), { prefix: 'list:', timeoutMs: 10_000 });
     const lengths = [250_000, 120_000, 120_000, 250_000];
     await Promise.all(lengths.map((length, key) => lists.put(String(key), Array(length).fill(1))));
@@ -150,7 +150,7 @@ describe('the typed client', () => {
     );
   });
 
-  it('refuses what is wrong before it is sent', async () => {
+  it('rejects invalid input before sending it', async () => {
     const wrong: readonly [Promise<unknown>, string][] = [
       [client.get(2 ** 53), 'INVALID_KEY'],
       [client.get(1.5), 'INVALID_KEY'],

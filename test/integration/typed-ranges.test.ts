@@ -41,7 +41,7 @@ describe('a typed client', () => {
     ]);
   });
 
-  it('has views that list, watch and clear themselves', async () => {
+  it('scopes list, watch and clear to a view', async () => {
     const users = client.view(json<{ readonly age: number }>(), { prefix: 'user:' });
     await client.put('other', 'stays');
     for (let age = 1; age <= 30; age++) await users.put(age, { age });
@@ -63,7 +63,7 @@ describe('a typed client', () => {
     await assert.rejects(client.view(text).clear(), { code: 'INVALID_ARGUMENT' });
   });
 
-  it('hears of every change, also of those while its node was down', async () => {
+  it('receives every change, including those made while its node was down', async () => {
     const expected = Object.fromEntries(
       cluster.nodes.map((node) => [`config:${node}`, 'was down']),
     );

@@ -1,6 +1,6 @@
 /**
- * Who may do what: every kind of caller against every method and every path. Both lists come from where the
- * node has them, so whoever adds one decides here who may use it.
+ * The authorization matrix: every kind of caller against every RPC and HTTP route. Both lists come
+ * from the server's definitions, so a new RPC or route needs its expected permissions here.
  */
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
@@ -29,7 +29,7 @@ user old     admin
 `;
 
 let cluster: SecureCluster;
-/** A node with a door in a process of its own, and one without. */
+/** One node with a worker process and one without. */
 let targets: readonly string[];
 const dayMs = 86_400_000;
 
@@ -44,7 +44,7 @@ before(async () => {
   );
   targets = cluster.nodes.slice(0, 2).map(({ port }) => `127.0.0.1:${port}`);
   cluster.makeCertificates('foreign', clusterName, ['ops']);
-  // Of the same authority: its files are those of the others.
+  // An expired certificate from the same CA as the others.
   cluster.makeOldCertificate('old', 400 * dayMs);
   const ops = cluster.client(callers['an admin']?.() ?? {});
   const value = { kind: 'text', text: 'there' } as const;
@@ -75,19 +75,19 @@ const allowed: Readonly<Record<Verb, readonly string[]>> = {
   each: [],
 };
 
-/** What is asked of the methods that need more than nothing. */
+/** Requests for the methods that do not accept an empty message. */
 const requests = (key: string): Readonly<Record<string, unknown>> => ({
   Get: { textKey: key },
   Put: { textKey: key, value: 'x' },
   Delete: { textKey: key },
-  // The answer has the sum, so it reads as well as it writes.
+  // Increment returns the sum, so it needs both read and write permission.
   Increment: { textKey: `${key}:count` },
   List: { prefix: key },
   Watch: { prefix: key, includeCurrent: true },
   LocateKey: { textKey: key },
 });
 
-/** @returns why both nodes refused the call; `undefined` if they did not, whatever else went wrong. */
+/** @returns why both nodes denied access; `undefined` if they did not, even if the call failed. */
 async function refusalOf(name: string, credentials: Credentials, key: string) {
   const asked = targets.map((target) => refusalBy(target, name, credentials, key));
   const [refusal, another] = await Promise.all(asked);
@@ -115,11 +115,11 @@ async function refusalBy(target: string, name: string, credentials: Credentials,
 
 describe('each method', () => {
   for (const [who, credentials] of Object.entries(callers)) {
-    it(`answers ${who} as the table says`, async () => {
+    it(`enforces the permissions of ${who}`, async () => {
       const expected = known.includes(who) ? 'PERMISSION_DENIED' : 'UNAUTHENTICATED';
       for (const name of dynamicMethods()) {
         const method = Object.values(methods).find(({ path }) => path === `/${name}`);
-        // Load balancers ask for the health, and show nothing.
+        // Load balancers check health without credentials.
         const isPublic = name.startsWith('grpc.health.');
         assert.ok(method !== undefined || isPublic, name);
         if (method === undefined) {
@@ -130,7 +130,7 @@ describe('each method', () => {
           allowed[method.verb].includes(who) && !(name.endsWith('Increment') && who !== 'an admin');
         const refusal = await refusalOf(name, credentials(), 'cart:1');
         assert.equal(refusal, isAllowed ? undefined : expected, `${who}, ${name}`);
-        // Other keys are as closed as if there were no role.
+        // The role grants no access to other keys.
         if (method.verb !== 'read' && method.verb !== 'write') continue;
         const elsewhere = await refusalOf(name, credentials(), 'price:1');
         assert.equal(elsewhere, who === 'an admin' ? undefined : expected, `${who}, ${name}`);
@@ -138,7 +138,7 @@ describe('each method', () => {
     });
   }
 
-  it('is looked at by itself in a pipeline', async () => {
+  it('is authorized per call in a pipeline', async () => {
     const options = { ...callers['a reader of cart:']?.(), connectTimeoutMs: 5_000 };
     const client = await QuorateClient.connect(`quorate://${targets[0]}`, options);
     const calls = ['cart:2', 'price:1', 'cart:3'].map((key) => client.get(key));
@@ -184,14 +184,14 @@ function statusBy(
 const metrics = { text: async () => '', activity: { samplesAfter: () => [] } };
 const routes = httpRoutes({ engine: new SingleReplicaEngine(), logger: silentLogger, metrics });
 
-/** The paths that say something of keys, by what they need. */
+/** Routes that access keys. */
 const keyPaths = /^\/(v1\/(keys|watch)|get|put|delete)\b/;
 
-describe('each path', () => {
+describe('each HTTP route', () => {
   for (const [who, credentials] of Object.entries(callers)) {
-    it(`answers ${who} as the table says`, async () => {
+    it(`enforces the permissions of ${who}`, async () => {
       for (const { method, path, isPublic } of routes) {
-        // These are the methods once more, which the other test has.
+        // These routes expose the RPCs, which are tested above.
         if (path.endsWith('{method}')) continue;
         const isOfKeys = keyPaths.test(path);
         const verb = method === 'GET' ? 'read' : 'write';
@@ -203,7 +203,7 @@ describe('each path', () => {
         const isRefused = status === 401 || status === 403;
         const what = `${who}, ${method} ${path}: ${status}`;
         if (isPublic === true || isAllowed) assert.equal(isRefused, false, what);
-        // A body that is wrong is refused for that, to those who may come in.
+        // An authorized caller may still get 400 for an invalid body.
         else if (!(isOfKeys && status === 400)) assert.equal(status, refusal, what);
       }
     });
@@ -211,7 +211,7 @@ describe('each path', () => {
 });
 
 describe('a users file that changes', () => {
-  it('counts for open streams too, and says who was added and removed', async () => {
+  it('applies to open streams and logs added and removed users', async () => {
     const usersFile = join(cluster.folder.path, 'users.txt');
     const reader = {
       ...callers['a reader of cart:']?.(),

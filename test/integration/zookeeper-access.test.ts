@@ -1,4 +1,4 @@
-/** Access lists on a real ZooKeeper: strangers read what nodes wrote, and change none of it. */
+/** ACLs on a real ZooKeeper: other clients can read the cluster's znodes but not modify them. */
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import { after, before, describe, it } from 'node:test';
@@ -16,7 +16,7 @@ const { ACL, Id, Permission, createClient } = createRequire(import.meta.url)(
   'node-zookeeper-client',
 );
 
-describe('znodes of a cluster with a name and a password', { skip }, () => {
+describe('znodes of a cluster with ZooKeeper credentials', { skip }, () => {
   let cluster: ZookeeperCluster;
 
   before(async () => {
@@ -37,7 +37,7 @@ describe('znodes of a cluster with a name and a password', { skip }, () => {
     ['nobody', undefined],
     ['somebody with another password', 'quorate:guess'],
   ] as const) {
-    it(`are read and not changed by ${who}`, async () => {
+    it(`are read-only for ${who}`, async () => {
       const session = await openSession(own);
       try {
         for (const path of ['/status', '/ring', '/members/replica1']) {
@@ -60,7 +60,7 @@ describe('znodes of a cluster with a name and a password', { skip }, () => {
     });
   }
 
-  it('are guarded too when they were made in a transaction, by a node that was restarted', async () => {
+  it('are protected when a restarted node creates them in a transaction', async () => {
     await cluster.nodes.restart('replica1');
     await cluster.untilWhole();
     const session = await openSession(undefined);
@@ -70,14 +70,14 @@ describe('znodes of a cluster with a name and a password', { skip }, () => {
     await session.stop();
   });
 
-  it('are changed by those who prove the same', async () => {
+  it('are writable with the same credentials', async () => {
     const session = await openSession(auth);
     const { data, stat } = (await session.get('/status')) ?? assert.fail();
     assert.equal(await codeOf(session.set('/status', data, stat.version)), 'OK');
     await session.stop();
   });
 
-  it('keep out a node without the password, which says so', async () => {
+  it('reject a node without the password, and the node reports it', async () => {
     await cluster.nodes.kill('replica2');
     const port = cluster.nodes.address('replica2').split(':')[1] ?? '';
     const words = ['replica', 'replica2', port, cluster.nodes.replicasFile, 'BOTH'];
@@ -124,7 +124,7 @@ describe('znodes of a cluster with a name and a password', { skip }, () => {
     }
   });
 
-  it('need a name and a password, which no message repeats', async () => {
+  it('require a user name and password, which errors never echo', async () => {
     const words = ['replica', 'replica0', '9', cluster.nodes.replicasFile, 'BOTH'];
     const refused = new CliProcess([...words, '--zookeeper', '127.0.0.1:9'], {
       env: { QUORATE_ZOOKEEPER_AUTH: 'only-a-secret' },

@@ -1,7 +1,6 @@
 /**
- * The leader killed and paused, with a real ZooKeeper. The history of the status znode, read by an
- * observer, and the claims in the logs of all runs must tell the same: each term has one leader,
- * each leader has a higher term than the one before, and nobody writes under a term that is over.
+ * Kills and pauses the leader with a real ZooKeeper. The status znode's history and the nodes' logs
+ * must agree that each term has one leader, terms increase, and no node writes under a stale term.
  */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
@@ -21,11 +20,11 @@ import {
 } from '../support/zookeeper-cluster.ts';
 
 const skip = zookeeperInstallation() === undefined ? 'no ZooKeeper on this machine' : false;
-/** At length it is what nodes ask for. */
+/** Full-length runs use the nodes' default session timeout. */
 const sessionMs = isLong ? 6_000 : 2_000;
 /**
- * What comes on top of it. The server alone takes up to half a second, a tick; a machine that is
- * busy with other tests as well makes this test slower, not the election.
+ * Allowance on top of the session timeout: one server tick (500 ms), plus slack for concurrent
+ * tests on the same machine.
  */
 const electionMsMax = isLong ? 1_000 : 3_000;
 
@@ -40,7 +39,7 @@ interface Status {
 describe('the leader', { skip }, () => {
   let cluster: ZookeeperCluster;
   let history: StatusHistory;
-  /** What runs that were killed had logged. */
+  /** Logs of killed processes. */
   const logsOfTheDead: string[] = [];
 
   before(async () => {
@@ -52,7 +51,7 @@ describe('the leader', { skip }, () => {
 
   after(() => cluster?.stop());
 
-  /** Every node names the same two, and they are two. */
+  /** Waits until all nodes agree on a leader and a distinct standby. */
   const untilAgreed = () =>
     until(
       'all agree who leads and who follows',
@@ -79,7 +78,7 @@ describe('the leader', { skip }, () => {
     return performance.now() - startMs;
   };
 
-  it('is followed by its standby after the session timeout when it is killed', async (t) => {
+  it('is replaced by its standby after the session timeout when killed', async (t) => {
     const rounds = isLong ? 20 : 1;
     const waits: number[] = [];
     for (let round = 0; round < rounds; round++) {
@@ -100,7 +99,7 @@ describe('the leader', { skip }, () => {
     assert.ok(Math.max(...waits) < sessionMs + electionMsMax);
   });
 
-  it('leads no more when it wakes from a pause longer than its session', async (t) => {
+  it('steps down after a pause longer than its session timeout', async (t) => {
     const rounds = isLong ? 5 : 1;
     const waits: number[] = [];
     for (let round = 0; round < rounds; round++) {
@@ -123,7 +122,7 @@ describe('the leader', { skip }, () => {
     assert.ok(Math.max(...waits) < sessionMs + electionMsMax);
   });
 
-  it('has had a term of its own each time, and nobody wrote under an older one', async (t) => {
+  it('has a unique term, and no node writes under a stale term', async (t) => {
     const logs = [
       ...logsOfTheDead,
       ...cluster.names.map((name) => cluster.nodes.node(name).stderr),
@@ -132,7 +131,7 @@ describe('the leader', { skip }, () => {
     const terms = seen.map(({ term }) => term);
     t.diagnostic(`status: ${seen.map(({ term, leader }) => `${term} ${leader}`).join(', ')}`);
     assertOneLeaderPerTerm(seen);
-    // Each claim in a log is one write, and there was no other.
+    // Logged leadership claims correspond one-to-one to znode writes.
     const claims = logs.flatMap((log) =>
       logEvents(log).filter(({ event }) => event === 'leading the cluster'),
     );
@@ -145,7 +144,7 @@ describe('the leader', { skip }, () => {
     assert.ok(claims.length === distinct || claims.length === distinct + 1);
   });
 
-  it('cannot write under its old term when a write was on its way while the next took over', async () => {
+  it('cannot complete an in-flight write under its old term after a takeover', async () => {
     const root = '/fencing';
     const [slow, quick] = [
       createSession(cluster.zookeeper, { root }),
@@ -190,7 +189,7 @@ function codeOf(error: unknown): string {
   return error instanceof ZookeeperError ? error.code : String(error);
 }
 
-/** Holds up the next write of a session. */
+/** Delays a session's next write. */
 function holdSet(session: ZookeeperSession): { readonly reached: Promise<void>; release(): void } {
   const set = session.set.bind(session);
   let release = () => {};
@@ -219,7 +218,7 @@ function assertOneLeaderPerTerm(seen: readonly Status[]): void {
   }
 }
 
-/** Each content of the status znode that was seen, in order. */
+/** Records the observed values of the status znode, in order. */
 class StatusHistory {
   readonly #seen: Status[] = [];
   #isStopped = false;

@@ -1,4 +1,4 @@
-/** Real nodes with a real ZooKeeper: who registers, when, and who is refused. */
+/** Registration and rejection of real nodes with a real ZooKeeper. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import type { LocalZookeeper } from '../../src/cli/cluster/local-zookeeper.ts';
@@ -54,7 +54,7 @@ describe('a cluster with ZooKeeper', { skip }, () => {
     for (const { name, incarnation } of nodes) assert.match(incarnation, /^[0-9a-f]{16}$/, name);
   });
 
-  it('brings 1,000 missed puts to a node that was killed, 5 s after its start', async (t) => {
+  it('delivers 1,000 missed puts to a killed node within 5 s of its restart', async (t) => {
     await cluster.kill('replica1');
     await cluster.untilSeen('replica0', 'replica1', 'down');
     const client = cluster.client('replica0', { timeoutMs: 30_000 });
@@ -77,7 +77,7 @@ describe('a cluster with ZooKeeper', { skip }, () => {
     await until('all are registered', isWhole);
   });
 
-  it('lets a node serve that starts while ZooKeeper is away, and registers it later', async () => {
+  it('lets a node start and serve during a ZooKeeper outage, and registers it later', async () => {
     await zookeeper.kill();
     await cluster.restart('replica2');
     assert.match(cluster.node('replica2').stderr, /cannot reach ZooKeeper/);
@@ -102,7 +102,7 @@ describe('a cluster with ZooKeeper', { skip }, () => {
       `${zookeeper.address}/quorate`,
     ]);
     assert.equal((await other.exited).code, 2);
-    // Where ZooKeeper is slow to answer, the other nodes are the first to say so.
+    // If ZooKeeper is slow, the peers report the mismatch first.
     assert.match(
       other.stderr,
       /^quorate: .*(the ring in ZooKeeper is|replica\d has) .*replication-factor=3/m,

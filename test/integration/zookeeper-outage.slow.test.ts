@@ -1,6 +1,6 @@
 /**
- * ZooKeeper stopped, killed, restarted and emptied under continuous load: no data request fails
- * because of it, and the membership is whole again afterwards without a restart of any node.
+ * Pauses, kills, restarts and wipes ZooKeeper under continuous load. No data request may fail, and
+ * membership must recover without restarting any node.
  */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
@@ -39,7 +39,7 @@ describe('a cluster under load', { skip }, () => {
       },
       2 * sessionMs,
     );
-  /** Never signals the tests themselves, as a process id of 0 would. */
+  /** Guards against pid 0, which would signal the test's own process group. */
   const signalZookeeper = (signal: NodeJS.Signals) => {
     const { pid } = cluster.zookeeper;
     assert.ok(pid, 'ZooKeeper is not running');
@@ -49,7 +49,7 @@ describe('a cluster under load', { skip }, () => {
     Promise.all(cluster.names.map((name) => cluster.isServing(name, service)));
   const all = (isServing: boolean) => cluster.names.map(() => isServing);
 
-  it('serves while ZooKeeper is stopped, and says in health that membership is lost', async (t) => {
+  it('serves while ZooKeeper is paused and reports membership as unhealthy', async (t) => {
     assert.deepEqual(await health('Membership'), all(true));
     signalZookeeper('SIGSTOP');
     const stopped = sleep(stoppedMs);
@@ -62,7 +62,7 @@ describe('a cluster under load', { skip }, () => {
     assert.deepEqual(await health('Membership'), all(true));
   });
 
-  it('serves while ZooKeeper is gone, and is whole when it is back with its data', async (t) => {
+  it('serves while ZooKeeper is down and recovers membership when it restarts', async (t) => {
     await cluster.zookeeper.kill();
     const gone = sleep(killedMs);
     await untilAll('lost');
@@ -80,7 +80,7 @@ describe('a cluster under load', { skip }, () => {
     assert.equal(await ownership(cluster), ringBefore);
   });
 
-  it('stays registered in ZooKeeper itself when all former sessions are over', async (t) => {
+  it('stays registered after all earlier sessions expire', async (t) => {
     const session = await cluster.openSession();
     const untilMs = performance.now() + sessionMs + 1_000;
     while (performance.now() < untilMs) {
@@ -92,7 +92,7 @@ describe('a cluster under load', { skip }, () => {
     t.diagnostic(`who said that ZooKeeper was empty: ${alarms(cluster).join(', ')}`);
   });
 
-  it('has failed not one request, without a restart of any node', async (t) => {
+  it('has had no failed requests and no node restarts', async (t) => {
     const { calls, failures, slowestMs } = await load.stop();
     t.diagnostic(`${calls} calls, ${failures.length} failed, slowest ${Math.round(slowestMs)} ms`);
     assert.deepEqual(failures, []);
@@ -118,7 +118,7 @@ async function untilWhole(
   );
 }
 
-/** Who said that ZooKeeper has lost its data. */
+/** The nodes that reported ZooKeeper data loss. */
 function alarms(cluster: ZookeeperCluster): readonly string[] {
   return cluster.names.flatMap((name) =>
     logEvents(cluster.nodes.node(name).stderr)
@@ -130,7 +130,7 @@ function alarms(cluster: ZookeeperCluster): readonly string[] {
 /** The ring as every node has it: epoch, shares, and the replicas of each token. */
 async function ownership(cluster: ZookeeperCluster): Promise<string> {
   const rings: unknown[] = [];
-  // One node after the other, or a slow machine has a thousand calls to answer at once.
+  // Query the nodes sequentially, to avoid a thousand concurrent calls on a slow machine.
   for (const name of cluster.names) {
     const { ringEpoch, nodes } = await cluster.seenBy(name);
     const tokens = Array.from({ length: 256 }, (_, token) => token);
@@ -141,7 +141,7 @@ async function ownership(cluster: ZookeeperCluster): Promise<string> {
   return JSON.stringify(rings);
 }
 
-/** Puts and gets at QUORUM through every node, one after the other each. */
+/** Runs a sequential loop of QUORUM puts and gets through each node. */
 class Load {
   #calls = 0;
   #slowestMs = 0;

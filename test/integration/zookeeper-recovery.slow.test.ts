@@ -1,4 +1,4 @@
-/** Nodes that come back, seen by the others through a real ZooKeeper: paused, restarted, merged. */
+/** How peers detect a node's return through a real ZooKeeper after a pause or restart. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -19,9 +19,9 @@ import {
 } from '../support/zookeeper-cluster.ts';
 
 const skip = zookeeperInstallation() === undefined ? 'no ZooKeeper on this machine' : false;
-/** At length it is what nodes ask for. */
+/** Full-length runs use the nodes' default session timeout. */
 const sessionMs = isLong ? 6_000 : 2_000;
-/** A server ends sessions at its ticks. */
+/** The server expires sessions only on a tick. */
 const expiryMsMax = sessionMs + 1_000;
 const missedKeys = 500;
 
@@ -76,7 +76,7 @@ describe('a node that comes back', { skip }, () => {
     await cluster.untilWhole();
   });
 
-  it('from a restart within its session timeout is in every view within 1 s, each time, for good', async (t) => {
+  it('from a restart within its session timeout is in every view within 1 s and stays there', async (t) => {
     const rounds = isLong ? 20 : 3;
     const name = 'replica1';
     const others = cluster.names.filter((other) => other !== name);
@@ -93,7 +93,7 @@ describe('a node that comes back', { skip }, () => {
         assert.equal(noticed, round + 1, `${other} noticed ${noticed} of ${round + 1} restarts`);
       }
     }
-    // The sessions of all the runs that were killed end meanwhile.
+    // Wait for the sessions of all killed processes to expire.
     await sleep(expiryMsMax + 500);
     await watcher.stop();
     assert.equal(await cluster.isSeen(name), true);
@@ -152,7 +152,7 @@ describe('a node that comes back', { skip }, () => {
         );
         if (round === rounds) break;
         for (const { recovered } of observers) recovered.length = 0;
-        // Both requests leave now; their answers and all events wait until this process is free.
+        // Both requests are sent now. Responses and events queue while this process is blocked.
         const isDone = Promise.all([
           restarting.delete(path),
           restarting.createEphemeral(path, record),
@@ -172,7 +172,7 @@ describe('a node that comes back', { skip }, () => {
       t.diagnostic(
         `${rounds} registrations made anew, noticed by both ${describeTimes(latencies)} after they were busy`,
       );
-      // A list without it was never seen: only the czxid can have told.
+      // No listing ever omitted the node, so only the czxid can have revealed the restart.
       assert.deepEqual(gone, []);
     } finally {
       await Promise.all(observers.map(({ membership }) => membership.stop()));
@@ -190,7 +190,7 @@ async function hintsFor(cluster: ZookeeperCluster, target: string): Promise<numb
 interface RestartTimes {
   /** From the start of the process to its registration, by its log. */
   readonly registeredMs: number;
-  /** From its registration to the last of the others that noticed, by their logs. */
+  /** From registration until the last peer detected it, according to the logs. */
   readonly noticedMs: number;
   /** From its registration until it is registered and up in every view. */
   readonly seenMs: number;
@@ -236,7 +236,7 @@ function lastOf(events: readonly LogEvent[], member: string): number {
   return events.filter(({ data }) => data['member'] === member).at(-1)?.atMs ?? 0;
 }
 
-/** Looks at a registration again and again, and counts how often it is not there. */
+/** Polls a registration and counts how often it is missing. */
 class RegistrationWatcher {
   looks = 0;
   gaps = 0;
@@ -248,12 +248,12 @@ class RegistrationWatcher {
     this.#done = this.#look(session, `/members/${name}`);
   }
 
-  /** From now on the node lives and is registered. */
+  /** Call once the node is running and registered. */
   countGaps(): void {
     this.#isCounting = true;
   }
 
-  /** From now on it may be dead. */
+  /** Call before killing the node. */
   ignoreGaps(): void {
     this.#isCounting = false;
   }

@@ -1,7 +1,7 @@
 /**
- * Sessions with a real ZooKeeper in real time, stopped, killed, restarted, emptied. Where there is
- * no ZooKeeper all this is skipped, loudly; test/zookeeper/zookeeper-session.test.ts has the same
- * on the fake.
+ * Sessions with a real ZooKeeper that is paused, killed, restarted and wiped. Skipped if ZooKeeper
+ * is not installed; test/zookeeper/zookeeper-session.test.ts covers the same cases on the fake
+ * server.
  */
 import assert from 'node:assert/strict';
 import { after, afterEach, before, describe, it } from 'node:test';
@@ -33,7 +33,7 @@ const random = new SystemRandom();
 const isLong = process.env['QUORATE_TEST_LONG'] === '1';
 /** How often sessions are made to expire. */
 const rounds = isLong ? 100 : 4;
-/** A server ends a session at the first tick, of half a second, after its timeout. */
+/** The server expires a session on the first 500 ms tick after its timeout. */
 const idleMs = isLong ? 10 * sessionTimeoutMs : sessionTimeoutMs + 1_000;
 const bytes = (text: string) => Buffer.from(text);
 
@@ -41,7 +41,7 @@ let zookeeper: LocalZookeeper;
 let sessions: ZookeeperSession[] = [];
 let memberships: ZookeeperMembership[] = [];
 let rootNumber = 0;
-/** What the servers said when they opened sessions, the last of them. */
+/** The most recent session handshake responses. */
 let opened: readonly OpenedSession[] = [];
 
 const connect: OpenConnection = (request, listener) =>
@@ -88,7 +88,7 @@ async function stopSessions(): Promise<void> {
   sessions = [];
 }
 
-/** Ends a session from outside, as its time running out would: by its id and password. */
+/** Simulates expiry by closing the session from another connection, using its id and password. */
 async function closeFromOutside(session: ZookeeperSession): Promise<void> {
   const proof = opened.find(({ sessionId }) => sessionId === session.sessionId);
   assert.ok(proof);
@@ -126,7 +126,7 @@ describe('sessions with a real ZooKeeper', { skip }, () => {
     };
   });
 
-  it('go on as the same when the server is killed and started with its data', async () => {
+  it('survive a server restart that keeps its data', async () => {
     const { session, changes } = await open();
     const { sessionId } = session;
     await session.createEphemeral('/restarted', bytes('1'));
@@ -138,12 +138,12 @@ describe('sessions with a real ZooKeeper', { skip }, () => {
       assert.deepEqual(statesOf(changes), ['connected', 'suspended', 'connected']);
       assert.equal((await session.exists('/restarted'))?.ephemeralOwner, sessionId);
     } else {
-      // A slow start: lost in between, and the old znode dies with the old session.
+      // After a slow restart the session is lost, and its ephemeral znode expires with it.
       assert.deepEqual(statesOf(changes), ['connected', 'suspended', 'lost', 'connected']);
     }
   });
 
-  it('are lost while the server is away for long, and new when it is back', async () => {
+  it('are lost during a long outage and replaced afterwards', async () => {
     const { session, changes } = await open();
     await zookeeper.kill();
     await until('lost', () => session.state === 'lost', sessionTimeoutMs);
@@ -165,7 +165,7 @@ describe('sessions with a real ZooKeeper', { skip }, () => {
     assert.equal(await session.exists('/before'), undefined);
   });
 
-  it('notice a stopped server within two thirds of a session, and use it again', async () => {
+  it('detect a paused server within two thirds of the timeout, and reconnect', async () => {
     const { session, changes } = await open();
     assert.ok(zookeeper.pid);
     process.kill(zookeeper.pid, 'SIGSTOP');
@@ -184,7 +184,7 @@ describe('sessions with a real ZooKeeper', { skip }, () => {
     assert.equal(changes.at(-1)?.isNewSession, true);
   });
 
-  it('end in a second when the server is stopped', async () => {
+  it('close within a second while the server is paused', async () => {
     const { session } = await open();
     assert.ok(zookeeper.pid);
     process.kill(zookeeper.pid, 'SIGSTOP');
@@ -195,11 +195,11 @@ describe('sessions with a real ZooKeeper', { skip }, () => {
     assert.ok(tookMs > 900 && tookMs < 1_500, `${tookMs} ms`);
   });
 
-  it('notice that they have expired, again and again, and leave nothing behind', async (t) => {
+  it('detect repeated expiry without leaking resources', async (t) => {
     const session = create(undefined, '/expiring');
     const changes: SessionChange[] = [];
     session.onState((change) => changes.push(change));
-    // On top of it what a node has: it registers again each time.
+    // Add membership, as in a real node. It registers again after each expiry.
     const membership = new ZookeeperMembership({
       ...contextOf(clock, ringOf('replica0')),
       session,
@@ -214,7 +214,7 @@ describe('sessions with a real ZooKeeper', { skip }, () => {
     await membership.start(5_000);
     await until('it is registered', isRegistered);
     const resourcesBefore = resources();
-    // What is made only once is not counted; nor is compiled code, which is no object.
+    // Warm-up excludes one-time allocations, and counting objects excludes compiled code.
     const warmUp = Math.ceil(rounds / 5);
     let objectsBefore = 0;
     let startMs = 0;
@@ -225,12 +225,12 @@ describe('sessions with a real ZooKeeper', { skip }, () => {
       }
       changes.length = 0;
       const { sessionId } = session;
-      // On a machine that is held up a session may be in doubt for a moment.
+      // On a stalled machine, the session may be suspended briefly.
       await until('it has a znode', () =>
         session.createEphemeral('/again', bytes(`${round}`)).then(Boolean, () => false),
       );
       while (session.sessionId === sessionId) {
-        // Both connections want the session: ours may win it back before it is closed.
+        // The connections compete for the session, and the client may regain it before the close.
         await closeFromOutside(session);
         await until('connected again', () => session.state === 'connected');
       }
@@ -252,7 +252,7 @@ describe('sessions with a real ZooKeeper', { skip }, () => {
     assert.ok(moreObjects < 100 + 2 * rounds, `${moreObjects} more objects`);
   });
 
-  it('stay while the client is idle for longer than the timeout', async () => {
+  it('stay alive while the client is idle for longer than the timeout', async () => {
     const { session, changes } = await open();
     const { sessionId } = session;
     await session.createEphemeral('/idle', bytes('1'));
@@ -262,7 +262,7 @@ describe('sessions with a real ZooKeeper', { skip }, () => {
     assert.equal((await session.exists('/idle'))?.ephemeralOwner, sessionId);
   });
 
-  it('do not trust themselves after synchronous work longer than the timeout', async () => {
+  it('are not trusted after the event loop blocks for longer than the timeout', async () => {
     const { session, changes } = await open();
     const { sessionId } = session;
     const endMs = performance.now() + sessionTimeoutMs * 1.75;
@@ -277,7 +277,7 @@ describe('sessions with a real ZooKeeper', { skip }, () => {
 describe('sessions over TCP with the fake ZooKeeper', () => {
   afterEach(stopSessions);
 
-  it('leave no socket when connections end again and again', async () => {
+  it('leak no sockets across repeated disconnects', async () => {
     const fake = new FakeZookeeper(clock);
     const port = await fake.listen();
     const { session, changes } = await open(port);

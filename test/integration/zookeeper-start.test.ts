@@ -1,4 +1,4 @@
-/** Clusters that are new to a real ZooKeeper: one ring, one READY, and no answer before it. */
+/** First start with a real ZooKeeper: one ring, one READY transition, and no serving before it. */
 import assert from 'node:assert/strict';
 import { afterEach, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -9,7 +9,7 @@ import { zookeeperInstallation } from '../support/zookeeper.ts';
 import { isLong, ZookeeperCluster } from '../support/zookeeper-cluster.ts';
 
 const skip = zookeeperInstallation() === undefined ? 'no ZooKeeper on this machine' : false;
-/** None is ready before all are registered, however slow they are. */
+/** A long window ensures that no node becomes ready before all have registered. */
 const args = ['--startup-window', '60s'];
 
 describe('a cluster that is new to ZooKeeper', { skip }, () => {
@@ -17,7 +17,7 @@ describe('a cluster that is new to ZooKeeper', { skip }, () => {
 
   afterEach(() => cluster?.stop());
 
-  it('has one ring and is ready once, and each of 8 nodes refuses requests before', async (t) => {
+  it('creates one ring and becomes ready once, with all 8 nodes rejecting earlier requests', async (t) => {
     const rounds = isLong ? 5 : 1;
     for (let round = 0; round < rounds; round++) {
       cluster = await ZookeeperCluster.prepare({ nodes: 8, args });
@@ -38,7 +38,7 @@ describe('a cluster that is new to ZooKeeper', { skip }, () => {
       const seen = await written.stop();
       const refused = outcomes.filter(({ code }) => code === 'NODE_NOT_READY').length;
       t.diagnostic(`${outcomes.length} requests, ${refused} of them before READY, each refused`);
-      // No request of a node that is not ready is served, nor a ready node's refused.
+      // A node serves requests if and only if it is ready.
       assert.deepEqual(
         outcomes.filter(({ isWrong }) => isWrong),
         [],
@@ -62,7 +62,7 @@ describe('a cluster that is new to ZooKeeper', { skip }, () => {
         const value = { kind: 'text', text: name } as const;
         const put = () => codeOf((cluster ?? assert.fail()).client(name).put(index, value));
         let code = await put();
-        // A channel that was refused before the node listened waits for its next try.
+        // A channel refused before the node was listening is still in reconnect backoff.
         for (; code === 'CONNECTION_FAILED'; code = await put()) await sleep(100);
         assert.equal(code, 'OK');
         const { serverId, nodeCount } = await cluster.seenBy(name);
@@ -72,7 +72,7 @@ describe('a cluster that is new to ZooKeeper', { skip }, () => {
     }
   });
 
-  it('takes no request while a node is missing, though all others have met', async () => {
+  it('rejects requests while a node is missing, even if all others are connected', async () => {
     cluster = await ZookeeperCluster.prepare({ args });
     const { nodes, names } = cluster;
     const first = names.slice(0, 3);
@@ -90,7 +90,7 @@ describe('a cluster that is new to ZooKeeper', { skip }, () => {
       },
       30_000,
     );
-    // Longer than a node takes to be ready once it has met the others.
+    // Wait longer than a node needs to become ready after connecting to its peers.
     await sleep(1_500);
     for (const name of first) {
       assert.equal((await cluster.seenBy(name)).status, 'initializing');
@@ -115,7 +115,7 @@ interface Outcome {
   readonly isWrong: boolean;
 }
 
-/** Asks a node again and again, and compares its answers with the status in ZooKeeper. */
+/** Polls a node and compares its responses with the status in ZooKeeper. */
 async function askUntil(
   isOver: () => boolean,
   cluster: ZookeeperCluster,
@@ -125,7 +125,7 @@ async function askUntil(
   const outcomes: Outcome[] = [];
   while (!isOver()) {
     const code = await codeOf(cluster.client(node).get(1, { consistency: 'ONE' }));
-    // A node that listens and refuses, or one that serves; the rest is not yet there.
+    // Any other code means that the node is not listening yet.
     if (code === 'OK' || code === 'NODE_NOT_READY') {
       const status = code === 'OK' ? await session.get('/status') : undefined;
       const isReady = status !== undefined && Buffer.from(status.data).includes('"READY"');
@@ -148,7 +148,7 @@ interface Content {
   readonly mzxid: bigint;
 }
 
-/** Each content of some znodes, in order, without what came and went within a few milliseconds. */
+/** Records successive values of znodes. May miss values that last only a few milliseconds. */
 class Recorder {
   readonly #seen = new Map<string, Content[]>();
   #isStopped = false;
