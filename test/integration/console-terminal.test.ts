@@ -84,7 +84,7 @@ describe('the console on a terminal', { skip }, () => {
     );
     writeFileSync(file, lines.join(''));
     const terminal = await openConsole();
-    await terminal.press(`import ${file}\r`, ' lines, ');
+    await terminal.press(`import ${file}\r`, ' records, ');
     await terminal.press('\u0003', 'interrupted');
     const client = cluster.client('replica0');
     let [before, now] = [-1, 0];
