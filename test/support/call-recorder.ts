@@ -209,7 +209,7 @@ function unheard(
   const outcome = kind === 'get' ? 'failed' : 'uncertain';
   const base = typeof condition === 'object' ? parseVersion(condition.version) : undefined;
   const lost = base && { ...assumedAttempt(base, requestId), expireTimeMs };
-  return { outcome, version: '', text, left: kind === 'add' ? undefined : (attempt ?? lost) };
+  return { outcome, version: '', text, left: lost && (attempt ?? lost) };
 }
 
 /** What a conditional write replaces if it is applied. */

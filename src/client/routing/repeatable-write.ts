@@ -30,9 +30,9 @@ export function idempotentRetry(
   const { conditional } = outgoing;
   if (conditional === undefined) return undefined;
   const reported = error.details['attempt'];
-  // A lost retry of an increment may have added under a later version, which its attempt does not name.
+  // Without `ifVersion`, a lost retry may have applied under a version that its attempt does not name.
   const derived =
-    fate === 'lost' && conditional.by === undefined
+    fate === 'lost' && conditional.version !== undefined
       ? (conditional.attempt ?? attemptOf(conditional))
       : undefined;
   const attempt = typeof reported === 'string' ? reported : derived;

@@ -1,4 +1,5 @@
 /** Routing of conditional writes, and retries of writes whose outcome is unknown. */
+
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type PutRequest, PutResponse } from '../../../generated/quorate/v1/key_value.ts';
@@ -7,6 +8,7 @@ import { Call } from '../../../src/client/routing/call.ts';
 import type { Failure, OpenCall } from '../../../src/client/routing/call-attempt.ts';
 import type { NodeLink } from '../../../src/client/routing/node-link.ts';
 import { RecentLatencies } from '../../../src/client/routing/recent-latencies.ts';
+import { idempotentRetry } from '../../../src/client/routing/repeatable-write.ts';
 import { RetryBudget } from '../../../src/client/routing/retry-policy.ts';
 import { StalledNodes } from '../../../src/client/routing/stalled-nodes.ts';
 import { parseAttempt } from '../../../src/model/attempt.ts';
@@ -103,6 +105,15 @@ describe('a write that may have been applied', () => {
         ['so far', true],
       ],
     );
+  });
+
+  it('reuses an attempt after a lost retry only with ifVersion', () => {
+    const lost = { fate: 'lost', error: new QuorateError('CONNECTION_FAILED') } as const;
+    const retried = [{ version }, { by: 1n }, {}].map((condition) => {
+      const outgoing = { conditional: { ...condition, attempt: 'so far' } };
+      return idempotentRetry(outgoing as never, lost)?.conditional?.attempt;
+    });
+    assert.deepEqual(retried, ['so far', undefined, undefined]);
   });
 
   it('stays uncertain if no node can determine its outcome', async () => {
