@@ -149,6 +149,25 @@ describe('versions after an import into a new cluster', () => {
     assert.deepEqual((await cluster.read('replica0', 2)).record?.version, version);
   });
 
+  it('reject the retry of a CAS on a version that was issued after the backup', async () => {
+    const old = await SimulatedCluster.start();
+    await old.put('replica0', 7, 'saved');
+    const backup = await backUp(old);
+    const { version } = await old.put('replica0', 7, 'lost');
+    const cluster = await successorOf(old);
+    await restore(cluster, backup);
+    const change = {
+      kind: 'write',
+      condition: { kind: 'version', version },
+      value: text('stale'),
+    } as const;
+    const retry = await cluster.writeIf('replica0', 7, change, {
+      attempt: assumedAttempt(version, 'r'),
+    });
+    assert.equal(retry.isApplied, false);
+    assert.equal(await cluster.get('replica1', 7), 'saved');
+  });
+
   it('lose their baseline on every node when one node is rolled back', async () => {
     const cluster = await SimulatedCluster.start();
     const { baseline, links } = cluster.engine('replica0');

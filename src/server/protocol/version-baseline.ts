@@ -33,15 +33,18 @@ export function raiseAttempt(attempt: Attempt | undefined, baseline: bigint): At
 }
 
 /**
- * Whether a CAS expects an older version than the current one. All versions below the baseline
- * share one successor, so a retry that finds its version unused must still check this.
+ * Whether a CAS expects a version that was replaced, or that a restore discarded. A retry that
+ * finds its own version unused must still check this.
  */
-export function expectsOlderVersion(
+export function expectsStaleVersion(
   change: ConditionalChange,
   current: Version | undefined,
+  baseline: bigint,
 ): boolean {
   if (change.kind !== 'write' || change.condition.kind !== 'version') return false;
-  return compareVersions(change.condition.version, current) < 0;
+  const expected = change.condition.version;
+  const order = compareVersions(expected, current);
+  return order < 0 || (order > 0 && expected.clock < baseline);
 }
 
 function startsBelow({ clock, number }: Version, baseline: bigint): boolean {

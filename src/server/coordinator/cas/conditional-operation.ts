@@ -12,7 +12,7 @@ import { Proposer } from '../../paxos/proposer.ts';
 import type { NodeMap } from '../../protocol/node-set.ts';
 import { byVersion, type Proposal } from '../../protocol/paxos-messages.ts';
 import { isStale, type ReplicaReply } from '../../protocol/replica-messages.ts';
-import { expectsOlderVersion, raiseRecord } from '../../protocol/version-baseline.ts';
+import { expectsStaleVersion, raiseRecord } from '../../protocol/version-baseline.ts';
 import type { OperationContext } from '../plan/context.ts';
 import {
   correctedExpireTime,
@@ -281,7 +281,9 @@ export class ConditionalOperation {
 
   /** Proposes the record of the earlier attempt again. */
   #repropose(base: Base): void {
-    if (expectsOlderVersion(this.#request.change, base.version)) return this.#evaluate(base);
+    const baseline = this.#context.ring.current.versionBaseline;
+    if (expectsStaleVersion(this.#request.change, base.version, baseline))
+      return this.#evaluate(base);
     const own = this.#own;
     if (own?.origin === undefined) return this.#prepare();
     // A client that got no response does not know the write time and sends the version's clock.
