@@ -59,7 +59,9 @@ export class ForwardClockSteps {
   extensionMs(writtenAtMs: number, expireTimeMs: number): number {
     return this.#sum(({ sizeMs, fromMs, fromVersionMs }) => {
       // A retry or an increment can carry an expiry time from before the step into a later write.
-      const wasSkipped = expireTimeMs < fromMs + sizeMs - detectionMsMax;
+      // A write from within the gap does not count: this host was suspended while the others ran.
+      const gapEndMs = fromMs + sizeMs - detectionMsMax;
+      const wasSkipped = expireTimeMs < gapEndMs && writtenAtMs >= gapEndMs;
       return wasSkipped || writtenAtMs < fromVersionMs + detectionMsMax;
     });
   }
