@@ -10,6 +10,7 @@ import {
   chownSync,
   copyFileSync,
   lstatSync,
+  readlinkSync,
   realpathSync,
   renameSync,
   rmSync,
@@ -18,7 +19,7 @@ import {
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { keyAfter } from '../../../base/bytes.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import type { Clock } from '../../../runtime/clock.ts';
@@ -95,7 +96,8 @@ async function rewrite(
 ): Promise<void> {
   const target = realpathSync(path);
   // A link to the copy is left by an interrupted run. Any other link is the operator's, and is kept.
-  if (lstatSync(path).isSymbolicLink() && target.endsWith(copyName)) return copyBack(target, path);
+  if (lstatSync(path).isSymbolicLink() && target.endsWith(copyName))
+    return copyBack(target, lastLink(path));
   const copy = join(tempDirectory ?? dirname(target), copyName);
   await writeCopy(components, path, copy, onProgress);
   setOwner(copy, statSync(target));
@@ -150,6 +152,11 @@ function copyRows(source: Tables, copy: Tables, onProgress: CompactionOptions['o
     if (copy.count(table) !== source.count(table))
       throw new Error(`The copy of table ${table} is incomplete`);
   }
+}
+
+function lastLink(link: string): string {
+  const next = resolve(realpathSync(dirname(link)), readlinkSync(link));
+  return lstatSync(next).isSymbolicLink() ? lastLink(next) : link;
 }
 
 function copyBack(copy: string, path: string): void {

@@ -33,7 +33,8 @@ export class OutcomeCache {
   /** Records that a write was accepted under a ballot of `proposer`. */
   noteAccepted(key: Uint8Array, record: VersionedValue, proposer: string): void {
     this.#note(key, record, (outcome) => {
-      if (!outcome.proposers.includes(proposer)) outcome.proposers.push(proposer);
+      if (!outcome.proposers.includes(proposer))
+        outcome.proposers = outcome.proposers.concat(proposer);
     });
   }
 
@@ -47,12 +48,13 @@ export class OutcomeCache {
   #note(key: Uint8Array, record: VersionedValue, change: (outcome: Outcome) => void): void {
     if (record.origin === undefined) return;
     const cacheKey = cacheKeyOf(key, record);
-    const outcomes = this.#recent.get(cacheKey) ?? [];
+    let outcomes = this.#recent.get(cacheKey) ?? [];
     const { requestId } = record.origin;
     let outcome = outcomes.find((known) => known.requestId === requestId);
     if (outcome === undefined) {
       outcome = { requestId, madeAtClock: madeAt(record), proposers: [], isChosen: false };
-      outcomes.push(outcome);
+      // `push` would reserve 16 more slots in each of these one-element arrays.
+      outcomes = outcomes.concat(outcome);
     }
     change(outcome);
     this.#recent.set(cacheKey, outcomes);
@@ -81,12 +83,13 @@ interface Outcome {
   readonly requestId: string;
   readonly madeAtClock: bigint;
   /** The nodes under whose ballots it was accepted. */
-  readonly proposers: string[];
+  proposers: readonly string[];
   isChosen: boolean;
 }
 
 function cacheKeyOf(key: Uint8Array, { version }: Pick<VersionedValue, 'version'>): string {
-  return `${formatVersion(version)} ${bytesToMapKey(key)}`;
+  // `join` yields one flat string, whereas a concatenation retains all of its parts.
+  return [formatVersion(version), bytesToMapKey(key)].join(' ');
 }
 
 /** About 10 MiB. */
