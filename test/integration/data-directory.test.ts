@@ -182,8 +182,10 @@ describe('a data directory', () => {
     await refuses(copy(), /not of node replica0 of cluster other/, { clusterName: 'other' });
   });
 
-  it('is refused with migration advice if it has legacy numeric keys, even with --rebuild', async () => {
-    const directory = copy();
+  it('is refused from when numbers were no text, to be rebuilt also, with the way over', async () => {
+    // The refusal probes sibling directories, so keep this one apart from the other tests' copies.
+    const directory = join(folder, 'format-1', 'replica0');
+    cpSync(sound, directory, { recursive: true });
     const former = await open(directory);
     const identity = JSON.parse(
       Buffer.from(former.tables.get('meta', metaKeys.identity) ?? []).toString(),

@@ -1,4 +1,5 @@
-/** `quorate cluster`, which runs every node of a replicas file as a local process. */
+/** `quorate cluster`: all nodes of a file as processes of this machine. */
+
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -9,6 +10,7 @@ import {
   CliProcess,
   freePorts,
   isRunning,
+  readyMsMax,
   runCli,
   temporaryFolder,
   until,
@@ -49,7 +51,7 @@ describe('the local cluster', () => {
     const shown = ['--log-level', 'debug'];
     const launcher = new CliProcess(['cluster', '--replicas', path, ...shown, ...words], options);
     launched.push(launcher);
-    await launcher.until('the banner', () => launcher.stdout.includes('Ctrl-C stops'));
+    await launcher.until('the banner', () => launcher.stdout.includes('Ctrl-C stops'), readyMsMax);
     return { launcher, ports, path };
   }
 

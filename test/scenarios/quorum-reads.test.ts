@@ -6,7 +6,12 @@ import { CallRecorder } from '../support/call-recorder.ts';
 import { SimulatedCluster, textValue } from '../support/simulated-cluster.ts';
 
 /** Simulates a partial write: a version stored on only one replica. */
-async function mutant(cluster: SimulatedCluster, node: string, key: number, text: string) {
+async function storePartialWrite(
+  cluster: SimulatedCluster,
+  node: string,
+  key: number,
+  text: string,
+) {
   const clock = (BigInt(Math.floor(cluster.host(node).realtimeMs())) << 16n) + 9n;
   const record = { version: { clock, node: 'replica9' }, value: textValue(text) };
   await cluster.give(node, Uint8Array.of(key), record);
@@ -17,7 +22,7 @@ describe('a get at QUORUM', () => {
     it(`writes back a partial write before responding (${mode})`, async () => {
       const cluster = await SimulatedCluster.start({ mode });
       await cluster.put('replica0', 7, 'old', 'ALL');
-      await mutant(cluster, 'replica0', 7, 'half');
+      await storePartialWrite(cluster, 'replica0', 7, 'half');
       const { explanation } = await cluster.read('replica0', 7);
       assert.ok((explanation?.writeBacks ?? 0) >= 1);
       const holders = ['replica0', 'replica1', 'replica2'].filter(
@@ -35,7 +40,7 @@ describe('a get at QUORUM', () => {
   it('returns a value that the nearest replica is missing', async () => {
     const cluster = await SimulatedCluster.start({ mode: 'NONE' });
     await cluster.put('replica0', 7, 'old', 'ALL');
-    await mutant(cluster, 'replica1', 7, 'newer');
+    await storePartialWrite(cluster, 'replica1', 7, 'newer');
     assert.equal(await cluster.get('replica0', 7), 'newer');
   });
 

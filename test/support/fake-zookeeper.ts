@@ -111,7 +111,7 @@ export class FakeZookeeper {
   }
 
   /** Injects a fault into the next request of this kind. */
-  mutant(kind: RequestFrame['kind'], fault: FakeFault): void {
+  injectFault(kind: RequestFrame['kind'], fault: FakeFault): void {
     this.#faults.push([kind, fault]);
   }
 

@@ -22,7 +22,7 @@ const mainPath = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url)
 const host = '127.0.0.1';
 const untilMsDefault = 10_000;
 /** Many nodes that start at once have to share the machine. */
-const readyMsMax = 30_000;
+export const readyMsMax = 30_000;
 
 /** How a process ended. */
 export interface Exit {

@@ -140,7 +140,7 @@ describe('a partial frame', () => {
   it('does not corrupt the next connection', async () => {
     const { session } = await fixture.open();
     const { sessionId } = session;
-    fixture.zookeeper.mutant('children', 'cut');
+    fixture.zookeeper.injectFault('children', 'cut');
     assert.equal(await fixture.codeOf(session.children('/')), 'CONNECTION_LOST');
     await fixture.time.until(() => session.state === 'connected', 1_000);
     assert.equal(session.sessionId, sessionId);
@@ -153,7 +153,7 @@ describe('unexpected server behaviour', () => {
     it(`does not crash the process: error code ${number}`, async () => {
       const { session, changes } = await fixture.open();
       const { sessionId } = session;
-      fixture.zookeeper.mutant('get', number);
+      fixture.zookeeper.injectFault('get', number);
       const codes = Promise.all([session.get('/'), session.children('/')].map(codeOf));
       assert.deepEqual(await fixture.settle(codes), ['CONNECTION_LOST', 'CONNECTION_LOST']);
       await fixture.time.until(() => session.state === 'connected', 1_000);
@@ -275,7 +275,7 @@ describe('an expired session', () => {
 
   it('is also detected from the error of a call', async () => {
     const { session, changes } = await fixture.open();
-    fixture.zookeeper.mutant('get', -112);
+    fixture.zookeeper.injectFault('get', -112);
     assert.equal(await fixture.codeOf(session.get('/')), 'SESSION_EXPIRED');
     await fixture.time.until(() => session.state === 'connected', 1_000);
     assert.deepEqual(
@@ -355,7 +355,7 @@ describe('stopping a session', () => {
 describe('a create whose response is lost', () => {
   it('succeeds without being resent', async () => {
     const { session } = await fixture.open();
-    fixture.zookeeper.mutant('create', 'drop');
+    fixture.zookeeper.injectFault('create', 'drop');
     const stat = await fixture.settle(session.createEphemeral('/a', bytes('1')));
     assert.equal(stat.ephemeralOwner, session.sessionId);
     assert.equal(fixture.zookeeper.requests.get('create'), 1);
@@ -363,7 +363,7 @@ describe('a create whose response is lost', () => {
 
   it('is reported as not applied if the znode is missing', async () => {
     const { session } = await fixture.open();
-    fixture.zookeeper.mutant('create', 'lose');
+    fixture.zookeeper.injectFault('create', 'lose');
     const error = await fixture.settle(
       session.createEphemeral('/a', bytes('1')).catch((thrown: unknown) => thrown),
     );
@@ -375,7 +375,7 @@ describe('a create whose response is lost', () => {
 
   it('stays unknown when the session is lost with it', async () => {
     const { session } = await fixture.open();
-    fixture.zookeeper.mutant('create', 'drop');
+    fixture.zookeeper.injectFault('create', 'drop');
     const failed = session.createEphemeral('/a', bytes('1')).catch((thrown: unknown) => thrown);
     await fixture.time.until(() => session.state === 'suspended', 100);
     fixture.zookeeper.state = 'down';
@@ -389,7 +389,7 @@ describe('a create whose response is lost', () => {
   it('stays unknown when another session follows', async () => {
     const { session } = await fixture.open();
     const { sessionId = 0n } = session;
-    fixture.zookeeper.mutant('create', 'drop');
+    fixture.zookeeper.injectFault('create', 'drop');
     const failed = session.createEphemeral('/a', bytes('1')).catch((thrown: unknown) => thrown);
     await fixture.time.until(() => session.state === 'suspended', 100);
     fixture.zookeeper.expire(sessionId);
@@ -414,7 +414,7 @@ describe('a create whose response is lost', () => {
     const { session } = await fixture.open({ root: '/quorate' });
     await fixture.settle(session.ensure('/'));
     const noAuth = -102;
-    fixture.zookeeper.mutant('create', noAuth);
+    fixture.zookeeper.injectFault('create', noAuth);
     assert.equal(await fixture.codeOf(session.ensure('/')), 'OK');
     assert.equal(await fixture.codeOf(session.ensure('/members')), 'NO_AUTH');
   });
@@ -426,7 +426,7 @@ describe('a create whose response is lost', () => {
     const [theirs] = [
       await fixture.settle(other.session.createSequential('/election/n-', bytes(''))),
     ];
-    fixture.zookeeper.mutant('create', 'drop');
+    fixture.zookeeper.injectFault('create', 'drop');
     const path = await fixture.settle(session.createSequential('/election/n-', bytes('x')));
     assert.match(path, /^\/election\/n-[0-9a-f]{32}-0000000001$/);
     assert.notEqual(path, theirs);

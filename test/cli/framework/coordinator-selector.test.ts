@@ -47,7 +47,7 @@ class ToldCluster {
   }
 
   /** Scripts the outcomes of a node's next requests. */
-  mutant(name: string, ...errors: readonly QuorateError[]): void {
+  injectFault(name: string, ...errors: readonly QuorateError[]): void {
     this.#planted.set(name, [...errors]);
   }
 
@@ -112,11 +112,11 @@ describe('the coordinator selector', () => {
   it('retries a request that was definitely not applied, once per node', async () => {
     for (const error of [notReady(), refused(), new QuorateError('CLOCK_SKEW', certain)]) {
       const cluster = new ToldCluster();
-      cluster.mutant('a', error);
+      cluster.injectFault('a', error);
       assert.deepEqual((await cluster.call()).slice(1), ['call a', 'connect b', 'call b', 'OK']);
     }
     const cluster = new ToldCluster();
-    for (const { name = '' } of nodes) cluster.mutant(name, notReady(), notReady());
+    for (const { name = '' } of nodes) cluster.injectFault(name, notReady(), notReady());
     const calls = (await cluster.call()).filter((what) => !what.startsWith('connect'));
     assert.deepEqual(calls, ['call a', 'call b', 'call c', 'NODE_NOT_READY']);
     assert.equal(cluster.open.size, 0);
@@ -126,7 +126,7 @@ describe('the coordinator selector', () => {
     const unanswered = new QuorateError('WRITE_TIMEOUT', { mayHaveApplied: true });
     for (const error of [lost(), unanswered, silent()]) {
       const cluster = new ToldCluster();
-      cluster.mutant('a', error);
+      cluster.injectFault('a', error);
       assert.deepEqual(await cluster.call(), ['connect a', 'call a', error.code]);
       assert.deepEqual(await cluster.call(), ['connect b', 'call b', 'OK']);
     }
@@ -141,7 +141,7 @@ describe('the coordinator selector', () => {
       new QuorateError('OVERLOADED', certain),
       new QuorateError('INVALID_KEY'),
     ]) {
-      cluster.mutant('a', error);
+      cluster.injectFault('a', error);
       assert.deepEqual((await cluster.call()).slice(-2), ['call a', error.code]);
     }
     assert.deepEqual(cluster.moves, ['to a']);

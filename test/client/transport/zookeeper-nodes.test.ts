@@ -177,13 +177,13 @@ describe('ZooKeeper discovery', () => {
 
   it('retries after a lost response', async () => {
     const fixture = await zookeeperWith({ status: ready, members });
-    fixture.zookeeper.mutant('children', 'drop');
+    fixture.zookeeper.injectFault('children', 'drop');
     assert.ok('nodes' in (await list(fixture)));
   });
 
   it('fails if an ACL denies access', async () => {
     const fixture = await zookeeperWith({ status: ready, members });
-    fixture.zookeeper.mutant('get', -102);
+    fixture.zookeeper.injectFault('get', -102);
     assertMissing(await list(fixture), 'zookeeper', /access list/);
   });
 });

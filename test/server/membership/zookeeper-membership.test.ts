@@ -186,7 +186,8 @@ describe('ZookeeperMembership', () => {
   it('starts when ZooKeeper denies access, and logs that once', async () => {
     const fixture = new ZookeeperFixture();
     const invalidAccessList = -114;
-    for (let count = 0; count < 100; count++) fixture.zookeeper.mutant('create', invalidAccessList);
+    for (let count = 0; count < 100; count++)
+      fixture.zookeeper.injectFault('create', invalidAccessList);
     const { started, errors } = join(fixture, 'replica0', 5n);
     await fixture.settle(started);
     assert.deepEqual(errors, ['reading or writing in ZooKeeper failed']);
