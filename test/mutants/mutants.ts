@@ -818,7 +818,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'return false;',
       },
     ],
-    test: ['test/scenarios/held-up.test.js', 'a put at QUORUM with WRITE_TIMEOUT'],
+    test: ['test/scenarios/stalled-requests.test.js', 'a put at QUORUM with WRITE_TIMEOUT'],
   },
   {
     name: 'resends in-flight requests after a connection breaks',
@@ -854,7 +854,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: ';',
       },
     ],
-    test: ['test/scenarios/healing.test.js', 'repairs a restarted node on the first read'],
+    test: ['test/scenarios/replica-repair.test.js', 'repairs a restarted node on the first read'],
   },
   {
     name: 'ignores a newer version found during read repair',
@@ -865,7 +865,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: ';',
       },
     ],
-    test: ['test/scenarios/healing.test.js', 'repairs the stale replica that served'],
+    test: ['test/scenarios/replica-repair.test.js', 'repairs the stale replica that served'],
   },
   {
     name: 'accepts a future version from one unverified message',
@@ -876,7 +876,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: '',
       },
     ],
-    test: ['test/scenarios/false-messages.test.js', 'dated a year ahead'],
+    test: ['test/scenarios/forged-messages.test.js', 'dated a year ahead'],
   },
   {
     name: 'stops a node because of one unverified message',
@@ -887,7 +887,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'compareFloors: async () => onOutdated(),',
       },
     ],
-    test: ['test/scenarios/false-messages.test.js', 'far in the future stops no node'],
+    test: ['test/scenarios/forged-messages.test.js', 'far in the future stops no node'],
   },
   {
     name: 'serves any caller that claims to be a peer',
@@ -1026,7 +1026,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'if (isSealed)',
       },
     ],
-    test: ['test/scenarios/reclaim-rounds.test.js', 'loses none of them'],
+    test: ['test/scenarios/gc-rounds.test.js', 'loses none of them'],
   },
   {
     name: 'does not track writes during a GC round',
@@ -1037,7 +1037,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: '',
       },
     ],
-    test: ['test/scenarios/reclaim-rounds.test.js', 'loses none of them'],
+    test: ['test/scenarios/gc-rounds.test.js', 'loses none of them'],
   },
   {
     name: 'reports tracked writes before they are durable',
@@ -1059,7 +1059,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'const isForgone = false &&',
       },
     ],
-    test: ['test/scenarios/reclaim-rounds.test.js', 'no create fails'],
+    test: ['test/scenarios/gc-rounds.test.js', 'no create fails'],
   },
   {
     name: 'blocks creates until a crashed GC participant returns',
@@ -1070,7 +1070,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: "const end = { operation: 'read-floors' };",
       },
     ],
-    test: ['test/scenarios/reclaim-rounds.test.js', 'when replica1 dies'],
+    test: ['test/scenarios/gc-rounds.test.js', 'when replica1 dies'],
   },
   {
     name: 'blocks creates until a crashed GC leader returns',
@@ -1081,7 +1081,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
         replace: 'if (false)',
       },
     ],
-    test: ['test/scenarios/reclaim-rounds.test.js', 'when replica0 dies'],
+    test: ['test/scenarios/gc-rounds.test.js', 'when replica0 dies'],
   },
   {
     name: 'revokes its closed timestamp after another replica raised its GC threshold',
