@@ -39,3 +39,10 @@ export function timeoutMinutes(path) {
   if (isMarkedSlow(path)) return 10;
   return isIntegration(path) ? 5 : 3;
 }
+
+const cpuBound = ['benchmarks', 'export', 'mutants', 'pipeline', 'zones', 'zookeeper-start'];
+
+/** Whether a file keeps two cores busy, so that it and a concurrent file would miss deadlines. */
+export function needsAllCores(path) {
+  return cpuBound.includes(/^(?:integration|mutants)\/([\w-]+)/.exec(path)?.[1]);
+}

@@ -5,7 +5,7 @@ import { check } from './check.js';
 import { prepare } from './prepare.js';
 import { fail, root } from './process.js';
 import { runTestFile } from './test-file.js';
-import { findTests, suites, timeoutMinutes } from './test-suites.js';
+import { findTests, needsAllCores, suites, timeoutMinutes } from './test-suites.js';
 
 const help = `npm test -- [SUITE] [FILTER...] [options]
 
@@ -92,10 +92,9 @@ async function runFiles(files) {
   for (const name of ['SIGINT', 'SIGTERM']) process.on(name, () => interrupt.abort());
   const { signal } = interrupt;
 
-  const queue = [...files];
   const running = new Set();
   const results = [];
-  const worker = async () => {
+  const worker = async (queue) => {
     while (queue.length > 0 && !signal.aborted) {
       const path = queue.shift();
       const label = sourceOf(path);
@@ -116,7 +115,10 @@ async function runFiles(files) {
     console.log(`${results.length}/${files.length} files done; running ${[...running].join(', ')}`);
   }, progressEveryMs);
   // Full-length tests take measurements, so they run alone.
-  await Promise.all(Array.from({ length: isLong ? 1 : 2 }, worker));
+  const exclusive = files.filter((path) => isLong || needsAllCores(path));
+  const shared = files.filter((path) => !exclusive.includes(path));
+  await Promise.all([worker(shared), worker(shared)]);
+  await worker(exclusive);
   clearInterval(progress);
   return results;
 }
