@@ -35,8 +35,8 @@ const concurrency = 8;
  * A proposal is left to its coordinator for the maximum request lifetime. After that, any node that
  * holds it commits it if it may have been chosen.
  *
- * Proposals found at startup are in doubt and are resolved immediately: readers may already have
- * seen them, so the replica serves no reads of their keys until then.
+ * Proposals found at startup or copied from a peer are in doubt and are resolved immediately:
+ * readers may already have seen them, so the replica serves no reads of their keys until then.
  */
 export class PaxosRepair {
   readonly #context: PaxosRepairContext;
@@ -44,17 +44,25 @@ export class PaxosRepair {
   #seen = new Map<string, number>();
   #timer: Timer | undefined;
   #running: Promise<void> | undefined;
+  #isWaitingForScan = false;
   #isStopped = false;
 
   constructor(context: PaxosRepairContext) {
     this.#context = context;
+    context.storage.onDoubt(() => {
+      if (!this.#isWaitingForScan || this.#isStopped) return;
+      this.#timer?.cancel();
+      this.start();
+    });
   }
 
   start(): void {
     // Jitter keeps the nodes from preempting each other's ballots.
     const { clock, random, storage } = this.#context;
-    const everyMs = storage.doubtedKeys().length > 0 ? inDoubtIntervalMs : scanIntervalMs;
+    this.#isWaitingForScan = storage.doubtedKeys().length === 0;
+    const everyMs = this.#isWaitingForScan ? scanIntervalMs : inDoubtIntervalMs;
     this.#timer = clock.schedule(everyMs * (0.5 + random.fraction()), () => {
+      this.#isWaitingForScan = false;
       this.#running = this.#repairDue().finally(() => {
         this.#running = undefined;
         if (!this.#isStopped) this.start();

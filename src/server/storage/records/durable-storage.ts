@@ -210,6 +210,10 @@ export class DurableStorage implements Storage {
     this.#proposals.doubt(key);
   }
 
+  onDoubt(listener: () => void): void {
+    this.#proposals.onDoubt(listener);
+  }
+
   trust(key: Uint8Array): void {
     this.#proposals.trust(key);
   }

@@ -21,6 +21,7 @@ export class Proposals {
   readonly #tables: Tables;
   readonly #index = new Map<string, IndexEntry>();
   readonly #doubted = new Set<string>();
+  readonly #doubtListeners: (() => void)[] = [];
 
   constructor(tables: Tables) {
     this.#tables = tables;
@@ -47,7 +48,13 @@ export class Proposals {
   /** Puts the key's proposal, if it has one, in doubt. */
   doubt(key: Uint8Array): void {
     const mapKey = bytesToMapKey(key);
-    if (this.#index.has(mapKey)) this.#doubted.add(mapKey);
+    if (!this.#index.has(mapKey)) return;
+    this.#doubted.add(mapKey);
+    for (const listener of this.#doubtListeners) listener();
+  }
+
+  onDoubt(listener: () => void): void {
+    this.#doubtListeners.push(listener);
   }
 
   /** Clears the doubt once the proposal's outcome is known and applied. */

@@ -101,6 +101,8 @@ export interface ProposalStore {
   doubtedKeys(): readonly Uint8Array[];
   /** Puts a key in doubt because its proposal came from a replica that may have served it. */
   doubt(key: Uint8Array): void;
+  /** Calls the listener whenever streaming or corruption repair puts a key in doubt. */
+  onDoubt(listener: () => void): void;
   /** Clears the doubt, once any value that may have been chosen has been committed. */
   trust(key: Uint8Array): void;
   /** Removes a proposal that can no longer be chosen, unless another has replaced it. */
