@@ -101,14 +101,16 @@ export class ClusterLinks {
   }
 
   /**
-   * Selects a random node for a streaming call, preferring nodes that are not frozen.
+   * Selects a random node for a streaming call, preferring nodes that are not frozen or stalled.
    *
    * @param avoided links to use only as a last resort.
    */
   any(avoided: readonly NodeLink[]): NodeLink | undefined {
     const usable = this.#links.filter((link) => this.#isUsable(link));
     const others = usable.filter((link) => !avoided.includes(link) && !link.isFrozen);
-    return this.#pick(others.length > 0 ? others : usable);
+    const nowMs = this.#components.clock.monotonicMs();
+    const healthy = others.filter((link) => !this.stalled.has(link.name, nowMs));
+    return this.#pick([healthy, others].find(({ length }) => length > 0) ?? usable);
   }
 
   close(): void {

@@ -4,8 +4,8 @@ const avoidMs = 30_000;
 
 /**
  * Nodes that recently held a call for a long time and then failed it. A node with congested peer
- * links answers clients promptly, so it never looks frozen, yet its conditional writes time out.
- * Nodes are tracked by name because their connections are replaced after a failure.
+ * links answers clients promptly, so it never looks frozen, yet its lists and conditional writes
+ * time out. Nodes are tracked by name because their connections are replaced after a failure.
  */
 export class StalledNodes {
   readonly #untilMs = new Map<string | undefined, number>();

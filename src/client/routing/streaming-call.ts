@@ -27,7 +27,7 @@ export interface StreamingCall<Response, Item> extends TracedCall {
 export interface StreamingCallComponents {
   readonly clock: Clock;
   readonly random: Random;
-  readonly links: Pick<ClusterLinks, 'any' | 'problem'>;
+  readonly links: Pick<ClusterLinks, 'any' | 'problem' | 'stalled'>;
 }
 
 /**
@@ -59,6 +59,7 @@ export async function* follow<Response, Item>(
   try {
     while (!signal.aborted) {
       const link = context.links.any(failures.links);
+      const openedAtMs = context.clock.monotonicMs();
       try {
         const node = streamsOf(link, context.links);
         trace?.setAddress(link?.address);
@@ -71,6 +72,7 @@ export async function* follow<Response, Item>(
         if (signal.aborted) break;
         const error = QuorateError.from(thrown);
         trace?.attemptFailed(link?.address, error);
+        failures.noteTimeout(link, error, openedAtMs);
         failures.throwIfFinal(error);
         call.onFailure?.(error);
       }
@@ -146,6 +148,13 @@ class RetryState {
     this.#links = [];
     this.#sinceMs = undefined;
     this.#tries = 0;
+  }
+
+  /** Makes later calls avoid a node that timed out waiting for its peers. */
+  noteTimeout(link: NodeLink | undefined, error: QuorateError, openedAtMs: number): void {
+    if (link === undefined || error.code !== 'READ_TIMEOUT') return;
+    const { clock, links } = this.#context;
+    links.stalled.noteFailure(link.name, openedAtMs, clock.monotonicMs());
   }
 
   /** Rethrows the error if it is not retryable or the retry period has run out. */
