@@ -8,6 +8,16 @@ describe('a healthy majority', () => {
   it('serves every operation while the other nodes stay broken', (context) =>
     checkSeeds(seedsFrom(0, 10), context, 'liveness'));
 
+  for (const [behavior, seed, keptFaults] of [
+    ['lists keys whose proposals a ring change has just copied', 1413, [0, 1, 2, 4, 5, 6]],
+    ['lists keys although one coordinator has congested peer links', 1703, []],
+    ['reports its status while a broken node exits on an I/O error', 1275, [0, 2, 3]],
+  ] as const) {
+    it(behavior, async () => {
+      assert.deepEqual((await runLivenessSeed({ seed, keptFaults })).problems, []);
+    });
+  }
+
   it('replays a seed exactly', async () => {
     const [first, second] = [
       await runLivenessSeed({ seed: 1 }),

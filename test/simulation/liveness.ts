@@ -192,7 +192,9 @@ class LivenessRun {
     const client = await connectClient(cluster, { coordinator });
     await this.#prober.probeAll(`steady state via ${coordinator}`, client, ['old', 'new']);
     await client.close();
-    const reports = this.#serving(stable).map((node) => statusProblems(cluster, node));
+    const reports = this.#serving(stable).map((node) =>
+      statusProblems(cluster, node, !healthy.includes(node)),
+    );
     this.#prober.problems.push(...(await Promise.all(reports)).flat());
   }
 

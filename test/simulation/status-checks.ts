@@ -5,13 +5,19 @@ import { statusOf } from '../support/simulated-connection.ts';
 import { keyOnToken } from './key-on-token.ts';
 
 /** Compares a node's status with the experience of a client that uses only this node. */
-export async function statusProblems(cluster: SimulatedCluster, node: string): Promise<string[]> {
+export async function statusProblems(
+  cluster: SimulatedCluster,
+  node: string,
+  mayExit = false,
+): Promise<string[]> {
   const client = await connectClient(cluster, { coordinator: node });
   const { ring } = cluster;
   const keys = ring.heldRanges().map(({ first }) => keyOnToken(ring, first, node));
   const calls = keys.map((key) => client.increment(key, 1, { ttlMs: 1 }));
   const failure = (await Promise.allSettled(calls)).find((call) => call.status === 'rejected');
   await client.close();
+  // A pending injected I/O error can stop the node during these writes. It then reports no status.
+  if (!cluster.isUp(node) && mayExit) return [];
   const status = await statusOf(cluster, node);
   const { tone, state, effect } = summarizeHealth(status);
   const isReady = cluster.engine(node).healthMonitor.unavailability('QUORUM') === undefined;
