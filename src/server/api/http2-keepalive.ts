@@ -9,6 +9,7 @@ export const httpIdleMsMax = 620_000;
 
 const pingEveryMs = 10_000;
 const pingTimeoutMs = 3_000;
+const readGraceMs = 1_000;
 
 /**
  * Closes an HTTP/2 session whose client stops acknowledging pings. Sessions that carry only plain HTTP
@@ -48,7 +49,10 @@ export class Http2Keepalive {
       if (this.#clock.monotonicMs() - this.#lastRequestMs >= httpIdleMsMax) session.close();
       return this.#schedulePing();
     }
-    this.#timer = this.#clock.schedule(pingTimeoutMs, () => session.destroy());
+    this.#timer = this.#clock.schedule(pingTimeoutMs - readGraceMs, () => {
+// After an event loop stall, timers fire before a waiting acknowledgement is read.
+this.#timer = this.#clock.schedule(readGraceMs, () => session.destroy());
+});
     session.ping((error) => {
       if (error === null) this.#schedulePing();
     });
