@@ -40,7 +40,7 @@ export function timeoutMinutes(path) {
   return isIntegration(path) ? 5 : 3;
 }
 
-const cpuBound = ['benchmarks', 'export', 'mutants', 'pipeline', 'zones', 'zookeeper-start'];
+const cpuBound = ['benchmarks', 'export', 'greedy-clients', 'mutants', 'pipeline', 'zones', 'zookeeper-start'];
 
 /** Whether a file keeps two cores busy, so that it and a concurrent file would miss deadlines. */
 export function needsAllCores(path) {

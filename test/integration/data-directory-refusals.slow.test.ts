@@ -194,7 +194,7 @@ describe('quorate replica with a data directory', () => {
     const photos = join(folder, 'photos');
     mkdirSync(photos);
     writeFileSync(join(photos, 'holiday.jpg'), '');
-    await refuses(['--data-dir', photos], /holds "holiday\.jpg": name another directory/);
+    await refuses(['--data-dir', photos], /contains "holiday\.jpg": pass a new or empty directory/);
     const below = join(photos, 'holiday.jpg', 'data');
     await refuses(['--data-dir', below], /cannot be used as a data directory \(ENOTDIR/);
     assert.ok(!existsSync(below));

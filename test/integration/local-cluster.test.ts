@@ -10,7 +10,6 @@ import {
   CliProcess,
   freePorts,
   isRunning,
-  readyMsMax,
   runCli,
   temporaryFolder,
   until,
@@ -51,7 +50,7 @@ describe('the local cluster', () => {
     const shown = ['--log-level', 'debug'];
     const launcher = new CliProcess(['cluster', '--replicas', path, ...shown, ...words], options);
     launched.push(launcher);
-    await launcher.until('the banner', () => launcher.stdout.includes('Ctrl-C stops'), readyMsMax);
+    await launcher.until('the banner', () => launcher.stdout.includes('Ctrl-C stops'));
     return { launcher, ports, path };
   }
 

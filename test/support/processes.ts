@@ -22,7 +22,7 @@ const mainPath = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url)
 const host = '127.0.0.1';
 const untilMsDefault = 10_000;
 /** Many nodes that start at once have to share the machine. */
-export const readyMsMax = 30_000;
+const readyMsMax = 30_000;
 
 /** How a process ended. */
 export interface Exit {
@@ -131,7 +131,7 @@ export class CliProcess {
   }
 
   /** Waits for a condition. @throws Error with the process output on early exit or timeout. */
-  async until(what: string, holds: () => boolean, timeoutMs?: number): Promise<void> {
+  async until(what: string, holds: () => boolean, timeoutMs = readyMsMax): Promise<void> {
     const isOver = () => this.#exit !== undefined || holds();
     await until(() => `${what}\n${this.stdout}${this.stderr}`, isOver, timeoutMs);
     if (holds()) return;
