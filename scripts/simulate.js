@@ -113,7 +113,7 @@ function showProgress() {
   const { seeds: done, failed } = totals;
   const line = `${done} of ${seeds} seeds, ${perSecond(done)} a second, ${failed} failed`;
   if (process.stderr.isTTY) process.stderr.write(`\r${line} `);
-  else if (done % Math.ceil(seeds / 20) === 0) process.stderr.write(`${line}\n`);
+  else if (done < seeds && done % Math.ceil(seeds / 20) === 0) process.stderr.write(`${line}\n`);
 }
 
 function perSecond(count) {

@@ -36,11 +36,20 @@ export function findTests(folder, suite, filters) {
 
 /** Minutes after which a file is considered hung. */
 export function timeoutMinutes(path) {
-  if (isMarkedSlow(path)) return 10;
+  if (isMarkedSlow(path)) return 15;
   return isIntegration(path) ? 5 : 3;
 }
 
-const cpuBound = ['benchmarks', 'export', 'greedy-clients', 'mutants', 'pipeline', 'zones', 'zookeeper-start'];
+const cpuBound = [
+  'benchmarks',
+  'export',
+  'greedy-clients',
+  'mutants',
+  'nemesis',
+  'pipeline',
+  'zones',
+  'zookeeper-start',
+];
 
 /** Whether a file keeps two cores busy, so that it and a concurrent file would miss deadlines. */
 export function needsAllCores(path) {

@@ -1,10 +1,12 @@
 /** A mirror of constantly changing keys while nodes are killed and paused. */
+
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { QuorateClient } from '../../src/client/index.ts';
 import { TestCluster } from '../../src/testing/index.ts';
+import { until } from '../support/processes.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 
 it('a mirror converges despite node failures and never returns to an older value', async () => {
@@ -32,7 +34,7 @@ it('a mirror converges despite node failures and never returns to an older value
       await cluster[end](node);
     }
   }
-  stopping.abort();
+  await until('most keys were written', () => newest.size > 30).finally(() => stopping.abort());
   await Promise.all(writers);
   const endMs = performance.now() + 20_000;
   for (;;) {
@@ -43,7 +45,6 @@ it('a mirror converges despite node failures and never returns to an older value
     if (performance.now() > endMs) assert.deepEqual(mirrored, listed);
     await sleep(50);
   }
-  assert.ok(newest.size > 30, `only ${newest.size} keys`);
 });
 
 /** Puts growing numbers under ten keys, and deletes some of them. */

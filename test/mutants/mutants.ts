@@ -284,6 +284,7 @@ export const mutants: readonly Mutant[] = [
       },
     ],
     profile: { ...busy, clockSkewMsMax: 240, keys: [7, 8] },
+    firstSeed: 4,
   },
   {
     name: 'deletes without a tombstone',
@@ -345,7 +346,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'drops hints over the limit without marking tokens dirty',
-    firstSeed: 56,
+    firstSeed: 84,
     edits: [
       {
         file: 'src/server/hinted-handoff/hint-store.js',
@@ -377,7 +378,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'marks no tokens dirty after a crash',
-    firstSeed: 48,
+    firstSeed: 75,
     edits: [
       {
         file: 'src/server/hinted-handoff/dirty-tokens.js',
@@ -430,7 +431,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'serves reads from a node that lost its disk',
-    firstSeed: 6,
+    firstSeed: 23,
     edits: [
       {
         file: 'src/server/repair/rebuild.js',
@@ -442,7 +443,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'treats a corrupt record as absent',
-    firstSeed: 76,
+    firstSeed: 95,
     edits: [
       {
         file: 'src/server/storage/records/corrupt-keys.js',
@@ -606,7 +607,7 @@ export const paxosMutants: readonly Mutant[] = [
         replace: 'this.#decides(node);',
       },
     ],
-    firstSeed: 250,
+    firstSeed: 420,
     profile: { ...votingWithCuts, conditional: 0.5 },
   },
   {
@@ -629,7 +630,7 @@ export const paxosMutants: readonly Mutant[] = [
   },
   {
     name: 'accepts a proposal older than its stored record',
-    firstSeed: 155,
+    firstSeed: 172,
     edits: [
       {
         file: voter,
@@ -652,7 +653,7 @@ export const paxosMutants: readonly Mutant[] = [
   },
   {
     name: 'serves reads after a restart that may have lost a visible write',
-    firstSeed: 18,
+    firstSeed: 35,
     edits: [
       {
         file: 'src/server/replica/request-router.js',

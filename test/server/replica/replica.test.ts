@@ -548,6 +548,11 @@ describe('Replica', () => {
         [0, { ...kept, ...at }],
         [0, { ...gone, ...at }],
       ]);
+      for (const { key } of keys) handle({ operation: 'read-value', key });
+      const values = replies
+        .slice(2)
+        .map(([, reply]) => reply.outcome === 'ok' && reply.record?.value?.expireTimeMs);
+      assert.deepEqual(values, [floorMs, undefined]);
     });
 
     it('tracks writes below the target of a GC round', async () => {
