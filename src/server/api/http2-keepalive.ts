@@ -50,9 +50,9 @@ export class Http2Keepalive {
       return this.#schedulePing();
     }
     this.#timer = this.#clock.schedule(pingTimeoutMs - readGraceMs, () => {
-// After an event loop stall, timers fire before a waiting acknowledgement is read.
-this.#timer = this.#clock.schedule(readGraceMs, () => session.destroy());
-});
+      // After an event loop stall, timers fire before a waiting acknowledgement is read.
+      this.#timer = this.#clock.schedule(readGraceMs, () => session.destroy());
+    });
     session.ping((error) => {
       if (error === null) this.#schedulePing();
     });

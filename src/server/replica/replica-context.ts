@@ -51,7 +51,7 @@ export interface BootstrapProgress {
 }
 
 /** Copies tokens from their other replicas on request. */
-export interface CopyRoundService {
+interface CopyRoundService {
   /** @returns whether a copy that started after the first request of this round has succeeded. */
   want(round: bigint, tokens: TokenSet): boolean;
   /** Fetches the newest record of a key from its other replicas. */
