@@ -123,4 +123,6 @@ function describe(code: QuorateErrorCode, details: QuorateErrorDetails): string 
 }
 
 /** Every error code. */
-export const errorCodes = Object.keys(traits) as readonly QuorateErrorCode[];
+export function errorCodes(): readonly QuorateErrorCode[] {
+  return Object.keys(traits) as QuorateErrorCode[];
+}

@@ -4,7 +4,7 @@ import { statusName } from '../../src/wire/error-status.ts';
 import { code, page, table } from './markdown.ts';
 
 export function errorsPage(): string {
-  const rows = errorCodes.map((errorCode) => {
+  const rows = errorCodes().map((errorCode) => {
     const { retryable, message } = new QuorateError(errorCode);
     const status = statusName(errorCode)
       .replace(/\B[A-Z]/g, '_$&')
