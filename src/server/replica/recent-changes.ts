@@ -5,6 +5,7 @@ import type { Clock } from '../../runtime/clock.ts';
 import type { KeyedVersion } from '../protocol/data-messages.ts';
 import type { ChangePosition, ChangesReply, WatchPoll } from '../protocol/watch-messages.ts';
 import type { Storage } from '../storage/records/storage.ts';
+import { ChangeLog } from './change-log.ts';
 import { isCorruptionError } from './replica-reads.ts';
 
 /** The dependencies of {@link RecentChanges}. */
@@ -13,11 +14,6 @@ export interface RecentChangesContext {
   readonly storage: Pick<Storage, 'isDoubted' | 'newestVersionOf' | 'versionOf'>;
   /** A random 64-bit ID of this process run. */
   readonly incarnation: bigint;
-}
-
-interface Change {
-  readonly mapKey: string;
-  readonly version: Version;
 }
 
 /** A long poll that is waiting for a change. */
@@ -36,9 +32,6 @@ interface WatchedRange {
   readonly end: string | undefined;
 }
 
-/** Limits of the log. Exceeding one discards the older half. */
-const changesMax = 128 * 1024;
-const keyBytesMax = 32 * 1024 * 1024;
 /** Limits of one reply. */
 const replyKeysMax = 1_024;
 const replyBytesMax = 256 * 1024;
@@ -58,10 +51,7 @@ const longPollMsMax = 5_000;
 export class RecentChanges {
   readonly #context: RecentChangesContext;
   #memory: bigint;
-  #changes: Change[] = [];
-  /** The number of discarded entries before the first retained one. */
-  #discarded = 0;
-  #bytes = 0;
+  readonly #log = new ChangeLog();
   /** Polls by range start, which is a prefix of every key that they watch. */
   readonly #polls = new Map<string, Set<PendingPoll>>();
   /** The number of range starts of each length. */
@@ -76,18 +66,14 @@ export class RecentChanges {
   /** Appends a record that has become durable. */
   note(key: Uint8Array, version: Version): void {
     const mapKey = bytesToMapKey(key);
-    this.#changes.push({ mapKey, version });
-    this.#bytes += mapKey.length;
-    if (this.#changes.length > changesMax || this.#bytes > keyBytesMax) this.#discardHalf();
+    this.#log.append(mapKey, version);
     for (const length of this.#startLengths.keys()) this.#wake(mapKey, mapKey.slice(0, length));
   }
 
   /** Invalidates all positions, which forces watches to list their ranges again. */
   forget(): void {
     this.#memory = BigInt.asUintN(64, this.#memory + 1n);
-    this.#discarded = this.#next;
-    this.#changes = [];
-    this.#bytes = 0;
+    this.#log.clear();
   }
 
   /**
@@ -118,18 +104,8 @@ export class RecentChanges {
     return new Promise((resolve) => this.#hold(range, resolve));
   }
 
-  get #next(): number {
-    return this.#discarded + this.#changes.length;
-  }
-
   #contains({ memory, number }: ChangePosition): boolean {
-    return memory === this.#memory && number >= this.#discarded && number <= this.#next;
-  }
-
-  #discardHalf(): void {
-    const forgotten = this.#changes.splice(0, Math.ceil(this.#changes.length / 2));
-    this.#discarded += forgotten.length;
-    for (const { mapKey } of forgotten) this.#bytes -= mapKey.length;
+    return memory === this.#memory && number >= this.#log.first && number <= this.#log.next;
   }
 
   /** @param isHeld whether to report only versions that the replica still holds. */
@@ -141,21 +117,22 @@ export class RecentChanges {
     const changes: KeyedVersion[] = [];
     const isComplete = since !== undefined && this.#contains(since);
     let bytes = 0;
-    let number = isComplete ? since.number : this.#next;
+    let number = isComplete ? since.number : this.#log.next;
     for (
       ;
-      number < this.#next && changes.length < replyKeysMax && bytes < replyBytesMax;
+      number < this.#log.next && changes.length < replyKeysMax && bytes < replyBytesMax;
       number++
     ) {
-      const change = this.#changes[number - this.#discarded];
-      if (change === undefined || !isWithin(range, change.mapKey)) continue;
-      const key = mapKeyToBytes(change.mapKey);
-      if (isHeld && !this.#isHeld(key, change.version)) continue;
-      changes.push({ key, version: change.version });
+      const mapKey = this.#log.mapKeyAt(number);
+      if (!isWithin(range, mapKey)) continue;
+      const key = mapKeyToBytes(mapKey);
+      const version = this.#log.versionAt(number);
+      if (isHeld && !this.#isHeld(key, version)) continue;
+      changes.push({ key, version });
       bytes += key.length;
     }
     const position = { memory: this.#memory, number };
-    const hasMore = number < this.#next;
+    const hasMore = number < this.#log.next;
     return { outcome: 'changes', changes, position, isComplete, hasMore };
   }
 
@@ -182,7 +159,7 @@ export class RecentChanges {
     const held: PendingPoll = {
       range,
       memory: this.#memory,
-      from: this.#next,
+      from: this.#log.next,
       isDue: false,
       answer: () => {
         timer.cancel();
@@ -191,7 +168,7 @@ export class RecentChanges {
       },
     };
     const timer = this.#context.clock.schedule(longPollMsMax, () => {
-      if (!held.isDue) held.from = this.#next;
+      if (!held.isDue) held.from = this.#log.next;
       held.answer();
     });
     const others = this.#polls.get(start);
@@ -218,7 +195,7 @@ export class RecentChanges {
     for (const held of this.#polls.get(start) ?? []) {
       if (held.isDue || !isWithin(held.range, mapKey)) continue;
       held.isDue = true;
-      held.from = this.#next - 1;
+      held.from = this.#log.next - 1;
       this.#due.push(held);
       if (this.#due.length === 1) this.#context.clock.schedule(0, () => this.#answerDue());
     }

@@ -1,10 +1,10 @@
 import { bytesToMapKey } from '../../../base/bytes.ts';
 import { compareVersions, type Version } from '../../../model/version.ts';
 
-/** How long a comparison is remembered at least; at most twice as long. */
+/** The maximum age of a generation. */
 const rememberedMs = 1_000;
-/** How many keys each generation holds. */
-const rememberedMax = 8_192;
+/** Keys per generation. Only hot keys benefit, and long-lived entries burden the garbage collector. */
+const rememberedMax = 512;
 
 /**
  * The versions that a replica was recently compared with, so that a key that is read a thousand

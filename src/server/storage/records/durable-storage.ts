@@ -253,8 +253,8 @@ export class DurableStorage implements Storage {
   }
 }
 
-/** With 20-byte keys, the two generations take about 10 MiB. */
-const knownKeysMax = 32 * 1024;
+/** Enough for hot keys. A larger cache costs more in garbage collection than it saves in reads. */
+const knownKeysMax = 1_024;
 
 /** Copies the value out of the database's reusable read buffer. */
 function copyValue(record: VersionedValue): VersionedValue {

@@ -56,6 +56,8 @@ export class VersionCache {
   readonly #generationMax: number;
   #young = new Map<string, KnownKey>();
   #old = new Map<string, KnownKey>();
+  /** In-flight keys that the last rotation kept. They do not count toward the limit. */
+  #carried = 0;
 
   /** @param generationMax keys per generation; writes in flight may exceed it. */
   constructor(generationMax: number) {
@@ -76,7 +78,7 @@ export class VersionCache {
   }
 
   #add(mapKey: string, known: KnownKey): KnownKey {
-    if (this.#young.size >= this.#generationMax) this.#rotate();
+    if (this.#young.size >= this.#generationMax + this.#carried) this.#rotate();
     this.#young.set(mapKey, known);
     return known;
   }
@@ -88,5 +90,6 @@ export class VersionCache {
     for (const [mapKey, known] of evicted) {
       if (known.flight !== undefined) this.#young.set(mapKey, known);
     }
+    this.#carried = this.#young.size;
   }
 }

@@ -1,14 +1,14 @@
 import { assert } from '../../../base/assert.ts';
-import { asBuffer, bytesToMapKey, mapKeyToBytes } from '../../../base/bytes.ts';
+import { asBuffer, mapKeyToBytes } from '../../../base/bytes.ts';
 import type { Latencies } from '../../../base/latencies.ts';
 import type { KeyRange } from '../../../model/key-range.ts';
 import type { Clock, Timer } from '../../../runtime/clock.ts';
 import type { DiskReserve } from './disk-reserve.ts';
 import { GroupCommit } from './group-commit.ts';
 import { changesBytes, type Journal } from './journal.ts';
+import { Memtable } from './memtable.ts';
 import { visitMerged } from './merged-visit.ts';
 import { checkpointKey, metaChanges, readMeta } from './meta-rows.ts';
-import { emptySortedMap, entriesWithin, type SortedMap } from './sorted-map.ts';
 import type { StorageError } from './storage-error.ts';
 import {
   checkChanges,
@@ -41,9 +41,8 @@ export class JournaledTables implements Tables {
   readonly #base: Tables;
   readonly #journal: Journal;
   readonly #commits: GroupCommit;
-  /** Journaled changes that are not yet checkpointed. An `undefined` value is a deletion. */
-  readonly #memtables: ReadonlyMap<TableName, SortedMap<Uint8Array | undefined>> = new Map(
-    tableNames.map((name) => [name, emptySortedMap()]),
+  readonly #memtables: ReadonlyMap<TableName, Memtable> = new Map(
+    tableNames.map((name) => [name, new Memtable()]),
   );
   /** The newest frame whose changes are in memory. The journal's own counter advances earlier. */
   #appliedFrame = 0;
@@ -91,18 +90,14 @@ export class JournaledTables implements Tables {
   }
 
   get(table: TableName, key: Uint8Array): Uint8Array | undefined {
-    const memtable = this.#memtableOf(table);
-    const mapKey = memtable.size === 0 ? undefined : bytesToMapKey(key);
-    if (mapKey === undefined || !memtable.has(mapKey)) return this.#base.get(table, key);
-    const value = memtable.get(mapKey);
-    return value && new Uint8Array(value);
+    const change = this.#memtableOf(table).find(key);
+    if (change === undefined) return this.#base.get(table, key);
+    return change.value && new Uint8Array(change.value);
   }
 
   view(table: TableName, key: Uint8Array): Uint8Array | undefined {
-    const memtable = this.#memtableOf(table);
-    if (memtable.size === 0) return this.#base.view(table, key);
-    const mapKey = bytesToMapKey(key);
-    return memtable.get(mapKey) ?? (memtable.has(mapKey) ? undefined : this.#base.view(table, key));
+    const change = this.#memtableOf(table).find(key);
+    return change === undefined ? this.#base.view(table, key) : change.value;
   }
 
   range(table: TableName, slice: RangeSlice): readonly Entry[] {
@@ -122,20 +117,20 @@ export class JournaledTables implements Tables {
     const memtable = this.#memtableOf(table);
     const visitBase = (visitRow: typeof visit) =>
       this.#base.visit(table, range, isReverse, visitRow);
-    if (memtable.size === 0) return visitBase(visit);
-    visitMerged(entriesWithin(memtable, range, isReverse), visitBase, isReverse, visit);
+    if (memtable.isEmpty) return visitBase(visit);
+    visitMerged(memtable.within(range, isReverse), visitBase, isReverse, visit);
   }
 
   keys(table: TableName, range: KeyRange, limit: number, isReverse = false): readonly Uint8Array[] {
-    if (this.#memtableOf(table).size === 0) return this.#base.keys(table, range, limit, isReverse);
+    if (this.#memtableOf(table).isEmpty) return this.#base.keys(table, range, limit, isReverse);
     return collectKeys(this, table, { range, limit, isReverse });
   }
 
   count(table: TableName): number {
-    const memtable = this.#memtableOf(table);
+    const memtable = this.#memtableOf(table).changes();
     let sampled = 0;
     let added = 0;
-    for (const [mapKey, value] of memtable.entries()) {
+    for (const [mapKey, value] of memtable) {
       const isInBase = this.#base.view(table, mapKeyToBytes(mapKey)) !== undefined;
       added += Number(value !== undefined) - Number(isInBase);
       if (++sampled === sampleSizeMax) break;
@@ -153,7 +148,7 @@ export class JournaledTables implements Tables {
 
   writeNow(changes: readonly TableChange[]): void {
     for (const { table, key } of changes) {
-      const isAbsent = !this.#memtableOf(table).has(bytesToMapKey(key));
+      const isAbsent = this.#memtableOf(table).find(key) === undefined;
       assert(isAbsent, 'writeNow never targets a key in the memtable');
     }
     this.#base.writeNow(changes);
@@ -190,7 +185,7 @@ export class JournaledTables implements Tables {
   #applyToMemtable(changes: readonly TableChange[]): void {
     this.#appliedFrame = this.#journal.newest;
     for (const { table, key, value } of changes) {
-      this.#memtableOf(table).set(bytesToMapKey(key), value);
+      this.#memtableOf(table).set(key, value);
     }
     this.#scheduleCheckpoint();
   }
@@ -202,7 +197,7 @@ export class JournaledTables implements Tables {
         .catch(() => undefined)
         .finally(() => {
           this.#checkpointTimer = undefined;
-          const isAnyLeft = [...this.#memtables.values()].some((map) => map.size > 0);
+          const isAnyLeft = [...this.#memtables.values()].some(({ isEmpty }) => !isEmpty);
           if (isAnyLeft && this.#baseError === undefined) this.#scheduleCheckpoint();
         });
     });
@@ -220,25 +215,21 @@ export class JournaledTables implements Tables {
 
   async #writeCheckpoint(others: readonly TableChange[]): Promise<void> {
     const newest = this.#appliedFrame;
-    const memtable: TableChange[] = [];
-    for (const [table, map] of this.#memtables) {
-      map.forEachPair((mapKey, value) => {
-        memtable.push({ table, key: mapKeyToBytes(mapKey), value });
-      });
+    const changes: TableChange[] = [];
+    for (const [table, memtable] of this.#memtables) {
+      for (const [mapKey, value] of memtable.freeze()) {
+        changes.push({ table, key: mapKeyToBytes(mapKey), value });
+      }
     }
-    if (memtable.length + others.length === 0) return;
-    await this.#base.write([...memtable, ...others, ...checkpointChanges(newest)]);
+    if (changes.length + others.length === 0) return;
+    await this.#base.write([...changes, ...others, ...checkpointChanges(newest)]);
     this.#journal.release(newest);
-    for (const { table, key, value } of memtable) {
-      const map = this.#memtableOf(table);
-      const mapKey = bytesToMapKey(key);
-      if (map.get(mapKey) === value) map.delete(mapKey);
-    }
+    for (const memtable of this.#memtables.values()) memtable.dropFrozen();
   }
 
-  #memtableOf(table: TableName): SortedMap<Uint8Array | undefined> {
+  #memtableOf(table: TableName): Memtable {
     const memtable = this.#memtables.get(table);
-    assert(memtable !== undefined, 'every table has its map');
+    assert(memtable !== undefined, 'every table has a memtable');
     return memtable;
   }
 }

@@ -1,0 +1,67 @@
+import type { Version } from '../../model/version.ts';
+
+/** Exceeding either limit discards the oldest entries. */
+const entriesMax = 128 * 1024;
+const keyBytesMax = 32 * 1024 * 1024;
+
+/**
+ * A ring buffer of changed keys and their versions, numbered consecutively from 0.
+ *
+ * Versions are stored by column. An object per entry would make every write leave three more
+ * long-lived objects for the garbage collector to copy and mark.
+ */
+export class ChangeLog {
+  readonly #mapKeys: string[] = [];
+  readonly #clocks = new BigUint64Array(entriesMax);
+  readonly #nodes: string[] = [];
+  readonly #versionNumbers: (number | undefined)[] = [];
+  #first = 0;
+  #next = 0;
+  #keyBytes = 0;
+
+  /** The number of the oldest retained entry. */
+  get first(): number {
+    return this.#first;
+  }
+
+  /** The number that the next entry will get. */
+  get next(): number {
+    return this.#next;
+  }
+
+  append(mapKey: string, { clock, node, number }: Version): void {
+    this.#keyBytes += mapKey.length;
+    while (this.#next - this.#first === entriesMax || this.#keyBytes > keyBytesMax) {
+      this.#discardOldest();
+    }
+    const slot = this.#next++ % entriesMax;
+    this.#mapKeys[slot] = mapKey;
+    this.#clocks[slot] = clock;
+    this.#nodes[slot] = node;
+    this.#versionNumbers[slot] = number;
+  }
+
+  /** @param entry the number of a retained entry. */
+  mapKeyAt(entry: number): string {
+    return this.#mapKeys[entry % entriesMax] ?? '';
+  }
+
+  /** @param entry the number of a retained entry. */
+  versionAt(entry: number): Version {
+    const slot = entry % entriesMax;
+    const clock = this.#clocks[slot] ?? 0n;
+    const node = this.#nodes[slot] ?? '';
+    const number = this.#versionNumbers[slot];
+    return number === undefined ? { clock, node } : { clock, node, number };
+  }
+
+  /** Discards all entries. The numbering continues. */
+  clear(): void {
+    while (this.#first < this.#next) this.#discardOldest();
+  }
+
+  #discardOldest(): void {
+    this.#keyBytes -= this.mapKeyAt(this.#first).length;
+    this.#mapKeys[this.#first++ % entriesMax] = '';
+  }
+}
