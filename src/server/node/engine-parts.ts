@@ -86,6 +86,7 @@ interface Wiring {
   readonly network: Pick<EngineContext, 'dialerOf' | 'membership' | 'register'>;
   readonly options: EngineOptions;
   readonly heartbeatStats: () => HeartbeatStats;
+  readonly requestRate: () => number;
   readonly onOutdated: () => void;
   readonly onDeparting: () => void;
 }
@@ -182,7 +183,7 @@ function createClusterParts(
 }
 
 function createStreamingParts(
-  { context, disk, options, onOutdated }: Wiring,
+  { context, disk, options, onOutdated, requestRate }: Wiring,
   { clocks, bootstrap, replica }: ReplicaParts,
   { links, replicas }: ClusterParts,
   lazy: LazyParts,
@@ -205,6 +206,7 @@ function createStreamingParts(
     comparedAt,
     sharedDigests,
     thresholdExchange,
+    requestRate,
     own: replica,
   });
   const gcParticipant = new GcParticipant({

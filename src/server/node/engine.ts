@@ -8,7 +8,7 @@ import type { RepairBacklog } from '../hinted-handoff/repair-backlog.ts';
 import { RepairScheduler } from '../hinted-handoff/repair-scheduler.ts';
 import type { Membership } from '../membership/membership.ts';
 import type { LinkSet } from '../peers/link-set.ts';
-import type { Activity } from '../protocol/activity.ts';
+import { type Activity, peakRequestRate } from '../protocol/activity.ts';
 import type { ClockMonitor } from '../protocol/clock-monitor.ts';
 import type { HeartbeatStats } from '../protocol/heartbeat-stats.ts';
 import type { HybridClock } from '../protocol/hybrid-clock.ts';
@@ -82,6 +82,7 @@ export class Engine {
       options,
       network: { dialerOf, membership, register },
       heartbeatStats: () => this.#heartbeatStats(),
+      requestRate: () => this.#requestRate(),
       onOutdated: () => this.#onOutdated(),
       onDeparting: () => this.#onDeparting(),
     });
@@ -244,6 +245,16 @@ export class Engine {
       versionTimeMsMin: this.#parts.clocks.versionTimeMsMin,
       health: this.healthMonitor.report(),
     };
+  }
+
+  /** Client requests per second on this node and its live peers. */
+  #requestRate(): number {
+    let rate = peakRequestRate(this.#activity);
+    for (const node of this.ring.current.nodes) {
+      const link = this.links.linkTo(node);
+      if (link?.isLive()) rate += peakRequestRate(link.news?.activity ?? []);
+    }
+    return rate;
   }
 
   #onSpace(space: DiskSpace): void {

@@ -11,3 +11,10 @@ export interface Activity {
   /** The same for writes. */
   readonly writes: readonly number[];
 }
+
+/** A node's highest number of requests in any of its recently reported seconds. */
+export function peakRequestRate(recent: readonly Activity[]): number {
+  const total = (histogram: readonly number[]): number =>
+    histogram.reduce((sum, count, index) => (index % 2 === 1 ? sum + count : sum), 0);
+  return Math.max(0, ...recent.map(({ reads, writes }) => total(reads) + total(writes)));
+}

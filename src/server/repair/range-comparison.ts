@@ -23,6 +23,8 @@ export interface RangeComparisonInit {
   readonly coversValues?: true;
   /** The ring epoch in which the requests are planned. */
   readonly epoch?: number | undefined;
+  /** Whether requests are sent at once instead of lingering for a batch. */
+  readonly isUrgent?: boolean;
 }
 
 /** The result of comparing one slice of a range. */
@@ -100,7 +102,8 @@ export class RangeComparison {
   /** The source's digests; empty if it does not respond. */
   async #requestDigests(range: KeyRange, partKeys: number): Promise<readonly RangeDigest[]> {
     const request = this.#digestRequest(range, partKeys);
-    const reply = await askReplica(this.#context, this.#init.source, request);
+    const { source, isUrgent } = this.#init;
+    const reply = await askReplica(this.#context, source, request, isUrgent ? 'urgent' : 'patient');
     return reply.outcome === 'digested' ? reply.digests : [];
   }
 

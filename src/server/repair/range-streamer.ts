@@ -4,7 +4,7 @@ import { isSameEnd, type KeyRange } from '../../model/key-range.ts';
 import type { PackedRecord } from '../../model/packed-records.ts';
 import type { TokenSet } from '../../model/token-set.ts';
 import { compareVersions } from '../../model/version.ts';
-import type { VersionedValue } from '../../model/versioned-value.ts';
+import type { KeyedRecord } from '../../model/versioned-value.ts';
 import { isSucceededBy } from '../paxos/acceptor.ts';
 import { throttleAfter } from '../process/pause.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
@@ -12,6 +12,8 @@ import type { KeyedVersion } from '../protocol/data-messages.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import { byVersion } from '../protocol/paxos-messages.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
+import type { ReplicaRequest } from '../protocol/replica-messages.ts';
+import type { SliceReply } from '../protocol/slice-messages.ts';
 import type { SharedDigests } from '../storage/records/shared-digests.ts';
 import type { ProposalStore, RecordStore } from '../storage/records/storage.ts';
 import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
@@ -23,10 +25,11 @@ import {
   RangeComparison,
   type RangeComparisonInit,
 } from './range-comparison.ts';
+import { StreamThrottle, type StreamThrottleContext } from './stream-throttle.ts';
 import type { ThresholdExchange } from './threshold-exchange.ts';
 
 /** Dependencies of {@link RangeStreamer}. */
-export interface RangeStreamerContext extends NodeContext {
+export interface RangeStreamerContext extends NodeContext, StreamThrottleContext {
   readonly storage: ProposalStore & RecordStore;
   readonly replicas: ReplicaDirectory;
   /** The GC threshold and closed timestamp of each token. */
@@ -38,9 +41,12 @@ export interface RangeStreamerContext extends NodeContext {
   readonly sharedDigests: SharedDigests;
 }
 
+/** Whether the source may supply a record of this key from below the local closed timestamp. */
+type IsTrusted = (key: Uint8Array) => boolean;
+
 /** The local replica, which stores streamed records. */
 interface RecordSink {
-  storeStreamed(key: Uint8Array, record: VersionedValue, isTrusted: boolean): Promise<boolean>;
+  storeStreamed(records: readonly KeyedRecord[], isTrusted: IsTrusted): Promise<boolean>;
 }
 
 /** The progress of a stream from one source. */
@@ -79,16 +85,12 @@ interface CopyOptions {
 interface Copy extends RangeComparisonInit {
   readonly end: Uint8Array | undefined;
   readonly onProgress: CopyOptions['onProgress'] | undefined;
-  readonly isTrusted: (key: Uint8Array) => boolean;
+  readonly isTrusted: IsTrusted;
 }
 
 const fetchConcurrency = 32;
-/** Records per bulk read, sized to occupy the source for a few milliseconds. */
-const bulkRecordsMax = 256;
-const bulkBytesMax = 256 * 1024;
-/** Records stored between pauses. The pause exceeds the CPU time to allow for the disk work. */
-const storeBatchSize = 64;
-const storeThrottleFactor = 3;
+/** Limits the bytes of a bulk read, in proportion to its number of records. */
+const bulkBytesPerRecord = 512;
 const throttleFactor = 9;
 /** Page size of the list of keys tracked in a GC round. A shorter page is the last. */
 export const trackedKeysPageSize = 512;
@@ -105,16 +107,18 @@ export const trackedKeysPageSize = 512;
  * only from a trusted source, normally one whose GC threshold is at least that high. Any other
  * source could have missed a delete and would resurrect the key.
  *
- * After each slice a stream sleeps at least as long as the slice took, to favour client requests.
+ * StreamThrottle sets the batch size and the pauses, to favour client requests.
  */
 export class RangeStreamer {
   readonly #context: RangeStreamerContext;
   readonly #rounds: CopyRounds;
+  readonly #throttle: StreamThrottle;
   #isStopped = false;
 
   constructor(context: RangeStreamerContext) {
     this.#context = context;
     this.#rounds = new CopyRounds(context, this);
+    this.#throttle = new StreamThrottle(context);
   }
 
   /** Waits for the copy rounds. Single-source streams end after their current slice. */
@@ -154,12 +158,17 @@ export class RangeStreamer {
       const token = ring.current.partitioner.tokenOf(other);
       return epoch !== undefined || theirs.of(token) >= floors.closedTimestampOf(token);
     };
-    const comparison = new RangeComparison(this.#context, { source, tokens, epoch });
+    const comparison = new RangeComparison(this.#context, {
+      source,
+      tokens,
+      epoch,
+      isUrgent: !isPatient,
+    });
     const copy = { source, tokens, end, epoch, onProgress, isTrusted };
     for (let key: Uint8Array | undefined = start; key !== undefined; ) {
       const beganMs = clock.monotonicMs();
       const slice = await comparison.next({ start: key, end });
-      if (slice === undefined || !(await this.#throttle(beganMs, isPatient))) return false;
+      if (slice === undefined || !(await this.#pause(beganMs, isPatient))) return false;
       const isAllDifferent = differsEntirely(slice, key);
       const done: Cursor | undefined =
         (isAllDifferent && (await this.#copyInBulk(copy, key))) ||
@@ -197,7 +206,7 @@ export class RangeStreamer {
       await onProgress?.({ next: next ?? end, copied: newer.length, damaged });
       if (next === undefined) return true;
       key = next;
-      if (!(await this.#throttle(beganMs))) return false;
+      if (!(await this.#pause(beganMs))) return false;
     }
   }
 
@@ -208,51 +217,57 @@ export class RangeStreamer {
    * have seen a write that it has not applied.
    */
   async #copyInBulk(copy: Copy, start: Uint8Array): Promise<Cursor | undefined> {
-    const { source, end, epoch, onProgress } = copy;
-    const tokens = copy.tokens.toBytes();
+    const { onProgress, isTrusted } = copy;
     let done: Cursor | undefined;
-    for (let from = start; ; ) {
-      const slice = await askReplica(this.#context, source, {
-        ...{ operation: 'read-slice', epoch, tokens, sent: tokens, groups: [] },
-        ...{ isReverse: false, isOutline: false, limit: bulkRecordsMax, bytesMax: bulkBytesMax },
-        range: { start: from, end },
-      });
-      if (slice.outcome !== 'slice' || this.#isStopped) return done;
+    for (let reading = this.#readSlice(copy, start); ; ) {
+      const beganMs = this.#context.clock.monotonicMs();
+      const slice = await reading;
+      if (slice === undefined || this.#isStopped) break;
       const { damaged, last, records } = slice;
-      if (damaged.length > 0 && onProgress === undefined) return done;
-      const copied = await this.#storeNewer(copy, records.entries);
-      if (copied === undefined) return done;
+      const newer = this.#newerRecords(records.entries);
       const next = last && keyAfter(last);
-      await onProgress?.({ next, copied, damaged });
+      const continues = next !== undefined && newer.length >= records.entries.length / 8;
+      // The source reads the next slice while this one is being flushed.
+      if (continues) reading = this.#readSlice(copy, next);
+      if (!(await this.#store(newer, isTrusted))) break;
+      await onProgress?.({ next, copied: newer.length, damaged });
       done = { next };
-      if (next === undefined || copied < records.entries.length / 8) return done;
-      from = next;
+      if (!continues || !(await this.#pause(beganMs))) break;
     }
+    return done;
   }
 
-  /** Stores the newer records, throttled. @returns their count, or `undefined` on failure. */
-  async #storeNewer(
-    { isTrusted }: Copy,
-    entries: readonly PackedRecord[],
-  ): Promise<number | undefined> {
-    const { clock } = this.#context;
-    const stored: Promise<boolean>[] = [];
-    for (let at = 0; at < entries.length; at += storeBatchSize) {
-      const beganMs = clock.monotonicMs();
-      for (const entry of entries.slice(at, at + storeBatchSize)) {
-        if (!this.#isNewerThanLocal(entry)) continue;
-        // Copy the key: caches retain it, and a view would keep the whole slice in memory.
-        const key = Uint8Array.from(entry.key);
-        stored.push(this.#store(key, entry.record, isTrusted(key)));
-      }
-      await throttleAfter(clock, beganMs, storeThrottleFactor);
+  /** @returns `undefined` on failure, or if the slice has corrupt keys that cannot be reported. */
+  async #readSlice(
+    { source, end, epoch, onProgress, tokens: wanted }: Copy,
+    start: Uint8Array,
+  ): Promise<SliceReply | undefined> {
+    const tokens = wanted.toBytes();
+    const limit = this.#throttle.batchRecords;
+    const request: ReplicaRequest = {
+      ...{ operation: 'read-slice', epoch, tokens, sent: tokens, groups: [] },
+      ...{ isReverse: false, isOutline: false, limit, bytesMax: limit * bulkBytesPerRecord },
+      range: { start, end },
+    };
+    const reply = await askReplica(this.#context, source, request, 'urgent');
+    if (reply.outcome !== 'slice') return undefined;
+    return reply.damaged.length === 0 || onProgress !== undefined ? reply : undefined;
+  }
+
+  #newerRecords(entries: readonly PackedRecord[]): readonly KeyedRecord[] {
+    const newer: KeyedRecord[] = [];
+    for (const entry of entries) {
+      if (!this.#isNewerThanLocal(entry)) continue;
+      // Copy the key: a retained view would keep the whole slice in memory.
+      newer.push({ key: Buffer.from(entry.key), record: entry.record });
     }
-    return (await Promise.all(stored)).includes(false) ? undefined : stored.length;
+    return newer;
   }
 
   /** Sleeps in proportion to the last step. @returns whether to continue. */
-  async #throttle(beganMs: number, isPatient = false): Promise<boolean> {
-    await throttleAfter(this.#context.clock, beganMs, isPatient ? throttleFactor : 1);
+  async #pause(beganMs: number, isPatient = false): Promise<boolean> {
+    if (isPatient) await throttleAfter(this.#context.clock, beganMs, throttleFactor);
+    else await this.#throttle.pauseAfter(beganMs);
     return !this.#isStopped;
   }
 
@@ -330,7 +345,7 @@ export class RangeStreamer {
   async #fetch(
     source: string,
     keys: readonly KeyedVersion[],
-    isTrusted: (key: Uint8Array) => boolean,
+    isTrusted: IsTrusted,
     epoch?: number,
   ): Promise<boolean> {
     for (let from = 0; from < keys.length; from += fetchConcurrency) {
@@ -374,16 +389,17 @@ export class RangeStreamer {
     const found = await askReplica(this.#context, source, request);
     if (found.outcome !== 'ok') return false;
     if (found.record === undefined) return true;
-    return this.#store(key, found.record, isTrusted);
+    return this.#store([{ key, record: found.record }], () => isTrusted);
   }
 
   /**
-   * Stores a record unless its token has moved away since the stream began. Such a record would
+   * Stores records, except those whose token has moved away since the stream began. Such a record would
    * never be updated or cleaned up, and would appear current if the token returned.
    */
-  #store(key: Uint8Array, record: VersionedValue, isTrusted: boolean): Promise<boolean> {
-    const { node, own, ring } = this.#context;
-    const isHeld = ring.current.holds(node, ring.current.partitioner.tokenOf(key));
-    return isHeld ? own.storeStreamed(key, record, isTrusted) : Promise.resolve(true);
+  #store(records: readonly KeyedRecord[], isTrusted: IsTrusted): Promise<boolean> {
+    const { node, own } = this.#context;
+    const ring = this.#context.ring.current;
+    const held = records.filter(({ key }) => ring.holds(node, ring.partitioner.tokenOf(key)));
+    return own.storeStreamed(held, isTrusted);
   }
 }

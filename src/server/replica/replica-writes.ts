@@ -61,12 +61,24 @@ export class ReplicaWrites {
     return isSuspect ? this.#fetchInstead(request) : this.#refusal(request);
   }
 
-  /** Stores a streamed record; see Replica.storeStreamed. */
-  storeStreamed(key: Uint8Array, record: VersionedValue, isTrusted: boolean): Promise<boolean> {
-    const token = this.#context.ring.current.partitioner.tokenOf(key);
-    if (!this.#admission.admits(token, key, record, isTrusted)) return Promise.resolve(true);
-    if (this.#status().takesOnlyDeletes && record.value) return Promise.resolve(false);
-    return this.#store(key, record).then(({ outcome }) => outcome === 'ok');
+  /** Stores streamed records in one batch; see Replica.storeStreamed. */
+  async storeStreamed(
+    records: readonly KeyedRecord[],
+    isTrusted: (key: Uint8Array) => boolean,
+  ): Promise<boolean> {
+    const { partitioner } = this.#context.ring.current;
+    const admitted = records.filter(({ key, record }) =>
+      this.#admission.admits(partitioner.tokenOf(key), key, record, isTrusted(key)),
+    );
+    const stores = this.#status().takesOnlyDeletes
+      ? admitted.filter(({ record }) => record.value === undefined)
+      : admitted;
+    if (stores.length === 0) return admitted.length === 0;
+    // All records of a batch have the same outcome.
+    const { outcome } = await new Promise<ReplicaReply>((resolve) => {
+      this.apply(stores, (index, reply) => index === 0 && resolve(reply));
+    });
+    return outcome === 'ok' && stores.length === admitted.length;
   }
 
   /** Why a write is refused; `undefined` if it is not. */

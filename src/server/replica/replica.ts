@@ -1,5 +1,5 @@
 import { assert } from '../../base/assert.ts';
-import type { KeyedRecord, VersionedValue } from '../../model/versioned-value.ts';
+import type { KeyedRecord } from '../../model/versioned-value.ts';
 import type { AdvisoryLeaseRequest } from '../protocol/paxos-messages.ts';
 import {
   type ReplicaReply,
@@ -148,14 +148,17 @@ export class Replica {
   }
 
   /**
-   * Stores a record that this node has streamed from another replica.
+   * Stores records that this node has streamed from another replica.
    *
    * @param isTrusted whether the source's GC threshold is at least this node's closed timestamp, so
    * that an older record must be one that this node has lost.
-   * @returns whether the record is stored, or is so old that no replica may hold it.
+   * @returns whether every record is stored, or is so old that no replica may hold it.
    */
-  storeStreamed(key: Uint8Array, record: VersionedValue, isTrusted: boolean): Promise<boolean> {
-    return this.#writes.storeStreamed(key, record, isTrusted);
+  storeStreamed(
+    records: readonly KeyedRecord[],
+    isTrusted: (key: Uint8Array) => boolean,
+  ): Promise<boolean> {
+    return this.#writes.storeStreamed(records, isTrusted);
   }
 }
 

@@ -21,7 +21,8 @@ export interface RingChangesContext extends NodeContext {
 const pollIntervalMs = 500;
 /** How much longer each successive node waits before it drives a stalled change. */
 const takeoverDelayMs = 10_000;
-const jointMax = 32;
+/** On a hash ring each batch scans all keys. Larger batches make pausing and progress coarser. */
+const jointMax = 64;
 const decideMsMax = 10_000;
 const backoffMsMax = 200;
 

@@ -59,6 +59,35 @@ describe('RangeStreamer', () => {
     assert.equal(keys.filter((key) => held(key) === undefined).length, 0);
   });
 
+  for (const [traffic, reads, batchesMin, batchesMax] of [
+    ['an idle cluster', [], 3, 4],
+    ['a cluster with a busy peer', [0, 5_000], 20, 21],
+  ] as const) {
+    it(`stores 5,000 missing records in about ${batchesMin} batches on ${traffic}`, async (t) => {
+      const record = { version: at(-10), value: { kind: 'text', bytes: encodeText('x') } } as const;
+      const records = Array.from({ length: 5_000 }, (_, index) => ({
+        key: keyOf(3, index),
+        record,
+      }));
+      await cluster.time.settle(cluster.engine('replica1').storage.applyBatch(records));
+      await give('replica0', keyOf(3, 2_500), 'newer', at(-5));
+      cluster.engine('replica2').exchangeActivity([{ second: 0, failed: 0, reads, writes: [] }]);
+      await cluster.time.advance(1_000);
+      const { storage, streamer } = cluster.engine('replica0');
+      const { mock } = t.mock.method(storage, 'applyBatch');
+      assert.equal(
+        await cluster.time.settle(streamer.copyFrom('replica1', TokenSet.of([3]))),
+        true,
+      );
+      assert.equal(records.filter(({ key }) => held(key) === 'x').length, 4_999);
+      assert.equal(held(keyOf(3, 2_500)), 'newer');
+      assert.ok(
+        mock.callCount() >= batchesMin && mock.callCount() <= batchesMax,
+        `${mock.callCount()}`,
+      );
+    });
+  }
+
   it('completes only once every other replica is reachable', async () => {
     await give('replica1', keyOf(5, 1), 'here', at(-10));
     cluster.network.isolate('replica2');

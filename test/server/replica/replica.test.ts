@@ -116,7 +116,10 @@ describe('Replica', () => {
       fetch: async (key: Uint8Array) => {
         fetches++;
         if (heldElsewhere === undefined) return;
-        const kept = replica.storeStreamed(key, textRecord(heldElsewhere), false);
+        const kept = replica.storeStreamed(
+          [{ key, record: textRecord(heldElsewhere) }],
+          () => false,
+        );
         await storage.flush();
         await kept;
       },
@@ -484,7 +487,10 @@ describe('Replica', () => {
 
     it('stores a streamed record below the threshold only from a trusted source', async () => {
       const copied = async (isTrusted: boolean) => {
-        const kept = replica.storeStreamed(numberKey(7), textRecord(below()), isTrusted);
+        const kept = replica.storeStreamed(
+          [{ key: numberKey(7), record: textRecord(below()) }],
+          () => isTrusted,
+        );
         await storage.flush();
         return [await kept, storage.get(numberKey(7)) !== undefined];
       };
