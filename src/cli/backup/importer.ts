@@ -77,7 +77,7 @@ export class Importer {
     const asNew = this.#isNew(record);
     const id = bytesToMapKey(keyBytes(key));
     // Concurrent writes of one key would be applied in any order.
-    if ([this.#batch, ...this.#sent.keys()].some(({ records }) => records.has(id))) {
+    if (this.#isPending(id)) {
       if (asNew) this.#warnOfRepeat(record);
       await this.#flush();
     }
@@ -90,6 +90,11 @@ export class Importer {
     this.#batch.asNew = asNew;
     if (this.#batch.records.size >= (asNew ? batchNewRecordsMax : batchRecordsMax))
       await this.#send();
+  }
+
+  #isPending(id: string): boolean {
+    for (const { records } of this.#sent.keys()) if (records.has(id)) return true;
+    return this.#batch.records.has(id);
   }
 
   #isNew({ entry, line }: ImportRecord): boolean {

@@ -19,11 +19,13 @@ import { unmatchedVersion } from '../../model/version.ts';
 import { recordBytes } from '../../model/versioned-value.ts';
 import { sleep } from '../../runtime/clock.ts';
 import { Deadlines } from '../../runtime/deadlines.ts';
+import type { GcThresholds } from '../protocol/gc-thresholds.ts';
 import { raiseAttempt } from '../protocol/version-baseline.ts';
 import { AdmissionControl } from './admission-control.ts';
 import { acceptorsOf } from './cas/acceptor-group.ts';
 import { CasScheduler } from './cas/cas-scheduler.ts';
 import { type ListContext, ListOperation } from './list/list-operation.ts';
+import { probeEmptyRange } from './list/probe-empty-range.ts';
 import type { CoordinatorContext, Operation, OperationContext } from './plan/context.ts';
 import { hadExpired, unjudged } from './plan/expiry.ts';
 import { HedgingDelay } from './plan/hedging-delay.ts';
@@ -160,6 +162,11 @@ export class Coordinator {
     return new ListOperation(this.#listContext, query).run();
   }
 
+  /** See {@link probeEmptyRange}. */
+  probeEmptyRange(range: KeyRange, timeoutMs: number): Promise<GcThresholds | undefined> {
+    return probeEmptyRange(this.#context, range, timeoutMs);
+  }
+
   /**
    * Writes a key: a put, or a delete if the value is `undefined`. Always ends by the deadline.
    *
@@ -195,7 +202,8 @@ export class Coordinator {
       conditionalBytes(request),
       (resolve, reject) => {
         const deadlineMs = this.#context.clock.monotonicMs() + timeoutMs;
-        this.#cas.submit({ request: { ...request, attempt }, deadlineMs, resolve, reject });
+        const raised = attempt === request.attempt ? request : { ...request, attempt };
+        this.#cas.submit({ request: raised, deadlineMs, resolve, reject });
       },
     );
     if (attempt === undefined) return done;

@@ -2,22 +2,29 @@
  * ImportEntries. A batch is compared with the cluster before any of it is written, so an edited
  * record cannot attach a second value to an existing version.
  */
+
 import {
   type ImportEntriesRequest,
   type ImportEntriesResponse,
   ImportEntriesResponse_Outcome as Outcome,
 } from '../../../generated/quorate/v1/cluster.ts';
-import { bytesToMapKey } from '../../base/bytes.ts';
+import { bytesToMapKey, compareBytes, keyAfter } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { CallContext, ReadRequest } from '../../model/request.ts';
 import type { RingView } from '../../model/ring.ts';
-import { formatVersion, laterClock } from '../../model/version.ts';
-import { type KeyedRecord, madeAt, type VersionedValue } from '../../model/versioned-value.ts';
+import { formatVersion, laterClock, thresholdVersion } from '../../model/version.ts';
+import {
+  type KeyedRecord,
+  madeAt,
+  thresholdTombstone,
+  type VersionedValue,
+} from '../../model/versioned-value.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { entryFromWire } from '../../wire/entry-proto.ts';
 import { formatKey } from '../config/key-spelling.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';
 import { aheadOfClocks, olderThanForgotten } from '../coordinator/quorum/write-operation.ts';
+import type { GcThresholds } from '../protocol/gc-thresholds.ts';
 import { type HybridClock, isTooFarAhead } from '../protocol/hybrid-clock.ts';
 import { asPlainRecord, decideImport, type ImportDecision } from '../protocol/import-decision.ts';
 import type { BaselineKeeper } from '../topology/baseline-keeper.ts';
@@ -26,7 +33,7 @@ export interface ImportComponents {
   readonly baseline: Pick<BaselineKeeper, 'advancePast'>;
   readonly clock: Clock;
   readonly hybridClock: Pick<HybridClock, 'timeAt'>;
-  readonly coordinator: Pick<Coordinator, 'get' | 'write' | 'writeIf'>;
+  readonly coordinator: Pick<Coordinator, 'get' | 'probeEmptyRange' | 'write' | 'writeIf'>;
   readonly ring: RingView;
 }
 
@@ -45,7 +52,7 @@ export async function importEntries(
   request: ImportEntriesRequest,
   { timeoutMs }: CallContext,
 ): Promise<ImportEntriesResponse> {
-  const batch = { ...components, request, deadlineMs: components.clock.monotonicMs() + timeoutMs };
+  const batch = { request, deadlineMs: components.clock.monotonicMs() + timeoutMs, ...components };
   const records = request.entries.map(entryFromWire);
   if (request.asNew) {
     const { versionBaseline } = batch.ring.current;
@@ -65,24 +72,43 @@ export async function importEntries(
   );
 }
 
-function plan(batch: Batch, records: readonly KeyedRecord[]): Promise<readonly PlannedRecord[]> {
+async function plan(
+  batch: Batch,
+  records: readonly KeyedRecord[],
+): Promise<readonly PlannedRecord[]> {
+  const thresholds = await thresholdsIfEmpty(batch, records);
+  const { partitioner } = batch.ring.current;
   return Promise.all(
     records.map(async ({ key, record }): Promise<PlannedRecord> => {
       // Such a version would block writes to the key until the clocks catch up.
       const clock = laterClock(madeAt(record), record.version.clock);
       if (isTooFarAhead(clock, batch.hybridClock.timeAt(batch.clock.realtimeMs())))
         return { key, record, decision: 'ahead' };
-      return { key, record, decision: decideImport(record, await readCurrent(batch, key)) };
+      const current =
+        thresholds === undefined
+          ? await readCurrent(batch, key)
+          : thresholdTombstone(thresholdVersion(thresholds.of(partitioner.tokenOf(key))));
+      return { key, record, decision: decideImport(record, current) };
     }),
   );
 }
 
+/** An export is sorted, so each batch of a restore usually covers a range that is still empty. */
+async function thresholdsIfEmpty(
+  batch: Batch,
+  records: readonly KeyedRecord[],
+): Promise<GcThresholds | undefined> {
+  const keys = records.map(({ key }) => key).sort(compareBytes);
+  const [start, last] = [keys[0], keys.at(-1)];
+  if (start === undefined || last === undefined) return undefined;
+  return batch.coordinator.probeEmptyRange({ start, end: keyAfter(last) }, timeLeftMs(batch) / 8);
+}
+
 /** Reads at ALL when possible, because a version may exist on a single replica. */
 async function readCurrent(batch: Batch, key: Uint8Array): Promise<VersionedValue | undefined> {
-  const request = quorumRequest(batch, key);
   const { record } = await batch.coordinator
-    .get({ ...request, isRaw: true, level: 'ALL', timeoutMs: request.timeoutMs / 4 })
-    .catch(() => batch.coordinator.get({ ...quorumRequest(batch, key), isRaw: true }));
+    .get({ key, isRaw: true, level: 'ALL', isExplained: false, timeoutMs: timeLeftMs(batch) / 4 })
+    .catch(() => batch.coordinator.get({ isRaw: true, ...quorumRequest(batch, key) }));
   return record;
 }
 
@@ -112,7 +138,8 @@ async function restore(batch: Batch, { key, record, decision }: PlannedRecord): 
   if (decision === 'superseded') return Outcome.KEPT;
   if (decision === 'present') return Outcome.STORED;
   try {
-    const request = { ...quorumRequest(batch, key), ...asPlainRecord(record), isExplained: true };
+    const { version, value } = asPlainRecord(record);
+    const request = { version, value, ...quorumRequest(batch, key), isExplained: true };
     const { explanation } = await batch.coordinator.write(request);
     return explanation?.isSuperseded === true ? Outcome.KEPT : Outcome.STORED;
   } catch (error: unknown) {
@@ -130,13 +157,13 @@ async function writeAsNew(batch: Batch, { key, record: { value } }: KeyedRecord)
   if (value === undefined || expireTimeMs <= clock.realtimeMs()) return Outcome.GONE;
   const request = quorumRequest(batch, key);
   if (overwrite) {
-    if (!dryRun) await coordinator.write({ ...request, value });
+    if (!dryRun) await coordinator.write({ value, ...request });
     return Outcome.STORED;
   }
   const change = { kind: 'write', condition: { kind: 'absent' }, value } as const;
   const isWritten = dryRun
     ? (await coordinator.get(request)).record?.value === undefined
-    : (await coordinator.writeIf({ ...request, change })).isApplied;
+    : (await coordinator.writeIf({ change, ...request })).isApplied;
   return isWritten ? Outcome.STORED : Outcome.KEPT;
 }
 
@@ -159,7 +186,10 @@ async function collect(
   throw new QuorateError(first.code, { ...first.details, mayHaveApplied }, first.message);
 }
 
-function quorumRequest({ clock, deadlineMs }: Batch, key: Uint8Array): ReadRequest {
-  const timeoutMs = Math.max(1, deadlineMs - clock.monotonicMs());
-  return { key, level: 'QUORUM', isExplained: false, timeoutMs };
+function quorumRequest(batch: Batch, key: Uint8Array): ReadRequest {
+  return { key, level: 'QUORUM', isExplained: false, timeoutMs: timeLeftMs(batch) };
+}
+
+function timeLeftMs({ clock, deadlineMs }: Batch): number {
+  return Math.max(1, deadlineMs - clock.monotonicMs());
 }

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { ImportEntriesResponse_Outcome as Outcome } from '../../../generated/quorate/v1/cluster.ts';
 import { clockAtMs } from '../../../src/model/version.ts';
 import type { Value } from '../../../src/model/versioned-value.ts';
 import type { Coordinator } from '../../../src/server/coordinator/coordinator.ts';
@@ -22,6 +23,7 @@ describe('an import as new', () => {
     await cluster.delete('replica0', 7);
     const watched = {
       get: coordinator.get.bind(coordinator),
+      probeEmptyRange: coordinator.probeEmptyRange.bind(coordinator),
       writeIf: async (request: Parameters<Coordinator['writeIf']>[0]) => {
         await meanwhile();
         return coordinator.writeIf(request);
@@ -84,5 +86,59 @@ describe('a plain import', () => {
     assert.equal(await importOf(beforeMs), 'created');
     await cluster.time.advance(1_000);
     assert.equal(await importOf(clock.realtimeMs()), 'imported');
+  });
+});
+
+describe('the import of a sorted batch', () => {
+  const keys = [Uint8Array.of(7, 1), Uint8Array.of(7, 2), Uint8Array.of(7, 3)];
+
+  async function prepare() {
+    const cluster = await SimulatedCluster.start();
+    const engine = cluster.engine('replica0');
+    const clock = cluster.host('replica0');
+    const version = { clock: clockAtMs(clock.realtimeMs() - 1_000), node: 'replica9' };
+    const recordOf = (text: string) =>
+      ({ version, value: { kind: 'text', bytes: Buffer.from(text) } }) as const;
+    const entries = keys.map((key) =>
+      entryToWire({ key, record: recordOf('imported') }, engine.ring.current),
+    );
+    const request = { entries, asNew: false, overwrite: false, dryRun: false };
+    const run = async () =>
+      (
+        await cluster.time.settle(
+          importEntries({ ...engine, clock }, request, { timeoutMs: 5_000 }),
+        )
+      ).outcomes;
+    return { cluster, engine, version, recordOf, run };
+  }
+
+  it('reads no single keys if its range is empty', async (t) => {
+    const { engine, run } = await prepare();
+    const { mock } = t.mock.method(engine.coordinator, 'get');
+    assert.deepEqual(await run(), Array(3).fill(Outcome.STORED));
+    assert.equal(mock.callCount(), 0);
+  });
+
+  it('finds a conflicting value at any position, even on a single replica', async () => {
+    for (const key of keys) {
+      const { cluster, recordOf, run } = await prepare();
+      await cluster.give('replica2', key, recordOf('different'));
+      await assert.rejects(run(), /already has a different value/);
+    }
+  });
+
+  it('stores nothing below the GC threshold of an empty range', async () => {
+    const { cluster, engine, version, run } = await prepare();
+    await cluster.time.settle(
+      cluster.engine('replica2').floors.raise([7], () => version.clock + 1n),
+    );
+    assert.deepEqual(await run(), Array(3).fill(Outcome.BELOW_FLOOR));
+    assert.equal(engine.storage.entryCount(), 0);
+  });
+
+  it('succeeds while a replica is unreachable', async () => {
+    const { cluster, run } = await prepare();
+    cluster.network.isolate('replica2');
+    assert.deepEqual(await run(), Array(3).fill(Outcome.STORED));
   });
 });

@@ -21,6 +21,6 @@ export async function* readJsonLines(
   };
   for await (const { bytes, number: line } of linesOf(input.chunks())) {
     if (bytes === undefined) yield { line, problem: tooLong };
-    else if (!isBlank(bytes)) yield* read(bytes, line);
+    else if (!isBlank(bytes)) for (const item of read(bytes, line)) yield item;
   }
 }

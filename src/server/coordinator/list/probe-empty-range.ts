@@ -1,0 +1,42 @@
+import type { KeyRange } from '../../../model/key-range.ts';
+import { GcThresholds, noThresholds } from '../../protocol/gc-thresholds.ts';
+import type { ReplicaReply, ReplicaRequest } from '../../protocol/replica-messages.ts';
+import type { CoordinatorContext } from '../plan/context.ts';
+
+/**
+ * Checks whether no replica has a record in a key range. If so, a get at ALL of any key in the range
+ * would report only the GC threshold of its token, so two requests per node replace all those gets.
+ *
+ * @returns the GC thresholds; `undefined` if a replica has a record or does not reply in time.
+ */
+export async function probeEmptyRange(
+  {
+    clock,
+    replicas,
+    ring: { current: ring },
+  }: Pick<CoordinatorContext, 'clock' | 'replicas' | 'ring'>,
+  range: KeyRange,
+  timeoutMs: number,
+): Promise<GcThresholds | undefined> {
+  const holders = ring.nodes.filter((node) => !ring.tokensHeld(node).isEmpty);
+  if (!holders.every((node) => replicas.servesReads(node))) return undefined;
+  const deadlineMs = clock.monotonicMs() + timeoutMs;
+  const ask = (node: string, request: ReplicaRequest): Promise<ReplicaReply> =>
+    new Promise((resolve) => replicas.clientOf(node).send(request, deadlineMs, resolve));
+  const probe = async (node: string): Promise<GcThresholds | undefined> => {
+    const tokens = ring.tokensHeld(node).toBytes();
+    const slice = await ask(node, {
+      operation: 'read-slice',
+      ...{ epoch: ring.epoch, range, tokens, sent: tokens, groups: [] },
+      ...{ isReverse: false, isOutline: true, limit: 1, bytesMax: 1 },
+    });
+    if (slice.outcome !== 'slice' || slice.last !== undefined) return undefined;
+    if (slice.records.entries.length + slice.damaged.length > 0) return undefined;
+    // Read the thresholds last, so that they cover every tombstone purged before the scan.
+    const reply = await ask(node, { operation: 'read-floors' });
+    return reply.outcome === 'floors' ? GcThresholds.fromBytes(reply.floors) : undefined;
+  };
+  const found = await Promise.all(holders.map(probe));
+  if (!found.every((thresholds) => thresholds !== undefined)) return undefined;
+  return found.reduce((highest, thresholds) => highest.latest(thresholds), noThresholds);
+}
