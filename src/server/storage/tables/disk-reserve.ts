@@ -21,7 +21,7 @@ const reserveBytesMax = 64 * mebibyte;
 /** With more free space than this, preallocation would only add I/O. */
 const preallocateBelowBytes = 4_096 * mebibyte;
 /** Generous estimate of the file growth that one checkpoint of a full journal causes. */
-const checkpointBytes = 32 * mebibyte;
+const checkpointBytes = 96 * mebibyte;
 const checkIntervalMs = 1_000;
 
 /**

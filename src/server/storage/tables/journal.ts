@@ -95,6 +95,11 @@ export class Journal {
     return this.#newest;
   }
 
+  /** Whether frames that await a checkpoint occupy half of the file. */
+  get isHalfFull(): boolean {
+    return 2 * (this.#next - this.#oldest) >= this.#pages;
+  }
+
   /** Whether the changes can be appended without a checkpoint. */
   fits(changes: readonly TableChange[]): boolean {
     return this.#placeOf(pagesOf(changes)) !== undefined;

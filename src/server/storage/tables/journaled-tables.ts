@@ -47,6 +47,9 @@ export class JournaledTables implements Tables {
   /** The newest frame whose changes are in memory. The journal's own counter advances earlier. */
   #appliedFrame = 0;
   #checkpointTimer: Timer | undefined;
+  /** Whether a background checkpoint is running. */
+  #isCheckpointing = false;
+  #changesSinceCheckpoint = 0;
   #lastCheckpoint = Promise.resolve();
   /** Set while the base tables reject writes. */
   #baseError: StorageError | undefined;
@@ -176,6 +179,10 @@ export class JournaledTables implements Tables {
     if (!this.#journal.fits(changes)) await this.#checkpoint([]);
     await this.#journal.append(changes);
     this.#applyToMemtable(changes);
+    this.#changesSinceCheckpoint += changes.length;
+    // Start early enough that commits need not wait for space in the journal.
+    if (this.#changesSinceCheckpoint >= checkpointChangesMax || this.#journal.isHalfFull)
+      this.#checkpointInBackground();
   }
 
   #checkBase(): void {
@@ -191,16 +198,25 @@ export class JournaledTables implements Tables {
   }
 
   #scheduleCheckpoint(): void {
-    this.#checkpointTimer ??= this.#clock.schedule(checkpointIntervalMs, () => {
-      // The base tables report a failure through their state, and the journal retains the changes.
-      this.#checkpoint([])
-        .catch(() => undefined)
-        .finally(() => {
-          this.#checkpointTimer = undefined;
-          const isAnyLeft = [...this.#memtables.values()].some(({ isEmpty }) => !isEmpty);
-          if (isAnyLeft && this.#baseError === undefined) this.#scheduleCheckpoint();
-        });
-    });
+    if (this.#isCheckpointing) return;
+    this.#checkpointTimer ??= this.#clock.schedule(checkpointIntervalMs, () =>
+      this.#checkpointInBackground(),
+    );
+  }
+
+  #checkpointInBackground(): void {
+    if (this.#isCheckpointing) return;
+    this.#isCheckpointing = true;
+    this.#checkpointTimer?.cancel();
+    this.#checkpointTimer = undefined;
+    // The base tables report a failure through their state, and the journal retains the changes.
+    this.#checkpoint([])
+      .catch(() => undefined)
+      .finally(() => {
+        this.#isCheckpointing = false;
+        const isAnyLeft = [...this.#memtables.values()].some(({ isEmpty }) => !isEmpty);
+        if (isAnyLeft && this.#baseError === undefined) this.#scheduleCheckpoint();
+      });
   }
 
   /**
@@ -215,6 +231,7 @@ export class JournaledTables implements Tables {
 
   async #writeCheckpoint(others: readonly TableChange[]): Promise<void> {
     const newest = this.#appliedFrame;
+    this.#changesSinceCheckpoint = 0;
     const changes: TableChange[] = [];
     for (const [table, memtable] of this.#memtables) {
       for (const [mapKey, value] of memtable.freeze()) {
@@ -248,7 +265,10 @@ export function checkpointChanges(frame: number | undefined): readonly TableChan
 }
 
 const frameNumberBytes = 6;
-const checkpointIntervalMs = 200;
+/** In larger checkpoints, more changes share each rewritten page and each flush. */
+const checkpointIntervalMs = 1_000;
+/** Limits how long a checkpoint blocks the event loop, and how much it can grow the data file. */
+const checkpointChangesMax = 8_192;
 /**
  * Memtable entries that `count` samples. Each costs a lookup, and every heartbeat needs a count.
  */

@@ -42,7 +42,7 @@ tablesConformance('JournaledTables', () => {
 const arbitraryWrite = fc.record({
   keys: fc.array(fc.integer({ min: 0, max: 30 }), { minLength: 1, maxLength: 4 }),
   length: fc.oneof(fc.constant(undefined), fc.nat(200), fc.integer({ min: 9_000, max: 70_000 })),
-  pauseMs: fc.oneof(fc.constant(0), fc.nat(3), fc.nat(300)),
+  pauseMs: fc.oneof(fc.constant(0), fc.nat(3), fc.nat(1_500)),
 });
 const arbitraryCut = fc.record({
   sectors: fc.constantFrom('none', 'all', 'even', 'odd', 'first'),
@@ -150,6 +150,37 @@ describe('JournaledTables', () => {
     );
   });
 
+  for (const [cause, commits, changesPerCommit] of [
+    ['half of the journal is used', 70, 1],
+    ['8,192 changes are waiting', 3, 3_000],
+  ] as const) {
+    it(`checkpoints before the interval ends once ${cause}`, async () => {
+      const time = new SimulatedTime();
+      const clock = new SimulatedHost(time);
+      const base = new MemoryTables({ clock });
+      const tables = open(
+        clock,
+        new PowerCutJournalFile(clock, Journal.blank(owner, 512 * 1024)),
+        base,
+      );
+      const startMs = clock.monotonicMs();
+      for (let commit = 0; commit < commits; commit++) {
+        if (commit === 2) assert.equal(base.count('data'), 0);
+        const changes = Array.from({ length: changesPerCommit }, (_, index) => {
+          return {
+            table: 'data',
+            key: encodeText(`${commit}.${index}`),
+            value: Uint8Array.of(1),
+          } as const;
+        });
+        await time.settle(tables.write(changes));
+      }
+      await time.advance(10);
+      assert.ok(clock.monotonicMs() - startMs < 1_000);
+      assert.ok(base.count('data') > 0);
+    });
+  }
+
   it('estimates the count from a sample of the memtable', async () => {
     const time = new SimulatedTime();
     const clock = new SimulatedHost(time);
@@ -168,7 +199,7 @@ describe('JournaledTables', () => {
     };
     assert.equal(tables.count('data'), 1_000);
     assert.ok(looks < 100, `${looks} looks`);
-    await time.advance(1_000);
+    await time.advance(2_000);
     assert.equal(base.count('data'), 1_000);
     assert.equal(tables.count('data'), 1_000);
   });
