@@ -21,12 +21,12 @@ describe('the worker processes of a node', () => {
   after(() => cluster.stop());
 
   /** Finds ready workers by their process title, which they set once ready. */
-  const doorsOf = (name: string) => {
+  const workersOf = (name: string) => {
     const { pid } = cluster.node(name);
     const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8');
-    const isDoor = (child: string) =>
-      readFileSync(`/proc/${child}/cmdline`, 'utf8').startsWith('quorate door');
-    return children.trim().split(' ').filter(Boolean).filter(isDoor).map(Number);
+    const isWorker = (child: string) =>
+      readFileSync(`/proc/${child}/cmdline`, 'utf8').startsWith('quorate worker');
+    return children.trim().split(' ').filter(Boolean).filter(isWorker).map(Number);
   };
 
   for (const pipelining of [true, false]) {
@@ -41,8 +41,8 @@ describe('the worker processes of a node', () => {
         await sleep(1_000);
         await load.more(50);
         for (const name of cluster.names) {
-          await until(`${name} has all its doors`, () => doorsOf(name).length === 2);
-          process.kill(doorsOf(name)[kill % 2] ?? assert.fail(), 'SIGKILL');
+          await until(`${name} has all its workers`, () => workersOf(name).length === 2);
+          process.kill(workersOf(name)[kill % 2] ?? assert.fail(), 'SIGKILL');
         }
       }
       await load.more(50);
@@ -57,13 +57,13 @@ describe('the worker processes of a node', () => {
   }
 
   it('leave signal handling to the node and exit with it', async () => {
-    await until('both run', () => doorsOf('replica0').length === 2);
-    const doors = doorsOf('replica0');
+    await until('both run', () => workersOf('replica0').length === 2);
+    const doors = workersOf('replica0');
     for (const door of doors)
       for (const signal of ['SIGINT', 'SIGTERM']) process.kill(door, signal);
     const client = cluster.client('replica0');
     await client.put('key', { kind: 'text', text: 'value' });
-    assert.deepEqual(doorsOf('replica0'), doors);
+    assert.deepEqual(workersOf('replica0'), doors);
     await cluster.kill('replica0');
     await until('they have ended', () => !doors.some(isRunning));
     await cluster.restart('replica0');

@@ -1,3 +1,4 @@
+import { ChurnMap } from '../../base/churn-map.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { PipelineMessageWriter } from '../../wire/pipeline-call-codec.ts';
 import { PipelineResponseReader } from '../../wire/pipeline-response-codec.ts';
@@ -33,7 +34,7 @@ export class PipelineSender implements Sender {
   /** Calls to send; those before `#next` were sent already. */
   #queue: CallAttempt[] = [];
   #next = 0;
-  readonly #open = new Map<number, CallAttempt>();
+  readonly #open = new ChurnMap<number, CallAttempt>();
   #abandoned = 0;
   #lastId = 0;
   #isFlushing = false;
@@ -189,7 +190,7 @@ export class PipelineSender implements Sender {
 
   #end(cause: QuorateError, fateOfSent: 'unsent' | 'lost'): void {
     this.#isOver = true;
-    const sent = [...this.#open.values()];
+    const sent = this.#open.values();
     const unsent = this.#queue.slice(this.#next).filter(({ state }) => state === 'queued');
     this.#open.clear();
     this.#queue = [];

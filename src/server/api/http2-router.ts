@@ -1,4 +1,5 @@
 /** Routes each HTTP/2 stream to the unary fast path, the gRPC library or the plain HTTP handler. */
+
 import type { RequestListener } from 'node:http';
 import {
   constants,
@@ -13,6 +14,7 @@ import { methods } from '../../wire/methods.ts';
 import type { DirectCalls } from './grpc/direct-calls.ts';
 import { normalizeTimeout } from './grpc/grpc-timeout.ts';
 import { Http2Keepalive } from './http2-keepalive.ts';
+import { renewStreamTable } from './renew-stream-table.ts';
 import type { RequestQuota } from './request/request-quota.ts';
 import { type PortTls, refuseWithoutTls } from './request/tls-sockets.ts';
 import type { Tunnels } from './workers/tunnels.ts';
@@ -58,6 +60,7 @@ export function routeHttp2Streams(components: Http2RouterComponents): void {
   server?.updateSettings({ maxHeaderListSize: headerBytesMax });
   const keepalives = new WeakMap<Http2Session, Http2Keepalive>();
   server?.on('session', (session) => keepalives.set(session, new Http2Keepalive(clock, session)));
+  server?.on('session', renewStreamTable);
   // Listening for requests makes Node add its own stream listener.
   server?.on('request', onRequest as never).on('checkContinue', onRequest as never);
   const [serveGrpc, servePlain] = server?.listeners('stream') ?? [];

@@ -77,7 +77,7 @@ function begin({ paths, tunnel, tls }: WorkerStartup): ClientListener {
       return true;
     },
   });
-  process.title = 'quorate door';
+  process.title = 'quorate worker';
   sendToEngine({ kind: 'ready' });
   return opened;
 }

@@ -1,7 +1,8 @@
 import type { Http2Session, IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2';
 import type { sendUnaryData } from '@grpc/grpc-js';
 import { Memo } from '../../../base/memo.ts';
-import type { Clock, Timer } from '../../../runtime/clock.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import { type Deadline, Deadlines } from '../../../runtime/deadlines.ts';
 import type { UnaryCall } from '../request/call-context.ts';
 import { envelope, headBytes } from '../request/envelopes.ts';
 import { peerOf } from '../request/peer-of.ts';
@@ -27,6 +28,8 @@ const ok = { 'grpc-status': 0, 'grpc-message': 'OK' } as const;
  */
 const responseOptions = { endStream: false, waitForTrailers: true, sendDate: false } as const;
 const deadlineExceeded = { 'grpc-status': 4, 'grpc-message': 'Deadline%20exceeded' } as const;
+/** Calls whose deadlines are this close share a timer. Handlers respond before the deadline anyway. */
+const deadlineStepMs = 8;
 
 /** Cached because `session.socket` is a proxy, which costs about 3 µs per call. */
 const peers = new Memo<Http2Session, string>();
@@ -40,11 +43,13 @@ const peers = new Memo<Http2Session, string>();
  */
 export class DirectCalls {
   readonly #clock: Clock;
+  readonly #deadlines: Deadlines<DirectCall>;
   /** Methods by path. */
   readonly methods: ReadonlyMap<string, DirectMethod>;
 
   constructor(clock: Clock, methods: ReadonlyMap<string, DirectMethod>) {
     this.#clock = clock;
+    this.#deadlines = new Deadlines(clock, deadlineStepMs, (call) => call.timeOut());
     this.methods = methods;
   }
 
@@ -57,7 +62,7 @@ export class DirectCalls {
       return fallBack();
     }
     let message: Buffer | undefined;
-    const call = new DirectCall(stream, headers, this.#clock, timeoutMs);
+    const call = new DirectCall(stream, headers, this.#clock, this.#deadlines, timeoutMs);
     const detach = () => {
       call.detach();
       stream.off('data', onData).off('end', onEnd);
@@ -90,7 +95,8 @@ class DirectCall implements UnaryCall<unknown> {
   readonly #stream: ServerHttp2Stream;
   readonly #headers: IncomingHttpHeaders;
   readonly #deadlineMs: number;
-  readonly #timer: Timer | undefined;
+  readonly #deadlines: Deadlines<DirectCall>;
+  readonly #deadline: Deadline<DirectCall> | undefined;
   readonly #onCancelled: (() => void)[] = [];
   request: unknown;
   cancelled = false;
@@ -99,13 +105,15 @@ class DirectCall implements UnaryCall<unknown> {
     stream: ServerHttp2Stream,
     headers: IncomingHttpHeaders,
     clock: Clock,
+    deadlines: Deadlines<DirectCall>,
     timeoutMs: number,
   ) {
     this.#stream = stream;
     this.#headers = headers;
+    this.#deadlines = deadlines;
     this.#deadlineMs = clock.realtimeMs() + timeoutMs;
     if (Number.isFinite(timeoutMs)) {
-      this.#timer = clock.schedule(timeoutMs, () => this.#fail(deadlineExceeded));
+      this.#deadline = deadlines.add(this, clock.monotonicMs() + timeoutMs);
     }
     // Each error is followed by a close.
     stream.on('error', ignore).on('close', this.#onClose);
@@ -140,9 +148,13 @@ class DirectCall implements UnaryCall<unknown> {
     });
   }
 
+  timeOut(): void {
+    this.#fail(deadlineExceeded);
+  }
+
   /** Releases the stream before grpc-js takes it over. */
   detach(): void {
-    this.#timer?.cancel();
+    this.#deadlines.remove(this.#deadline);
     this.#stream.off('close', this.#onClose);
   }
 
@@ -167,7 +179,7 @@ class DirectCall implements UnaryCall<unknown> {
 
   readonly #onClose = () => {
     this.cancelled = true;
-    this.#timer?.cancel();
+    this.#deadlines.remove(this.#deadline);
     for (const callback of this.#onCancelled) callback();
   };
 }

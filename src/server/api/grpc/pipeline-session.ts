@@ -1,3 +1,4 @@
+import { ChurnMap } from '../../../base/churn-map.ts';
 import { timeoutMsDefault } from '../../../base/limits.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import type { CallContext, KeyRequest } from '../../../model/request.ts';
@@ -65,7 +66,7 @@ export class PipelineSession {
   readonly #window = new PipelineWindow();
   #waiting: WaitingMessage[] = [];
   /** Calls in progress by id, with a cancellation callback for reads. */
-  readonly #open = new Map<number, (() => void) | undefined>();
+  readonly #open = new ChurnMap<number, (() => void) | undefined>();
   #responses: PipelineAnswer[] = [];
   /** Estimated size of each queued response. */
   #responseSizes: number[] = [];

@@ -1,4 +1,5 @@
 import { bytesToMapKey } from '../../../base/bytes.ts';
+import { ChurnMap } from '../../../base/churn-map.ts';
 import { decisiveMsMax } from '../../../base/limits.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import { RecentMap } from '../../../base/recent-map.ts';
@@ -38,7 +39,7 @@ export class CasScheduler {
   /** The ballot of each key's last conditional write. */
   readonly #lastWrites = new RecentMap<LastWrite>(cachedBallotsMax);
   /** The last entry of each key's queue, until it starts. */
-  readonly #openBatches = new Map<string, IncrementBatch>();
+  readonly #openBatches = new ChurnMap<string, IncrementBatch>();
   /** Sequence number of the latest queued write. */
   #arrivals = 0;
 
@@ -127,7 +128,8 @@ export class CasScheduler {
       };
       const operation = new ConditionalOperation(
         this.#context,
-        { ...request, requestId },
+        // On Node.js 20, adding a property after a leading spread creates a hidden class per call.
+        Object.assign({}, request, { requestId }),
         plan,
         deadlineMs,
         {

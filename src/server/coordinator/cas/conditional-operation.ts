@@ -359,7 +359,7 @@ export class ConditionalOperation {
           if (!isOpen()) return;
           if (!this.#isOwn(record)) return this.#onOtherCommitted(base);
           if (isNewest)
-            this.#listener.onBallotCached({ ...promised, base: { ...base, ...abridged(record) } });
+            this.#listener.onBallotCached({ base: { ...base, ...abridged(record) }, ...promised });
           this.#succeed(record, explanation);
         },
         onError: () => {

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { after, it } from 'node:test';
+import { freePorts } from '../../../../bench/free-ports.ts';
 import { silentLogger } from '../../../../src/runtime/logger.ts';
 import { SystemClock } from '../../../../src/runtime/system-clock.ts';
 import { peerOf } from '../../../../src/server/api/request/peer-of.ts';
@@ -16,8 +17,10 @@ it('a client that reuses a port does not inherit the previous identity', async (
   await once(server, 'listening');
   const { port } = server.address() as AddressInfo;
   const clients: Socket[] = [];
-  const accept = async (localPort?: number) => {
-    const client = connect({ port, host: '127.0.0.1', ...(localPort && { localPort }) });
+  // An ephemeral port could be shared with another connection, and then cannot be bound again.
+  const [localPort] = await freePorts(1);
+  const accept = async () => {
+    const client = connect({ port, host: '127.0.0.1', localPort });
     clients.push(client.on('error', () => undefined));
     const [[socket]] = await Promise.all([once(server, 'connection'), once(client, 'connect')]);
     return { client, socket: socket as Socket };
@@ -39,13 +42,12 @@ it('a client that reuses a port does not inherit the previous identity', async (
 
   const first = await accept();
   const peer = peerOf(first.socket);
-  const { remotePort } = first.socket;
   worker.take(first.socket, 1, '');
   worker.prove(1, proofOf('ann'));
   assert.deepEqual(proofs.of(peer), proofOf('ann'));
   first.client.resetAndDestroy();
   await once(first.client, 'close');
-  const second = await accept(remotePort);
+  const second = await accept();
   assert.equal(peerOf(second.socket), peer);
   worker.take(second.socket, 2, '');
   assert.equal(proofs.of(peer), undefined, 'it has proven nothing');
