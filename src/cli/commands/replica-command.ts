@@ -2,6 +2,7 @@ import { QuorateError } from '../../base/quorate-error.ts';
 import { everyHost, formatHostPort } from '../../model/node-address.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
+import { limitHeapGrowth } from '../../server/process/heap-growth.ts';
 import { openFilesMax } from '../../server/process/open-files.ts';
 import { defineCommand } from '../framework/command.ts';
 import { directoryOf } from '../framework/data-flags.ts';
@@ -9,12 +10,7 @@ import { defaultReplicas } from '../framework/default-replicas.ts';
 import { type ExitCode, exitCodes, usageError } from '../framework/exit-code.ts';
 import { requireServerPlatform } from '../framework/server-platform.ts';
 import { nodeClock } from '../framework/test-clock.ts';
-import {
-  defaultWorkers,
-  type ReplicaArgs,
-  replicaArguments,
-  replicaFlags,
-} from './replica-flags.ts';
+import { type ReplicaArgs, replicaArguments, replicaFlags } from './replica-flags.ts';
 
 /** `quorate replica`: one node, in the foreground, until a signal stops it. */
 export const replicaCommand = defineCommand({
@@ -38,6 +34,7 @@ async function runReplica(args: ReplicaArgs): Promise<ExitCode> {
   requireServerPlatform();
   const { name, port = '' } = args;
   requireOpenFiles();
+  limitHeapGrowth();
   const directory = directoryOf(args, args.name, args);
   process.title = `replica ${name} ${port}`.trim();
   // Loaded here, like the node below, so that client commands start faster without them.
@@ -108,7 +105,7 @@ async function serve(
         restore: args.restore,
       }),
       ...securityOptions(args),
-      doors: args.workers ?? defaultWorkers(),
+      doors: args.workers ?? 0,
       tombstoneAgeMs: args.tombstoneAge,
       ...(hintLimit !== undefined && { hintLimits: { hintsPerTargetMax: hintLimit } }),
     },

@@ -45,8 +45,11 @@ export const replicaFlags = {
   },
   workers: {
     ...optional(
-      'number of worker processes that handle client connections; 0 for none [default: one per core, at most 4; none on a single core]',
-      (text) => readWholeNumber(text, '--workers', 0, workersMax),
+      'number of worker processes that handle client connections; auto for one per core, at most 4 [default: 0]',
+      (text) =>
+        text.toLowerCase() === 'auto'
+          ? automaticWorkers()
+          : readWholeNumber(text, '--workers', 0, workersMax),
     ),
     aliases: ['doors'],
   },
@@ -68,7 +71,7 @@ export const replicaFlags = {
 const workersMax = 64;
 
 /** Each worker costs memory, and one engine rarely keeps more than four busy. */
-export function defaultWorkers(): number {
+function automaticWorkers(): number {
   const { cores, memoryBytes } = resourceLimits();
   return cores === 1 ? 0 : Math.min(4, cores, workersThatFit(memoryBytes));
 }

@@ -9,6 +9,7 @@ import { replicaCommand } from '../../../src/cli/commands/replica-command.ts';
 import type { Command } from '../../../src/cli/framework/command.ts';
 import { completionScript } from '../../../src/cli/framework/command-parser.ts';
 import { targetOf } from '../../../src/cli/framework/target.ts';
+import { resourceLimits, workersThatFit } from '../../../src/runtime/resource-limits.ts';
 import type { Settings } from '../../../src/server/config/settings.ts';
 import { temporaryFolder } from '../../support/processes.ts';
 import { runLine } from '../../support/run-line.ts';
@@ -123,6 +124,13 @@ describe('settings', () => {
     ]) {
       await rejects('get k', /c\.json:2: expected (?!.*hunter2)/, config(`\n${text}`));
     }
+  });
+
+  it('derives the worker count from the resource limits for auto', async () => {
+    const { cores, memoryBytes } = resourceLimits();
+    const workers = cores === 1 ? 0 : Math.min(4, cores, workersThatFit(memoryBytes));
+    await parses('replica a --workers auto', { workers });
+    await parses('replica a', { workers }, { workers: 'AUTO' });
   });
 
   it('accepts doors as an alias of workers', async () => {
