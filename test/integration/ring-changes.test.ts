@@ -79,6 +79,8 @@ describe('a ring that changes', () => {
       const target = ['-s', cluster.address('replica1')];
       await underLoad(user, async () => {
         await cluster.join('replica4', 'replica2');
+        const both = await runCli(['ring', 'join', 'replica4', 'replica5', ...target]);
+        assert.match(both.stderr, /replica5.* is one word too many/);
         await carryOut(target, ['ring', 'join', 'replica4']);
         const again = await runCli(['ring', 'move', '7', 'replica0', ...target]);
         assert.match(again.stderr, /another change is under way: join replica4/);

@@ -21,6 +21,14 @@ import { printRows } from '../framework/table.ts';
 
 const changes = ['join', 'replace', 'leave', 'move', 'balance', 'zone'] as const;
 const actions = [...changes, 'status', 'pause', 'resume', 'abort'] as const;
+/** The other actions take no arguments. */
+const argumentsMax: Partial<Record<(typeof actions)[number], number>> = {
+  join: 1,
+  leave: 1,
+  replace: 2,
+  move: 2,
+  zone: Number.POSITIVE_INFINITY,
+};
 const pollIntervalMs = 1_000;
 
 const moreLabels: Flag<readonly string[]> = {
@@ -72,8 +80,8 @@ export const ringCommand = defineCommand({
   run: (args, session) =>
     session.ask(args, async (client) => {
       const { action, commit: planId = '', output, watch, without = '' } = args;
-      const [extra] = args.labels;
-      if (action !== 'zone' && extra !== undefined) {
+      const extra = [args.what, args.node, ...args.labels][(action && argumentsMax[action]) ?? 0];
+      if (extra !== undefined) {
         throw usageError(`${quote(extra)} is one word too many for ring ${action}`);
       }
       if (action === undefined) return showRing(client, session, output);
