@@ -5,7 +5,7 @@ const smokeTest = 'integration/smoke.test.js';
 
 /** Simulations that would take a third of the fast suite's time. */
 const longSimulations =
-  /^(simulation\/(seeds|liveness|zones)|scenarios\/(quorum-reads|damage|ring-changes|tombstones|reclaim-rounds))\./;
+  /^(simulation\/(seeds|liveness|zones)|scenarios\/(quorum-reads|corruption|ring-changes|tombstones|gc-rounds))\./;
 
 const isIntegration = (path) => path.startsWith('integration/');
 const isMarkedSlow = (path) => path.endsWith('.slow.test.js') || longSimulations.test(path);
