@@ -1,14 +1,15 @@
 /** Runs a durable cluster from any built checkout, with that build's defaults and typed client. */
-import { spawn } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
 import { existsSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
+import { promisify } from 'node:util';
 import { QuorateError } from '../src/base/quorate-error.ts';
 import type { QuorateClient } from '../src/client/index.ts';
 import { sleep } from '../src/runtime/clock.ts';
 import { freePorts, host } from './free-ports.ts';
-import { withDoors } from './node-usage.ts';
+import { withWorkers } from './node-usage.ts';
 import type { RunScope } from './run-scope.ts';
 
 export interface BuildCluster {
@@ -16,6 +17,17 @@ export interface BuildCluster {
   readonly client: QuorateClient;
   /** Process ids of the nodes and their workers. */
   readonly pids: () => readonly number[];
+  /** Runs a client command of this build. @returns its output. */
+  readonly run: (words: readonly string[]) => Promise<string>;
+  /** Starts another node, which owns no tokens yet. @returns its name. */
+  readonly addNode: () => Promise<string>;
+  /** Restarts the first node with `--rebuild`. */
+  readonly rebuildNode: () => Promise<void>;
+}
+
+interface NodeProcess {
+  readonly pid: number;
+  readonly stop: () => Promise<unknown>;
 }
 
 interface BuildOptions {
@@ -43,14 +55,12 @@ export async function startBuild(scope: RunScope, options: BuildOptions): Promis
   const ports = await freePorts(options.nodes);
   const lines = ports.map((port, index) => `n${index} ${host} ${port}\n`);
   writeFileSync(join(folder, 'replicas.txt'), lines.join(''));
-  const pids = await Promise.all(
-    ports.map((port, index) =>
-      startNode(scope, folder, [
-        ...[program, 'replica', `n${index}`, String(port), 'replicas.txt', `--data-dir=n${index}`],
-        ...(options.flags.match(/\S+/g) ?? []),
-      ]),
-    ),
-  );
+  const start = (index: number, port: number | undefined, ...more: readonly string[]) =>
+    startNode(scope, folder, [
+      ...[program, 'replica', `n${index}`, String(port), ...more, `--data-dir=n${index}`],
+      ...(options.flags.match(/\S+/g) ?? []),
+    ]);
+  const nodes = await Promise.all(ports.map((port, index) => start(index, port, 'replicas.txt')));
   const addresses = ports.map((port) => `${host}:${port}`);
   // Builds differ in layout, so the client is located through the package's exports.
   const require = createRequire(resolve(options.directory, 'package.json'));
@@ -59,10 +69,27 @@ export async function startBuild(scope: RunScope, options: BuildOptions): Promis
   const client = await library.QuorateClient.connect(`quorate://${addresses.join(',')}`);
   scope.defer(() => client.close());
   await waitForReplicas(scope, client);
-  return { addresses, client, pids: () => withDoors(pids) };
+  return {
+    addresses,
+    client,
+    pids: () => withWorkers(nodes.map(({ pid }) => pid)),
+    async run(words) {
+      const args = [program, ...words, '-s', addresses.join()];
+      return (await promisify(execFile)(process.execPath, args, { signal: scope.signal })).stdout;
+    },
+    async addNode() {
+      const [port] = await freePorts(1);
+      nodes.push(await start(nodes.length, port, `--join=${addresses[0]}`));
+      return `n${nodes.length - 1}`;
+    },
+    async rebuildNode() {
+      await nodes[0]?.stop();
+      nodes[0] = await start(0, ports[0], 'replicas.txt', '--rebuild');
+    },
+  };
 }
 
-function startNode(scope: RunScope, cwd: string, args: readonly string[]): Promise<number> {
+function startNode(scope: RunScope, cwd: string, args: readonly string[]): Promise<NodeProcess> {
   // Settings in the caller's environment would silently replace the defaults being measured.
   const variables = Object.entries(process.env).filter(([name]) => !name.startsWith('QUORATE_'));
   const child = spawn(process.execPath, args, {
@@ -79,7 +106,9 @@ function startNode(scope: RunScope, cwd: string, args: readonly string[]): Promi
   const closed = new Promise((settle) => child.once('close', settle));
   scope.defer(() => child.kill('SIGKILL') && closed);
   return new Promise((settle, reject) => {
-    child.once('message', () => settle(child.pid ?? 0));
+    child.once('message', () =>
+      settle({ pid: child.pid ?? 0, stop: async () => child.kill() && closed }),
+    );
     child.once('error', reject);
     child.once('close', () =>
       reject(new QuorateError('CONFIGURATION', {}, `a node failed to start: ${log.trim()}`)),

@@ -1,4 +1,5 @@
 /** The command line of `npm run bench:join`; see {@link help}. */
+
 import type { RecordableHistogram } from 'node:perf_hooks';
 import { parseArgs } from 'node:util';
 import { type Column, layOut } from '../src/cli/bench/columns.ts';
@@ -10,13 +11,15 @@ import { SystemClock } from '../src/runtime/system-clock.ts';
 import type { Subject } from './load-clients.ts';
 import { Loader } from './loader.ts';
 import { runMain } from './main.ts';
+import { figuresOfThreads } from './measure.ts';
 import { usageOf } from './node-usage.ts';
 import { withServers } from './servers.ts';
 
 const help = `npm run bench:join -- [options]: measures how long a fifth node takes to join, and what clients notice of it
 
   --keys N     how many keys four nodes hold, with values of 100 bytes; 1000000
-  --rate N     calls a second meanwhile, half of them gets and half puts, at QUORUM; 2000
+  --rate N[%]  calls a second meanwhile, half of them gets and half puts, at QUORUM; 2000.
+               A percentage refers to the rate that 64 concurrent callers reach
   --seconds N  how long to measure before and after it; 20
   --json       print the result as JSON
 `;
@@ -59,7 +62,7 @@ const columns: readonly Column<Phase>[] = [
 
 await runMain(values.help ? help : undefined, async (signal) => {
   const keys = readWholeNumber(values.keys, '--keys', 1, 10_000_000);
-  const perSecond = readWholeNumber(values.rate, '--rate', 1, 100_000);
+  let perSecond = readWholeNumber(values.rate.replace(/%$/, ''), '--rate', 1, 100_000);
   const seconds = readWholeNumber(values.seconds, '--seconds', 1, 600);
   const clock = new SystemClock();
   const servers = { places: ['disk'], mode: 'BOTH', nodes: 4, echo: false } as const;
@@ -104,6 +107,10 @@ await runMain(values.help ? help : undefined, async (signal) => {
       const puts = [{ action: 'put', part: 1 }] as const;
       await loader.writeKeys({ ...subject, actions: puts });
       await loader.run(subject, warmUp, 'warming up');
+      if (values.rate.endsWith('%')) {
+        const peak = figuresOfThreads(await loader.run(subject, warmUp, 'measuring the peak'));
+        perSecond = (peak.callsPerSecond * perSecond) / 100;
+      }
       const before = await measure('before', seconds * 1_000);
       const startMs = clock.monotonicMs();
       let joinedMs: number | undefined;

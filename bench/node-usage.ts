@@ -15,11 +15,11 @@ const msPerTick = 10;
 const bytesPerKilobyte = 1_024;
 
 /** Adds the ids of the nodes' worker processes. */
-export function withDoors(pids: readonly number[]): readonly number[] {
+export function withWorkers(pids: readonly number[]): readonly number[] {
   return pids.flatMap((pid) => {
     try {
-      const doors = readFileSync(`/proc/${pid}/task/${pid}/children`, 'latin1').match(/\d+/g);
-      return [pid, ...(doors ?? []).map(Number)];
+      const workers = readFileSync(`/proc/${pid}/task/${pid}/children`, 'latin1').match(/\d+/g);
+      return [pid, ...(workers ?? []).map(Number)];
     } catch {
       return pid;
     }

@@ -9,7 +9,7 @@ import type { RepairMode } from '../src/model/choices.ts';
 import { formatHostPort, type NodeAddress } from '../src/model/node-address.ts';
 import type { Clock } from '../src/runtime/clock.ts';
 import { freePorts, host } from './free-ports.ts';
-import { withDoors } from './node-usage.ts';
+import { withWorkers } from './node-usage.ts';
 
 /**
  * The servers under test, on free loopback ports: an in-memory cluster, a durable cluster and the
@@ -142,7 +142,7 @@ function launchCluster(clock: Clock, options: ClusterOptions) {
   const victim = replicas[1]?.name ?? '';
   const own: OwnCluster = {
     addresses: replicas.map(formatHostPort),
-    pids: () => withDoors(cluster.pids()),
+    pids: () => withWorkers(cluster.pids()),
     addNode: () => cluster.add(),
     killNode: () => cluster.kill(victim),
     restartNode: async () => {

@@ -15,6 +15,7 @@ const names = [
   'hot-key',
   'join',
   'locks',
+  'transfer',
   'watch',
   'workloads',
 ];

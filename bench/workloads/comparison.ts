@@ -1,7 +1,6 @@
 /** Starts equally sized Quorate and etcd clusters, loads the same keys, and measures them in turns. */
 import { Etcd3 } from 'etcd3';
 import { QuorateError } from '../../src/base/quorate-error.ts';
-import { formatCount } from '../../src/cli/framework/progress-line.ts';
 import { say } from '../../src/cli/framework/terminal.ts';
 import { startBuild, thisBuild } from '../build-cluster.ts';
 import { startEtcd } from '../etcd-cluster.ts';
@@ -10,9 +9,7 @@ import type { RunScope } from '../run-scope.ts';
 import { goDriver } from './go-driver.ts';
 import { nodeDriver } from './node-driver.ts';
 import { type WorkloadResult, type WorkloadSettings, workloadResults } from './report.ts';
-import { type Contender, type Driver, scatteredKeys, workloads } from './workload.ts';
-
-const fillBatchKeys = 25_000;
+import { type Contender, fill, scatteredKeys, workloads } from './workload.ts';
 
 /** Runs the comparison. @throws QuorateError */
 export async function compareWorkloads(
@@ -85,16 +82,4 @@ async function startContenders(
     put: (key: string, value: string) => etcd3.put(key).value(value).exec(),
   };
   return [...contenders, { ...etcd, name: `etcd ${etcd.version}`, store: 'etcd', client }];
-}
-
-async function fill(
-  driver: Driver,
-  contender: Contender,
-  keys: number,
-  signal: AbortSignal,
-): Promise<void> {
-  for (let done = 0; done < keys && !signal.aborted; done += fillBatchKeys) {
-    say(`bench: loading ${contender.name}: ${formatCount(done)} of ${formatCount(keys)} keys`);
-    await driver.fill(contender, done, Math.min(fillBatchKeys, keys - done));
-  }
 }

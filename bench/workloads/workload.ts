@@ -1,4 +1,7 @@
 /** The operation mixes of the etcd comparison, and the interface of the clients that run them. */
+
+import { formatCount } from '../../src/cli/framework/progress-line.ts';
+import { say } from '../../src/cli/framework/terminal.ts';
 import type { Random } from '../../src/runtime/random.ts';
 import { chooseKeys, type Distribution } from '../key-choice.ts';
 import type { Figures } from '../measure.ts';
@@ -68,4 +71,19 @@ export function scatteredKeys(
 ): () => number {
   const nextRank = chooseKeys(random, distribution, keys);
   return () => (nextRank() * scatterPrime) % keys;
+}
+
+const fillBatchKeys = 25_000;
+
+/** Writes all keys and reports progress. */
+export async function fill(
+  driver: Driver,
+  contender: Contender,
+  keys: number,
+  signal: AbortSignal,
+): Promise<void> {
+  for (let done = 0; done < keys && !signal.aborted; done += fillBatchKeys) {
+    say(`bench: loading ${contender.name}: ${formatCount(done)} of ${formatCount(keys)} keys`);
+    await driver.fill(contender, done, Math.min(fillBatchKeys, keys - done));
+  }
 }

@@ -36,6 +36,15 @@ describe('npm run bench', () => {
     assert.ok(results.slice(6).every(({ unsent }) => unsent > 0));
   });
 
+  it('times an import and a join', async () => {
+    const args = ['--keys', '3000', '--transfers', 'import,join'];
+    const results = await run<readonly { readonly transfer: string }[]>('transfer', args);
+    assert.deepEqual(
+      results.map(({ transfer }) => transfer),
+      ['import', 'join'],
+    );
+  });
+
   it('stops all its processes on Ctrl-C', async () => {
     const bench = spawn(process.execPath, [mainOf('own'), '--seconds', '30'], {
       stdio: ['ignore', 'pipe', 'pipe'],
