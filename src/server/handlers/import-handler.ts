@@ -1,6 +1,8 @@
 /**
  * ImportEntries. A batch is compared with the cluster before any of it is written, so an edited
  * record cannot attach a second value to an existing version.
+ *
+ * Per-record object literals put their spread last, which is much faster on Node.js 20 (ADR 6).
  */
 
 import {
@@ -101,6 +103,7 @@ async function thresholdsIfEmpty(
   const keys = records.map(({ key }) => key).sort(compareBytes);
   const [start, last] = [keys[0], keys.at(-1)];
   if (start === undefined || last === undefined) return undefined;
+  // Most of the time must remain for reading and writing single keys.
   return batch.coordinator.probeEmptyRange({ start, end: keyAfter(last) }, timeLeftMs(batch) / 8);
 }
 

@@ -136,6 +136,19 @@ describe('the import of a sorted batch', () => {
     assert.equal(engine.storage.entryCount(), 0);
   });
 
+  it('waits for an unresponsive replica no longer than the timeout of the range check', async () => {
+    const { cluster, engine } = await prepare();
+    const clock = cluster.host('replica0');
+    cluster.host('replica2').pause();
+    const startMs = clock.monotonicMs();
+    const probed = engine.coordinator.probeEmptyRange(
+      { start: new Uint8Array(), end: undefined },
+      20,
+    );
+    const ended = probed.then((found) => [found, Math.round(clock.monotonicMs() - startMs)]);
+    assert.deepEqual(await cluster.time.settle(ended), [undefined, 20]);
+  });
+
   it('succeeds while a replica is unreachable', async () => {
     const { cluster, run } = await prepare();
     cluster.network.isolate('replica2');

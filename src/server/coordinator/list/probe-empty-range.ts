@@ -7,7 +7,8 @@ import type { CoordinatorContext } from '../plan/context.ts';
  * Checks whether no replica has a record in a key range. If so, a get at ALL of any key in the range
  * would report only the GC threshold of its token, so two requests per node replace all those gets.
  *
- * @returns the GC thresholds; `undefined` if a replica has a record or does not reply in time.
+ * @returns the GC thresholds; `undefined` if a replica has a record or does not reply in time, and
+ * during a ring change.
  */
 export async function probeEmptyRange(
   {
@@ -18,11 +19,22 @@ export async function probeEmptyRange(
   range: KeyRange,
   timeoutMs: number,
 ): Promise<GcThresholds | undefined> {
+  // A replica defers requests that name a token it is still preparing.
+  if (ring.change !== undefined) return undefined;
   const holders = ring.nodes.filter((node) => !ring.tokensHeld(node).isEmpty);
   if (!holders.every((node) => replicas.servesReads(node))) return undefined;
   const deadlineMs = clock.monotonicMs() + timeoutMs;
   const ask = (node: string, request: ReplicaRequest): Promise<ReplicaReply> =>
-    new Promise((resolve) => replicas.clientOf(node).send(request, deadlineMs, resolve));
+    new Promise((resolve) => {
+      // Links check deadlines only at heartbeats, and the local replica never does.
+      const timer = clock.schedule(deadlineMs - clock.monotonicMs(), () =>
+        resolve({ outcome: 'unknown', reason: 'timed-out' }),
+      );
+      replicas.clientOf(node).send(request, deadlineMs, (reply) => {
+        timer.cancel();
+        resolve(reply);
+      });
+    });
   const probe = async (node: string): Promise<GcThresholds | undefined> => {
     const tokens = ring.tokensHeld(node).toBytes();
     const slice = await ask(node, {
