@@ -21,7 +21,7 @@ const help = `npm run bench:workloads -- [options]: compares Quorate with etcd o
   --workloads A,B    ${workloadNames.join(', ')}; all
   --clients A,B      grpc-go, node (the typed client and the etcd3 package); both
   --variant="FLAGS"  also measure a Quorate cluster with these node flags, such as
-                     --variant="--workers 0"; repeatable
+                     --variant="--workers 2"; repeatable
   --out DIR          write DIR/benchmark.md and DIR/images/benchmark.svg
   --json             print the result as JSON
 

@@ -1,5 +1,5 @@
-/** A hash table is copied after this many operations, or after its size in operations if that is more. */
-export const churnMax = 64;
+/** Entries that pass through a small map between copies. A larger map waits for its size in entries. */
+export const copyInterval = 64;
 
 /**
  * A long-lived map for short-lived entries, such as requests in flight.
@@ -31,7 +31,7 @@ export class ChurnMap<Key, Value> {
   /** @returns whether the key was present. */
   delete(key: Key): boolean {
     if (!this.#map.delete(key)) return false;
-    if (++this.#deletions >= Math.max(churnMax, this.#map.size)) {
+    if (++this.#deletions >= Math.max(copyInterval, this.#map.size)) {
       this.#deletions = 0;
       this.#map = new Map(this.#map);
     }

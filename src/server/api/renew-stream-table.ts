@@ -1,6 +1,6 @@
 import type { Http2Session } from 'node:http2';
 import { isMap } from 'node:util/types';
-import { churnMax } from '../../base/churn-map.ts';
+import { copyInterval } from '../../base/churn-map.ts';
 
 /**
  * Regularly copies the Map in which Node.js keeps a session's open streams, for the reason given in
@@ -20,7 +20,7 @@ export function renewStreamTable(session: Http2Session): boolean {
   const table = state as { streams: Map<unknown, unknown> };
   let opened = 0;
   session.on('stream', () => {
-    if (++opened < Math.max(churnMax, table.streams.size)) return;
+    if (++opened < Math.max(copyInterval, table.streams.size)) return;
     opened = 0;
     table.streams = new Map(table.streams);
   });

@@ -247,7 +247,7 @@ export class Engine {
     };
   }
 
-  /** Client requests per second on this node and its live peers. */
+  /** Single-key requests per second on this node and its live peers. */
   #requestRate(): number {
     let rate = peakRequestRate(this.#activity);
     for (const node of this.ring.current.nodes) {

@@ -77,7 +77,7 @@ interface CopyOptions {
    * that epoch, and is trusted regardless of its GC thresholds.
    */
   readonly epoch?: number;
-  /** Throttles the comparison to a 10% duty cycle, for repairs that are not urgent. */
+  /** Throttles the stream to a 10% duty cycle, for repairs that are not urgent. */
   readonly isPatient?: boolean;
 }
 
@@ -86,12 +86,15 @@ interface Copy extends RangeComparisonInit {
   readonly end: Uint8Array | undefined;
   readonly onProgress: CopyOptions['onProgress'] | undefined;
   readonly isTrusted: IsTrusted;
+  readonly isPatient: boolean;
 }
 
 const fetchConcurrency = 32;
-/** Limits the bytes of a bulk read, in proportion to its number of records. */
-const bulkBytesPerRecord = 512;
-const throttleFactor = 9;
+/** Limits a bulk read to 512 KiB, and under load to a size that the journal accepts. */
+const bulkBytesPerRecord = 256;
+/** Bulk reads continue while at least this share of a slice is missing locally. */
+const bulkMissingShareMin = 1 / 8;
+const patientThrottleFactor = 9;
 /** Page size of the list of keys tracked in a GC round. A shorter page is the last. */
 export const trackedKeysPageSize = 512;
 
@@ -164,11 +167,11 @@ export class RangeStreamer {
       epoch,
       isUrgent: !isPatient,
     });
-    const copy = { source, tokens, end, epoch, onProgress, isTrusted };
+    const copy = { source, tokens, end, epoch, onProgress, isTrusted, isPatient };
     for (let key: Uint8Array | undefined = start; key !== undefined; ) {
       const beganMs = clock.monotonicMs();
       const slice = await comparison.next({ start: key, end });
-      if (slice === undefined || !(await this.#pause(beganMs, isPatient))) return false;
+      if (slice === undefined || !(await this.#pause(copy, beganMs))) return false;
       const isAllDifferent = differsEntirely(slice, key);
       const done: Cursor | undefined =
         (isAllDifferent && (await this.#copyInBulk(copy, key))) ||
@@ -206,7 +209,7 @@ export class RangeStreamer {
       await onProgress?.({ next: next ?? end, copied: newer.length, damaged });
       if (next === undefined) return true;
       key = next;
-      if (!(await this.#pause(beganMs))) return false;
+      if (!(await this.#pause(copy, beganMs))) return false;
     }
   }
 
@@ -219,22 +222,32 @@ export class RangeStreamer {
   async #copyInBulk(copy: Copy, start: Uint8Array): Promise<Cursor | undefined> {
     const { onProgress, isTrusted } = copy;
     let done: Cursor | undefined;
-    for (let reading = this.#readSlice(copy, start); ; ) {
+    let readAhead: Promise<SliceReply | undefined> | undefined;
+    for (let from = start; ; ) {
       const beganMs = this.#context.clock.monotonicMs();
-      const slice = await reading;
-      if (slice === undefined || this.#isStopped) break;
+      const slice = await (readAhead ?? this.#readSlice(copy, from));
+      if (slice === undefined || this.#isStopped) return done;
       const { damaged, last, records } = slice;
       const newer = this.#newerRecords(records.entries);
       const next = last && keyAfter(last);
-      const continues = next !== undefined && newer.length >= records.entries.length / 8;
-      // The source reads the next slice while this one is being flushed.
-      if (continues) reading = this.#readSlice(copy, next);
-      if (!(await this.#store(newer, isTrusted))) break;
+      const continuesAt =
+        newer.length >= records.entries.length * bulkMissingShareMin ? next : undefined;
+      readAhead = this.#readAhead(copy, continuesAt);
+      if (!(await this.#store(newer, isTrusted))) return done;
       await onProgress?.({ next, copied: newer.length, damaged });
       done = { next };
-      if (!continues || !(await this.#pause(beganMs))) break;
+      if (continuesAt === undefined || !(await this.#pause(copy, beganMs))) return done;
+      from = continuesAt;
     }
-    return done;
+  }
+
+  /** Overlaps the next read with a flush. A throttled stream must not, or its source would never pause. */
+  #readAhead(
+    copy: Copy,
+    start: Uint8Array | undefined,
+  ): Promise<SliceReply | undefined> | undefined {
+    const isAllowed = start !== undefined && this.#throttle.isIdle && !copy.isPatient;
+    return isAllowed ? this.#readSlice(copy, start) : undefined;
   }
 
   /** @returns `undefined` on failure, or if the slice has corrupt keys that cannot be reported. */
@@ -265,8 +278,8 @@ export class RangeStreamer {
   }
 
   /** Sleeps in proportion to the last step. @returns whether to continue. */
-  async #pause(beganMs: number, isPatient = false): Promise<boolean> {
-    if (isPatient) await throttleAfter(this.#context.clock, beganMs, throttleFactor);
+  async #pause({ isPatient }: Copy, beganMs: number): Promise<boolean> {
+    if (isPatient) await throttleAfter(this.#context.clock, beganMs, patientThrottleFactor);
     else await this.#throttle.pauseAfter(beganMs);
     return !this.#isStopped;
   }

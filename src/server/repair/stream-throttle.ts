@@ -3,7 +3,7 @@ import { type Clock, sleep } from '../../runtime/clock.ts';
 /** Dependencies of {@link StreamThrottle}. */
 export interface StreamThrottleContext {
   readonly clock: Clock;
-  /** Recent client requests per second in the whole cluster. */
+  /** Recent single-key requests per second in the whole cluster. Lists and imports do not count. */
   readonly requestRate: () => number;
 }
 
@@ -27,6 +27,11 @@ export class StreamThrottle {
 
   constructor(context: StreamThrottleContext) {
     this.#context = context;
+  }
+
+  /** Whether traffic is so low that pauses are negligible. */
+  get isIdle(): boolean {
+    return this.#load < 0.05;
   }
 
   /** The number of records to read and store in the next step. */

@@ -5,10 +5,10 @@ const entriesMax = 128 * 1024;
 const keyBytesMax = 32 * 1024 * 1024;
 
 /**
- * A ring buffer of changed keys and their versions, numbered consecutively from 0.
+ * A ring buffer of changed keys and their versions, at consecutive positions from 0.
  *
- * Versions are stored by column. An object per entry would make every write leave three more
- * long-lived objects for the garbage collector to copy and mark.
+ * Versions are stored by column, so that the garbage collector need not copy and mark an entry
+ * object, a version and a bigint for every write.
  */
 export class ChangeLog {
   readonly #mapKeys: string[] = [];
@@ -19,12 +19,12 @@ export class ChangeLog {
   #next = 0;
   #keyBytes = 0;
 
-  /** The number of the oldest retained entry. */
+  /** The position of the oldest retained entry. */
   get first(): number {
     return this.#first;
   }
 
-  /** The number that the next entry will get. */
+  /** The position that the next entry will get. */
   get next(): number {
     return this.#next;
   }
@@ -41,12 +41,12 @@ export class ChangeLog {
     this.#versionNumbers[slot] = number;
   }
 
-  /** @param entry the number of a retained entry. */
+  /** @param entry the position of a retained entry. */
   mapKeyAt(entry: number): string {
     return this.#mapKeys[entry % entriesMax] ?? '';
   }
 
-  /** @param entry the number of a retained entry. */
+  /** @param entry The numbering continues retained entry. */
   versionAt(entry: number): Version {
     const slot = entry % entriesMax;
     const clock = this.#clocks[slot] ?? 0n;

@@ -21,7 +21,10 @@ export interface RingChangesContext extends NodeContext {
 const pollIntervalMs = 500;
 /** How much longer each successive node waits before it drives a stalled change. */
 const takeoverDelayMs = 10_000;
-/** On a hash ring each batch scans all keys. Larger batches make pausing and progress coarser. */
+/**
+ * Tokens that move at the same time. On a hash ring each such batch scans all keys, so larger batches
+ * are faster, but they make pausing and progress coarser.
+ */
 const jointMax = 64;
 const decideMsMax = 10_000;
 const backoffMsMax = 200;

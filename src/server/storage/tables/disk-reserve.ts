@@ -20,7 +20,7 @@ const mebibyte = 1024 * 1024;
 const reserveBytesMax = 64 * mebibyte;
 /** With more free space than this, preallocation would only add I/O. */
 const preallocateBelowBytes = 4_096 * mebibyte;
-/** Generous estimate of the file growth that one checkpoint of a full journal causes. */
+/** File growth from three checkpoints of 8,192 changes, each of which copies its own 4 KiB page. */
 const checkpointBytes = 96 * mebibyte;
 const checkIntervalMs = 1_000;
 

@@ -267,7 +267,7 @@ export function checkpointChanges(frame: number | undefined): readonly TableChan
 const frameNumberBytes = 6;
 /** In larger checkpoints, more changes share each rewritten page and each flush. */
 const checkpointIntervalMs = 1_000;
-/** Limits how long a checkpoint blocks the event loop, and how much it can grow the data file. */
+/** This many changes start a checkpoint early, so that it blocks the event loop only briefly. */
 const checkpointChangesMax = 8_192;
 /**
  * Memtable entries that `count` samples. Each costs a lookup, and every heartbeat needs a count.

@@ -2,13 +2,12 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { after, it } from 'node:test';
-import { freePorts } from '../../../../bench/free-ports.ts';
 import { silentLogger } from '../../../../src/runtime/logger.ts';
 import { SystemClock } from '../../../../src/runtime/system-clock.ts';
 import { peerOf } from '../../../../src/server/api/request/peer-of.ts';
 import { ClientProofs } from '../../../../src/server/api/workers/client-proofs.ts';
 import { WorkerProcess } from '../../../../src/server/api/workers/worker-process.ts';
-import { until } from '../../../support/processes.ts';
+import { freePorts, until } from '../../../support/processes.ts';
 
 const proofOf = (problem: string) => ({ name: undefined, problem });
 
