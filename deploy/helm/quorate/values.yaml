@@ -24,7 +24,7 @@ persistence:
   size: 10Gi
   storageClass: ""
 
-# The worker count and buffer quotas follow the limits.
+# Buffer quotas follow the limits, as does the worker count with QUORATE_WORKERS=auto.
 resources:
   requests: { cpu: 500m, memory: 1Gi }
   limits: { memory: 1Gi }
