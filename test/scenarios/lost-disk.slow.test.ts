@@ -82,18 +82,18 @@ describe('a node that lost its disk', () => {
 
   it('resumes and completes the rebuild after a crash', async () => {
     const cluster = await start();
-    const keys = Array.from({ length: 3_000 }, (_, index) => Uint8Array.of(7, index >> 8, index));
+    const keys = Array.from({ length: 9_000 }, (_, index) => Uint8Array.of(7, index >> 8, index));
     const clock = BigInt(cluster.host('replica1').realtimeMs()) << 16n;
     const record = { version: { clock, node: 'replica3' }, value: textValue('x') };
     const { storage } = cluster.engine('replica1');
     await cluster.time.settle(storage.applyBatch(keys.map((key) => ({ key, record }))));
     await loseDisk(cluster, 'replica0');
     const { rebuild } = cluster.engine('replica0');
-    await cluster.time.until(() => (rebuild?.status().keysCopied ?? 0) > 2_000);
+    await cluster.time.until(() => (rebuild?.status().keysCopied ?? 0) > 6_000);
     cluster.kill('replica0');
     await cluster.time.settle(cluster.boot('replica0'));
     const again = cluster.engine('replica0').rebuild?.status().keysCopied ?? 0;
-    assert.ok(again > 0 && again < 3_000, `goes on after ${again} keys`);
+    assert.ok(again > 0 && again < keys.length, `goes on after ${again} keys`);
     await cluster.time.until(() => !isRebuilding(cluster, 'replica0'));
     const missing = keys.filter((key) => !cluster.engine('replica0').storage.get(key));
     assert.equal(missing.length, 0);

@@ -11,7 +11,7 @@ import { SimulatedCluster } from '../support/simulated-cluster.ts';
 const holders = ['replica0', 'replica1', 'replica2'] as const;
 const isLong = process.env['QUORATE_TEST_LONG'] === '1';
 /** With seed 3 a disk is lost. */
-const seeds = isLong ? Array.from({ length: 60 }, (_, index) => index + 1) : [3, 4];
+const seeds = isLong ? Array.from({ length: 60 }, (_, index) => index + 1) : [2, 3, 4];
 const durationMs = isLong ? 240_000 : 150_000;
 const groups = 12;
 const keysPerGroup = 12;
