@@ -68,7 +68,7 @@ export class CertificateFolder {
    */
   complete(nodes: readonly NodeAddress[], users: readonly string[]): readonly CertificateStatus[] {
     const { authority, isNew } = this.#authority();
-    const all = new Set([...this.#users(), ...users]);
+    const all = new Set([...this.namesOf('user'), ...users]);
     return [
       this.#describe('authority', this.#cluster, authority.certificate, isNew),
       ...nodes.map(({ name, host }) => this.#ensureValid(authority, 'node', name, [host])),
@@ -120,8 +120,9 @@ export class CertificateFolder {
     return { authority, isNew: true };
   }
 
-  #users(): readonly string[] {
-    const folder = join(this.#path, 'users');
+  /** The nodes or users that have a certificate file. */
+  namesOf(kind: CertificateName['kind']): readonly string[] {
+    const folder = join(this.#path, `${kind}s`);
     if (!existsSync(folder)) return [];
     return readdirSync(folder).flatMap((file) => /^(.+)\.pem$/.exec(file)?.[1] ?? []);
   }

@@ -30,7 +30,8 @@ export const certificatesCommand = defineCommand({
     const components = { clock: new SystemClock(), random: new SystemRandom() };
     const folder = new CertificateFolder(components, directory, clusterName);
     folder.requireCluster();
-    const certificates = folder.complete(readReplicas(replicas), users);
+    const nodes = readReplicas(replicas);
+    const certificates = folder.complete(nodes, users);
     printRows(session, output, {
       json: certificates,
       head: ['for', 'name', 'days left', '', 'file'],
@@ -39,6 +40,13 @@ export const certificatesCommand = defineCommand({
         return [kind, name, daysLeft, isNew ? 'new' : '', path];
       }),
     });
+    // Renewing these silently would keep the identity of a decommissioned node valid.
+    for (const name of folder.namesOf('node')) {
+      if (nodes.some((node) => node.name === name)) continue;
+      session.say(
+        `warning: ${folder.pathOf('node', name)} is not renewed: pass --replicas with a file that lists ${name}, or delete it if the node has left`,
+      );
+    }
     return exitCodes.ok;
   },
 });

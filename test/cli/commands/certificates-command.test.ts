@@ -9,7 +9,9 @@ import { temporaryFolder } from '../../support/processes.ts';
 
 describe('quorate certificates', () => {
   let folder: ReturnType<typeof temporaryFolder>;
+  let said: string[];
   beforeEach(() => {
+    said = [];
     folder = temporaryFolder();
     writeFileSync(join(folder.path, 'replicas.txt'), 'replica0 127.0.0.1 9090\n');
   });
@@ -22,12 +24,24 @@ describe('quorate certificates', () => {
       {
         commands: [certificatesCommand],
         hints: [],
-        session: { ...commandLineSession, print: () => undefined, say: () => undefined },
+        session: {
+          ...commandLineSession,
+          print: () => undefined,
+          say: (line) => void said.push(line),
+        },
         settings: {},
         isConsole: false,
       },
     );
   };
+
+  it('warns about a node certificate that it does not renew', async () => {
+    await run();
+    assert.equal(said.length, 0);
+    writeFileSync(join(folder.path, 'replicas.txt'), 'replica1 127.0.0.1 9091\n');
+    await run();
+    assert.match(said.join('\n'), /^warning: .*replica0\.pem is not renewed: .*$/);
+  });
 
   it('issues no certificates for the wrong cluster when --cluster-name is omitted', async () => {
     await run('ada', '--cluster-name', 'shop');
