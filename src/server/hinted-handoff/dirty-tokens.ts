@@ -66,7 +66,9 @@ export class DirtyTokens {
     const ring = this.#context.ring.current;
     const { ceiling, isClean, writing } = state.latest;
     if (isClean) return;
-    const endedMs = Math.min(clockToMs(ceiling), this.#context.clock.realtimeMs());
+    const nowMs = this.#context.clock.realtimeMs();
+    // The snapshot of a node that never coordinated a write has no ceiling.
+    const endedMs = ceiling === 0n ? nowMs : Math.min(clockToMs(ceiling), nowMs);
     const marks = ring.nodes.map((node) => {
       const tokens = ring.tokensHeld(node).common(writing);
       if (!tokens.isEmpty) this.#dirtySince.set(node, this.#dirtySince.of(node) ?? endedMs);

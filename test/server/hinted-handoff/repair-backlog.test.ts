@@ -612,6 +612,15 @@ describe('the dirty tokens of a RepairBacklog', () => {
     assert.ok(file.read().writing.isEmpty, 'the next run does not mark them again');
   });
 
+  it('date from the restart if the node never coordinated a write', async () => {
+    const { backlog } = open(
+      new MemoryStateFile({ ...initialNodeState, writing: TokenSet.of([0]), isClean: false }),
+    );
+    await backlog.markUncleanStop();
+    await backlog.mark('d', TokenSet.of([64]));
+    assert.equal(backlog.backlogOf('b')?.sinceMs, backlog.dirty.sinceMs('d') ?? assert.fail());
+  });
+
   it('are empty after a clean stop', async () => {
     const file = new MemoryStateFile({ ...initialNodeState, writing: TokenSet.of([7]) });
     await open(file).backlog.markUncleanStop();
