@@ -21,7 +21,7 @@ const help = `npm run bench:compare -- [options]: compares Quorate with etcd and
   --tools A,B      what makes the load: h2load, lists, grpc-js, "typed client",
                    conditional; all
   --nodes N        how many nodes Quorate has; 4
-  --doors N        how many doors each of them has; 0
+  --workers N      worker processes per node (alias --doors); 0
   --json           print the result as JSON
 
 Uses the "etcd" and "h2load" on the path; if one is missing, its rows say so.
@@ -35,6 +35,7 @@ const { values } = parseArgs({
     'in-flight': { type: 'string', default: '16,64' },
     tools: { type: 'string', default: tools.join(',') },
     nodes: { type: 'string', default: '4' },
+    workers: { type: 'string' },
     doors: { type: 'string', default: '0' },
     json: { type: 'boolean', default: false },
     help: { type: 'boolean', default: false },
@@ -84,7 +85,7 @@ await runMain(values.help ? help : undefined, async (signal) => {
     inFlights: readNumbers(values['in-flight'], '--in-flight', 256),
     tools: readChoices(values.tools, tools, '--tools'),
     nodes: readWholeNumber(values.nodes, '--nodes', 3, 16),
-    doors: readWholeNumber(values.doors, '--doors', 0, 16),
+    workers: readWholeNumber(values.workers ?? values.doors, '--workers', 0, 16),
   });
   const rows = measured.map((row) => ({ ...row.phase, ...summarize(row) }));
   const ratios = ratiosOf(measured);

@@ -30,7 +30,7 @@ export interface CompareOptions {
   /** How many nodes Quorate has; etcd has three. */
   readonly nodes: number;
   /** Worker processes per Quorate node. */
-  readonly doors: number;
+  readonly workers: number;
   readonly signal: AbortSignal;
   readonly say: (sentence: string) => void;
 }
@@ -47,14 +47,14 @@ const warmUpTimes = 3;
 
 /** Starts all servers, measures, and stops what was started. */
 export async function compare(clock: Clock, options: CompareOptions): Promise<Compared> {
-  const { nodes, doors, signal, say } = options;
+  const { nodes, workers, signal, say } = options;
   const folder = mkdtempSync(join(tmpdir(), 'quorate-compare-'));
   const etcd = await startEtcd(clock, folder);
   if (typeof etcd === 'string') say(`bench: leaving etcd out: ${etcd}`);
   else say(`bench: comparing with etcd ${etcd.version}`);
   const own = {
     nodes,
-    doors,
+    workers,
     places: ['disk'],
     mode: 'BOTH',
     echo: true,

@@ -53,7 +53,7 @@ interface ServerOptions {
   /** How many nodes each cluster has. */
   readonly nodes: number;
   /** Worker processes per node; 0 by default. */
-  readonly doors?: number;
+  readonly workers?: number;
   readonly echo: boolean;
   /** The size of the value that the echo server returns. */
   readonly valueBytes: number;
@@ -119,7 +119,7 @@ interface ClusterOptions extends ServerOptions {
 }
 
 function launchCluster(clock: Clock, options: ClusterOptions) {
-  const { folder, replicas, place, mode, say, doors = 0 } = options;
+  const { folder, replicas, place, mode, say, workers = 0 } = options;
   const file = join(folder, `${place}.txt`);
   const lines = replicas.map((replica) => `${replica.name} ${replica.host} ${replica.port}\n`);
   writeFileSync(file, lines.join(''));
@@ -132,7 +132,7 @@ function launchCluster(clock: Clock, options: ClusterOptions) {
         ...['replica', name, String(port), file, mode],
         place === 'disk' ? `--data-dir=${join(folder, name)}` : '--in-memory',
         '--log-level=error',
-        `--doors=${doors}`,
+        `--workers=${workers}`,
       ],
       // Warnings about a deliberately killed node are noise.
       onLine: (node, line) => options.isKilling || say(`${node} | ${line}`),
