@@ -4,6 +4,7 @@ import {
   mkdirSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   writeFileSync,
 } from 'node:fs';
@@ -26,8 +27,10 @@ export function brokenCopy(name: string, edits: readonly Edit[]): string {
   rmSync(folder, { recursive: true, force: true });
   for (const part of ['src', 'generated', 'test'])
     linkAll(join(compiled, part), join(folder, part));
-  // The code reads its version from the manifest above the compiled folder.
-  copyFileSync(join(compiled, '..', 'package.json'), join(copies, 'package.json'));
+  // The code reads its version from the manifest above the compiled folder. Other copies may be
+  // reading that file, so it is replaced atomically.
+  copyFileSync(join(compiled, '..', 'package.json'), join(folder, 'package.json'));
+  renameSync(join(folder, 'package.json'), join(copies, 'package.json'));
   for (const { file, find, replace } of edits) {
     const path = join(folder, file);
     const text = readFileSync(path, 'utf8');
