@@ -46,7 +46,7 @@ export class ChangeLog {
     return this.#mapKeys[entry % entriesMax] ?? '';
   }
 
-  /** @param entry The numbering continues retained entry. */
+  /** @param entry the position of a retained entry. */
   versionAt(entry: number): Version {
     const slot = entry % entriesMax;
     const clock = this.#clocks[slot] ?? 0n;
@@ -55,7 +55,7 @@ export class ChangeLog {
     return number === undefined ? { clock, node } : { clock, node, number };
   }
 
-  /** Discards all entries. The numbering continues. */
+  /** Discards all entries. Positions are not reused. */
   clear(): void {
     while (this.#first < this.#next) this.#discardOldest();
   }
