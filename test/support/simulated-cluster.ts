@@ -53,6 +53,8 @@ export interface SimulatedClusterOptions {
   readonly membershipOf?: (ring: RingView, clock: Clock) => Membership;
   /** What every node announces to its peers; this release by default. */
   readonly release?: Release | undefined;
+  /** Chooses the release of one node at each start; takes precedence over `release`. */
+  readonly releaseOf?: (node: string) => Release | undefined;
   readonly scrubPassMs?: number;
   readonly tombstoneAgeMs?: number;
   readonly onOutdated?: (node: string) => void;
@@ -149,6 +151,7 @@ export class SimulatedCluster {
 
   #run(context: Omit<NodeContext, 'ring'>, host: SimulatedHost, disk: Disk): Promise<void> {
     const { node } = context;
+    const release = this.#options.releaseOf?.(node) ?? this.#options.release;
     const engine = new Engine(
       {
         ...context,
@@ -159,7 +162,7 @@ export class SimulatedCluster {
       },
       {
         clusterName: 'simulated',
-        ...(this.#options.release && { release: this.#options.release }),
+        ...(release && { release }),
         incarnation: this.random.uint64(),
         mode: this.#options.mode ?? 'BOTH',
         ...(this.#options.tombstoneAgeMs !== undefined && {
