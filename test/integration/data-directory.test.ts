@@ -40,6 +40,7 @@ import { DiskStateFile } from '../../src/server/storage/state/disk-state-file.ts
 import { DurableState } from '../../src/server/storage/state/durable-state.ts';
 import { nodeStateFormat } from '../../src/server/storage/state/node-state.ts';
 import { LmdbTables } from '../../src/server/storage/tables/lmdb-tables.ts';
+import { systemFileAccess as files } from '../../src/server/storage/tables/system-file-access.ts';
 import { plain, sampleState } from '../server/storage/state/states.ts';
 import { temporaryFolder } from '../support/processes.ts';
 
@@ -481,15 +482,15 @@ describe('on a file system of 1 MiB', () => {
     if (!isMounted) return context.skip('needs a user who may mount a tmpfs');
     const path = join(folder, 'state');
     const dataId = 'ab'.repeat(16);
-    DiskStateFile.create(nodeStateFormat, path, dataId, sampleState(0));
+    DiskStateFile.create(files, nodeStateFormat, path, dataId, sampleState(0));
     fill(join(folder, 'ballast'));
     assert.throws(() => writeFileSync(join(folder, 'more'), 'x'.repeat(5_000)), { code: 'ENOSPC' });
-    const file = await DiskStateFile.open(nodeStateFormat, path, dataId);
+    const file = await DiskStateFile.open(files, nodeStateFormat, path, dataId);
     assert.ok(file instanceof DiskStateFile);
     const state = new DurableState(file, assert.fail);
     for (let number = 1; number <= 50; number++) await state.update(() => sampleState(number));
     await file.close();
-    const again = await DiskStateFile.open(nodeStateFormat, path, dataId);
+    const again = await DiskStateFile.open(files, nodeStateFormat, path, dataId);
     assert.ok(again instanceof DiskStateFile);
     assert.deepEqual(plain(again.read()), plain(sampleState(50)));
     await again.close();

@@ -14,15 +14,11 @@ import { join } from 'node:path';
 import type { Clock } from '../../runtime/clock.ts';
 import { type DirectoryIdentity, dataFormat } from '../storage/directory/directory-identity.ts';
 import { DirectoryLock } from '../storage/directory/directory-lock.ts';
-import {
-  dataFileName,
-  flushFolder,
-  makeFolder,
-  stateFileName,
-} from '../storage/directory/files.ts';
+import { dataFileName, stateFileName } from '../storage/directory/files.ts';
 import { type ProbeResult, probe } from '../storage/directory/probe.ts';
 import { isAlive } from '../storage/directory/process-identity.ts';
 import { later, stagingFolderName } from '../storage/directory/refusal.ts';
+import { flushFolder, makeFolder } from '../storage/tables/system-file-access.ts';
 import { migrationError, untrustedSource } from './migration-error.ts';
 
 const originalsFolderName = 'format-1';

@@ -10,7 +10,7 @@ import { clockDriftMsMax } from '../protocol/hybrid-clock.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { WriteGuard } from '../protocol/ports.ts';
 import { RebuildProgress } from '../repair/rebuild-progress.ts';
-import { type SnapshotState, snapshotBytes } from '../storage/directory/snapshot.ts';
+import type { SnapshotState } from '../storage/directory/snapshot.ts';
 import { DurableStorage } from '../storage/records/durable-storage.ts';
 import { OutcomeCache } from '../storage/records/outcome-cache.ts';
 import { PromisedBallots } from '../storage/records/promised-ballots.ts';
@@ -94,6 +94,7 @@ export interface OpenDirectory {
   finishRebuild(): Promise<void>;
   measure?(): Promise<DiskStats>;
   writeSnapshot?(path: string, snapshotState: () => SnapshotState): Promise<void>;
+  snapshotBytes?(path: string): number;
   close(): Promise<void>;
 }
 
@@ -156,7 +157,7 @@ export async function openDisk(
     ...(directory.writeSnapshot && {
       snapshots: {
         write: async (path) => directory.writeSnapshot?.(path, () => snapshotState()),
-        bytesIn: snapshotBytes,
+        bytesIn: (path) => directory.snapshotBytes?.(path) ?? 0,
       },
     }),
     measure: async () => directory.measure?.(),

@@ -6,6 +6,7 @@ import { ringOfOrigin } from '../../model/ring-origin.ts';
 import { ringFileName } from '../storage/directory/files.ts';
 import { DiskStateFile } from '../storage/state/disk-state-file.ts';
 import { ringFormat } from '../storage/state/stored-ring.ts';
+import { systemFileAccess as files } from '../storage/tables/system-file-access.ts';
 
 /**
  * Returns the members of a local cluster according to the newest stored ring. The replicas file
@@ -20,7 +21,8 @@ export function nodesOnDisk(
   const names = replicas.map(({ name }) => name);
   const folders = existsSync(root) ? readdirSync(root) : [];
   const rings = folders.flatMap((folder) => {
-    const ring = DiskStateFile.salvage(ringFormat, join(root, folder, ringFileName))?.state.ring;
+    const ring = DiskStateFile.salvage(files, ringFormat, join(root, folder, ringFileName))?.state
+      .ring;
     const first = ring && ringOfOrigin(ring.origin);
     return first && first.nodes.join() === alternateZones(names, first.zones).join() ? [ring] : [];
   });
@@ -32,6 +34,6 @@ export function nodesOnDisk(
 
 /** Whether a node's data directory records its address, as it does after the node has joined. */
 export function hasStoredAddress(directory: string, node: string): boolean {
-  const ring = DiskStateFile.salvage(ringFormat, join(directory, ringFileName))?.state.ring;
+  const ring = DiskStateFile.salvage(files, ringFormat, join(directory, ringFileName))?.state.ring;
   return ring?.addresses.some(({ name }) => name === node) ?? false;
 }

@@ -1,4 +1,3 @@
-import { existsSync } from 'node:fs';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { NodeAddress } from '../../model/node-address.ts';
 import type { Ring } from '../../model/ring.ts';
@@ -6,6 +5,7 @@ import { ringOfOrigin } from '../../model/ring-origin.ts';
 import { defaultHintLimits, type HintLimits } from '../hinted-handoff/hint-store.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import { DataDirectory } from '../storage/directory/data-directory.ts';
+import { type FileSystem, systemFileSystem } from '../storage/directory/file-system.ts';
 import { RestoreMarker } from '../storage/state/restore-marker.ts';
 import { type Disk, type OpenDirectory, openDisk } from './disk.ts';
 import { retryJoin } from './join-retry.ts';
@@ -41,6 +41,8 @@ export interface NodeStorageOptions extends NodeRingOptions {
 interface StorageComponents extends Omit<NodeContext, 'ring'> {
   /** Replaces the data directory. */
   readonly directory: OpenDirectory | undefined;
+  /** Holds the data directory; the operating system's by default. */
+  readonly files?: FileSystem | undefined;
   readonly identity: PeerIdentity | undefined;
   readonly onFailure: (reason: unknown) => void;
 }
@@ -57,9 +59,9 @@ export async function openNodeStorage(
   components: StorageComponents,
   options: NamedOptions,
 ): Promise<Disk> {
-  const { clock, directory, node, onFailure } = components;
+  const { clock, directory, files = systemFileSystem, node, onFailure } = components;
   const { dataDirectory } = options;
-  requireCluster(options);
+  requireCluster(files, options);
   const limits = { ...defaultHintLimits, ...options.hintLimits };
   if (directory !== undefined || dataDirectory === undefined) {
     const partitioner =
@@ -69,7 +71,7 @@ export async function openNodeStorage(
     return openDisk(components, found, { limits, firstRing, onFailure });
   }
   // Join before creating the directory, so that a refused node leaves no files behind.
-  const joinedEarly = existsSync(dataDirectory) ? undefined : await join(components, options);
+  const joinedEarly = files.exists(dataDirectory) ? undefined : await join(components, options);
   const { clusterName, rebuild = false, restore = false } = options;
   const place = { node, clusterName, rebuild, restore };
   const opened = await DataDirectory.open(components, dataDirectory, place);
@@ -161,19 +163,17 @@ async function firstRingOf(
 }
 
 /** @throws QuorateError CONFIGURATION if no seed, replicas file or data identifies the cluster. */
-function requireCluster({
-  dataDirectory,
-  join: through,
-  node,
-  replicas,
-}: NodeStorageOptions): void {
+function requireCluster(
+  files: FileSystem,
+  { dataDirectory, join: through, node, replicas }: NodeStorageOptions,
+): void {
   if (through !== undefined) {
     if (dataDirectory !== undefined) return;
     const message = `${node} has to keep its data on disk to join a cluster: it would forget the ring`;
     throw new QuorateError('CONFIGURATION', { node }, message);
   }
   // An existing member reads the ring from its data directory.
-  if (dataDirectory !== undefined && existsSync(dataDirectory)) return;
+  if (dataDirectory !== undefined && files.exists(dataDirectory)) return;
   if (replicas.length === 0) throw noClusterError(node);
   if (!replicas.some(({ name }) => name === node)) throw notListedError({ node, replicas });
 }

@@ -25,10 +25,11 @@ import { QuorateError } from '../../../base/quorate-error.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Random } from '../../../runtime/random.ts';
 import { LmdbTables } from '../tables/lmdb-tables.ts';
+import { flushFolder as fsyncPath, systemFileAccess } from '../tables/system-file-access.ts';
 import { type Tables, tableNames } from '../tables/tables.ts';
 import { dataFormat } from './directory-identity.ts';
 import { DirectoryLock } from './directory-lock.ts';
-import { dataFileName, flushFolder as fsyncPath, hasContent } from './files.ts';
+import { dataFileName } from './files.ts';
 import { probe } from './probe.ts';
 import * as refusal from './refusal.ts';
 
@@ -56,7 +57,7 @@ export async function compactDirectory(
   directory: string,
   options: CompactionOptions,
 ): Promise<{ readonly bytesBefore: number; readonly bytesAfter: number }> {
-  if (!hasContent(directory, dataFileName))
+  if (systemFileAccess.size(join(directory, dataFileName)) === 0)
     throw cannotCompact(
       directory,
       `it has no ${dataFileName}. Name the data directory of one node`,

@@ -1,5 +1,3 @@
-import { existsSync } from 'node:fs';
-import { stat, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { decodeText, encodeText } from '../../../base/bytes.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
@@ -10,20 +8,24 @@ import type { NodeState } from '../state/node-state.ts';
 import type { StateFile } from '../state/state-file.ts';
 import type { StoredRing } from '../state/stored-ring.ts';
 import type { JournaledTables } from '../tables/journaled-tables.ts';
-import type { LmdbTables } from '../tables/lmdb-tables.ts';
 import { metaChanges } from '../tables/meta-rows.ts';
 import { type DirectoryIdentity, metaKeys } from './directory-identity.ts';
-import { DirectoryLock } from './directory-lock.ts';
-import { dataFileName, firstOtherFile, hasOwnFiles, makeFolder } from './files.ts';
 import {
-  type DataDirectoryOptions,
-  type DirectoryComponents,
-  type DirectoryFiles,
-  openOrCreate,
-} from './open-directory.ts';
-import { readAhead } from './read-ahead.ts';
+  type Database,
+  type DiskComponents,
+  type FileSystem,
+  type HeldLock,
+  systemFileSystem,
+} from './file-system.ts';
+import { dataFileName, firstOtherFile, hasOwnFiles } from './files.ts';
+import { type DataDirectoryOptions, type DirectoryFiles, openOrCreate } from './open-directory.ts';
 import * as refusal from './refusal.ts';
-import { type SnapshotState, writeSnapshot } from './snapshot.ts';
+import { type SnapshotState, snapshotBytes, writeSnapshot } from './snapshot.ts';
+
+interface DirectoryComponents extends Omit<DiskComponents, 'files'> {
+  /** Defaults to the operating system's. */
+  readonly files?: FileSystem | undefined;
+}
 
 /**
  * An open, exclusively locked data directory. See `open-directory.ts` for creation and recovery.
@@ -35,22 +37,22 @@ import { type SnapshotState, writeSnapshot } from './snapshot.ts';
  *     discarded-<time>/         files moved aside by --rebuild
  */
 export class DataDirectory {
-  readonly #lock: DirectoryLock;
+  readonly #lock: HeldLock;
   readonly #path: string;
   readonly identity: DirectoryIdentity;
   readonly tables: JournaledTables;
   readonly stateFile: StateFile<NodeState>;
   readonly ringFile: StateFile<StoredRing>;
-  readonly #components: DirectoryComponents;
-  readonly #database: LmdbTables;
+  readonly #components: DiskComponents;
+  readonly #database: Database;
   #snapshot: Promise<void> | undefined;
   readonly #closing = new AbortController();
   readonly #readingAhead: Promise<unknown>;
   #isRebuilding: boolean;
 
   private constructor(
-    components: DirectoryComponents,
-    lock: DirectoryLock,
+    components: DiskComponents,
+    lock: HeldLock,
     path: string,
     { identity, database, tables, stateFile, ringFile }: DirectoryFiles,
   ) {
@@ -64,7 +66,9 @@ export class DataDirectory {
     this.ringFile = ringFile;
     this.#isRebuilding = tables.get('meta', metaKeys.rebuilding) !== undefined;
     // Read-ahead is best effort. A real read of the same page reports any I/O error.
-    this.#readingAhead = readAhead(join(path, dataFileName), this.#closing.signal).catch(() => 0);
+    this.#readingAhead = components.files
+      .readAhead(join(path, dataFileName), this.#closing.signal)
+      .catch(() => 0);
   }
 
   /**
@@ -73,18 +77,18 @@ export class DataDirectory {
    * @throws QuorateError CONFIGURATION naming the directory and the remedy.
    */
   static async open(
-    components: DirectoryComponents,
+    { clock, random, files = systemFileSystem }: DirectoryComponents,
     path: string,
     options: DataDirectoryOptions,
   ): Promise<DataDirectory> {
+    const components = { clock, random, files };
     try {
-      makeFolder(path);
-      if (existsSync(join(path, refusal.stagingFolderName)))
+      files.makeFolder(path);
+      if (files.exists(join(path, refusal.stagingFolderName)))
         throw refusal.unfinishedMigration(path);
-      const other = hasOwnFiles(path) ? undefined : firstOtherFile(path);
+      const other = hasOwnFiles(files, path) ? undefined : firstOtherFile(files, path);
       if (other !== undefined) throw refusal.otherFiles(path, other);
-      const lock = await DirectoryLock.take(path, components);
-      if (!(lock instanceof DirectoryLock)) throw refusal.inUse(path, lock.pid);
+      const lock = await files.lock(path, components);
       try {
         const opened = await openOrCreate(components, path, options);
         return new DataDirectory(components, lock, path, opened);
@@ -166,14 +170,19 @@ export class DataDirectory {
     }
   }
 
+  /** The number of bytes written so far to the snapshot in `path`. */
+  snapshotBytes(path: string): number {
+    return snapshotBytes(this.#components.files, path);
+  }
+
   /** Returns data size, disk space and commit latencies. */
   async measure(): Promise<DiskStats> {
-    const [{ size }, { blocks, bavail, bsize }] = await Promise.all([
-      stat(join(this.#path, dataFileName)),
-      statfs(this.#path),
-    ]);
-    const { commits } = this.tables;
-    return { dataBytes: size, freeBytes: bavail * bsize, sizeBytes: blocks * bsize, commits };
+    const { files } = this.#components;
+    const { fileBytes, freeBytes, sizeBytes } = await files.measure(
+      join(this.#path, dataFileName),
+      this.#path,
+    );
+    return { dataBytes: fileBytes, freeBytes, sizeBytes, commits: this.tables.commits };
   }
 
   async #copyTo(path: string): Promise<void> {

@@ -1,7 +1,7 @@
 import { readdirSync, readlinkSync, realpathSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Clock, sleep } from '../../../runtime/clock.ts';
-import { makeFolder } from './files.ts';
+import { makeFolder } from '../tables/system-file-access.ts';
 import { currentProcess, isAlive, type ProcessIdentity } from './process-identity.ts';
 
 /** Distinguishes this process's locks from those of an earlier process with the same pid. */

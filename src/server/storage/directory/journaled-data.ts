@@ -1,19 +1,18 @@
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseHex } from '../../../base/bytes.ts';
-import type { Clock } from '../../../runtime/clock.ts';
 import { DiskJournalFile } from '../tables/disk-journal-file.ts';
 import { Journal } from '../tables/journal.ts';
 import { checkpointedFrame, JournaledTables } from '../tables/journaled-tables.ts';
-import type { LmdbTables } from '../tables/lmdb-tables.ts';
 import { metaRows, upgradeRow } from '../tables/meta-rows.ts';
 import type { TableChange } from '../tables/tables.ts';
+import type { Database, DiskComponents, FileSystem } from './file-system.ts';
 import { journalFileName } from './files.ts';
 import { damaged } from './refusal.ts';
 
-/** Creates an empty journal, replacing any existing one. */
-export function createJournal(directory: string, dataId: string): void {
-  DiskJournalFile.create(join(directory, journalFileName), Journal.blank(ownerOf(dataId)));
+/** Creates an empty journal, replacing any existing one. The caller must fsync the directory. */
+export function createJournal(files: FileSystem, directory: string, dataId: string): void {
+  const blank = Journal.blank(ownerOf(dataId), files.journalBytes);
+  files.write(join(directory, journalFileName), blank, 'w');
 }
 
 /**
@@ -23,19 +22,19 @@ export function createJournal(directory: string, dataId: string): void {
  * corrupt.
  */
 export async function openJournal(
-  components: { readonly clock: Clock },
+  { clock, files }: DiskComponents,
   directory: string,
-  database: LmdbTables,
+  database: Database,
   dataId: string,
 ): Promise<JournaledTables> {
   const path = join(directory, journalFileName);
-  const file = existsSync(path) ? new DiskJournalFile(path) : undefined;
+  const file = files.exists(path) ? new DiskJournalFile(files, path) : undefined;
   const opened = file && Journal.open(file, ownerOf(dataId), checkpointedFrame(database));
   if (opened !== undefined) {
     addMissingChecksums(database);
     const changes = opened.changes.flatMap(withChecksum);
     const reserve = database.keepReserve();
-    return new JournaledTables({ clock: components.clock, reserve }, database, {
+    return new JournaledTables({ clock, reserve }, database, {
       journal: opened.journal,
       changes,
     });
@@ -46,7 +45,7 @@ export async function openJournal(
   throw damaged(directory, `the file ${journalFileName} is ${fault}`);
 }
 
-function addMissingChecksums(database: LmdbTables): void {
+function addMissingChecksums(database: Database): void {
   const changes = metaRows(database).flatMap(upgradeRow);
   // On a full disk the rows stay readable as they are, and a later start upgrades them.
   if (changes.length > 0 && database.state === 'open') database.writeNow(changes);

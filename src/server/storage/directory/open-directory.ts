@@ -8,12 +8,10 @@
  * finds the marker repeats the creation, which is safe because no write was acknowledged yet.
  */
 
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { decodeText, encodeText, formatHex, parseHex } from '../../../base/bytes.ts';
-import type { Clock } from '../../../runtime/clock.ts';
 import { formatTime } from '../../../runtime/format-time.ts';
-import { drawId, type Random } from '../../../runtime/random.ts';
+import { drawId } from '../../../runtime/random.ts';
 import { DiskStateFile, type StateFormat } from '../state/disk-state-file.ts';
 import {
   initialNodeState,
@@ -25,7 +23,6 @@ import {
 import type { StateFile } from '../state/state-file.ts';
 import { lostRing, noStoredRing, ringFormat, type StoredRing } from '../state/stored-ring.ts';
 import type { JournaledTables } from '../tables/journaled-tables.ts';
-import { LmdbTables } from '../tables/lmdb-tables.ts';
 import {
   type DirectoryIdentity,
   dataFormat,
@@ -33,13 +30,12 @@ import {
   encodeIdentity,
   metaKeys,
 } from './directory-identity.ts';
+import type { Database, DiskComponents, FileSystem } from './file-system.ts';
 import {
   type CreationMarker,
   dataFileName,
   discardedName,
   firstDenied,
-  flushFolder,
-  hasContent,
   hasOwnFiles,
   type InheritedState,
   moveAside,
@@ -51,14 +47,8 @@ import {
 } from './files.ts';
 import { createJournal, openJournal } from './journaled-data.ts';
 import { migrationCommand } from './migration-advice.ts';
-import { probe } from './probe.ts';
 import * as refusal from './refusal.ts';
 import { restoreSnapshot } from './snapshot.ts';
-
-export interface DirectoryComponents {
-  readonly clock: Clock;
-  readonly random: Random;
-}
 
 /** Identifies the node that opens a directory and selects a recovery mode. */
 export interface DataDirectoryOptions {
@@ -72,7 +62,7 @@ export interface DataDirectoryOptions {
 
 export interface DirectoryFiles {
   readonly identity: DirectoryIdentity;
-  readonly database: LmdbTables;
+  readonly database: Database;
   readonly tables: JournaledTables;
   readonly stateFile: StateFile<NodeState>;
   readonly ringFile: StateFile<StoredRing>;
@@ -80,21 +70,22 @@ export interface DirectoryFiles {
 
 /** Opens or creates the files of a directory. The caller must hold its lock. */
 export async function openOrCreate(
-  components: DirectoryComponents,
+  components: DiskComponents,
   path: string,
   options: DataDirectoryOptions,
 ): Promise<DirectoryFiles> {
-  const marker = readCreationMarker(path);
+  const { files } = components;
+  const marker = readCreationMarker(files, path);
   if (marker !== undefined) {
     checkOwner(path, marker, options);
     const rebuild = options.rebuild || marker.isRebuilding;
     return createFiles(components, path, { ...options, rebuild }, marker);
   }
-  if (!hasOwnFiles(path)) return createFiles(components, path, options);
+  if (!hasOwnFiles(files, path)) return createFiles(components, path, options);
   if (!options.rebuild) return openExisting(components, path, options);
   const found = await openToRebuild(components, path, options);
   return found instanceof Uint8Array || found === undefined
-    ? createFiles(components, path, options, { inherited: inherit(path, true, found) })
+    ? createFiles(components, path, options, { inherited: inherit(files, path, true, found) })
     : found;
 }
 
@@ -103,7 +94,7 @@ export async function openOrCreate(
  * replaced, and the result is its ring origin, if readable.
  */
 async function openToRebuild(
-  components: DirectoryComponents,
+  components: DiskComponents,
   path: string,
   options: DataDirectoryOptions,
 ): Promise<DirectoryFiles | Uint8Array | undefined> {
@@ -123,18 +114,18 @@ async function openToRebuild(
 }
 
 async function openExisting(
-  components: DirectoryComponents,
+  components: DiskComponents,
   path: string,
   options: DataDirectoryOptions,
 ): Promise<DirectoryFiles> {
-  const denied = firstDenied(path);
+  const { clock, files } = components;
+  const denied = firstDenied(files, path);
   if (denied !== undefined) throw refusal.denied(path, denied);
-  if (!hasContent(path, dataFileName)) {
+  if (files.size(join(path, dataFileName)) === 0) {
     throw refusal.lostIdentity(path, `${dataFileName} is missing or empty`);
   }
   // Probe read-only first: opening a foreign database for writing would add tables to it.
-  const { clock } = components;
-  const { fault, identity } = await probe(join(path, dataFileName), clock);
+  const { fault, identity } = await files.probe(join(path, dataFileName), clock);
   if (fault !== undefined) throw refusal.damaged(path, `${dataFileName} ${fault}`);
   if (identity === undefined) {
     throw refusal.lostIdentity(path, `${dataFileName} has no node identity`);
@@ -152,32 +143,33 @@ async function openExisting(
 }
 
 async function openFiles(
-  { clock }: DirectoryComponents,
+  components: DiskComponents,
   path: string,
   identity: DirectoryIdentity,
 ): Promise<DirectoryFiles> {
+  const { files } = components;
   const { dataId } = identity;
   const ringPath = join(path, ringFileName);
-  if (identity.format < dataFormat && !existsSync(ringPath)) {
-    DiskStateFile.create(ringFormat, ringPath, dataId, noStoredRing);
+  if (identity.format < dataFormat && !files.exists(ringPath)) {
+    DiskStateFile.create(files, ringFormat, ringPath, dataId, noStoredRing);
   }
-  const stateFile = await openFile(nodeStateFormat, path, stateFileName, dataId);
-  const ringFile = await openFile(ringFormat, path, ringFileName, dataId).catch(
+  const stateFile = await openFile(files, nodeStateFormat, path, stateFileName, dataId);
+  const ringFile = await openFile(files, ringFormat, path, ringFileName, dataId).catch(
     async (error: unknown) => {
       await stateFile.close();
       throw error;
     },
   );
   try {
-    const database = new LmdbTables({ clock }, join(path, dataFileName));
+    const database = files.openDatabase(components, join(path, dataFileName));
     const current = { ...identity, format: dataFormat };
     if (identity.format !== dataFormat) {
-      createJournal(path, dataId);
-      flushFolder(path);
+      createJournal(files, path, dataId);
+      files.flushFolder(path);
       const value = encodeIdentity(current);
       database.writeNow([{ table: 'meta', key: metaKeys.identity, value }]);
     }
-    const tables = await openJournal({ clock }, path, database, dataId);
+    const tables = await openJournal(components, path, database, dataId);
     return { identity: current, stateFile, ringFile, database, tables };
   } catch (error: unknown) {
     await stateFile.close();
@@ -187,55 +179,65 @@ async function openFiles(
 }
 
 async function openFile<State>(
+  files: FileSystem,
   format: StateFormat<State>,
   path: string,
   name: string,
   dataId: string,
 ): Promise<DiskStateFile<State>> {
-  const file = await DiskStateFile.open(format, join(path, name), dataId);
+  const file = await DiskStateFile.open(files, format, join(path, name), dataId);
   if (typeof file === 'string') throw refusal.damaged(path, `the file ${name} is ${file}`);
   return file;
 }
 
 /** Creates empty data with a new data id, moving any existing files aside. */
 async function createFiles(
-  { clock, random }: DirectoryComponents,
+  components: DiskComponents,
   path: string,
   { clusterName, node, rebuild }: DataDirectoryOptions,
   before: Pick<CreationMarker, 'discarded' | 'inherited'> = {},
 ): Promise<DirectoryFiles> {
+  const { clock, files, random } = components;
   const nowMs = clock.realtimeMs();
-  const { discarded = discardedName(path, nowMs), inherited = inherit(path, rebuild) } = before;
+  const {
+    discarded = discardedName(files, path, nowMs),
+    inherited = inherit(files, path, rebuild),
+  } = before;
   const owner = { cluster: clusterName, node };
-  writeCreationMarker(path, { ...owner, isRebuilding: rebuild, discarded, inherited });
+  writeCreationMarker(files, path, { ...owner, isRebuilding: rebuild, discarded, inherited });
   const state = decodeHexState(nodeStateFormat, inherited.state) ?? initialNodeState;
   const ring = decodeHexState(ringFormat, inherited.ring)?.ring;
   const origin = inherited.origin === undefined ? undefined : encodeText(inherited.origin);
   const storedRing = rebuild ? lostRing(ring) : noStoredRing;
-  moveAside(path, discarded);
+  moveAside(files, path, discarded);
   const dataId = drawId(random);
   const identity = { ...owner, format: dataFormat, dataId, createdMs: nowMs };
-  DiskStateFile.create(nodeStateFormat, join(path, stateFileName), dataId, state);
-  DiskStateFile.create(ringFormat, join(path, ringFileName), dataId, storedRing);
-  const stateFile = await openFile(nodeStateFormat, path, stateFileName, dataId);
-  const ringFile = await openFile(ringFormat, path, ringFileName, dataId);
-  createJournal(path, dataId);
-  const database = new LmdbTables({ clock }, join(path, dataFileName));
+  DiskStateFile.create(files, nodeStateFormat, join(path, stateFileName), dataId, state);
+  DiskStateFile.create(files, ringFormat, join(path, ringFileName), dataId, storedRing);
+  const stateFile = await openFile(files, nodeStateFormat, path, stateFileName, dataId);
+  const ringFile = await openFile(files, ringFormat, path, ringFileName, dataId);
+  createJournal(files, path, dataId);
+  const database = files.openDatabase(components, join(path, dataFileName));
   const mark = { table: 'meta', key: metaKeys.rebuilding, value: encodeText('{}') } as const;
   database.writeNow([
     { table: 'meta', key: metaKeys.identity, value: encodeIdentity(identity) },
     { table: 'meta', key: metaKeys.ring, value: origin },
     ...(rebuild ? [mark] : []),
   ]);
-  const tables = await openJournal({ clock }, path, database, dataId);
-  removeCreationMarker(path);
+  const tables = await openJournal(components, path, database, dataId);
+  removeCreationMarker(files, path);
   return { identity, database, tables, stateFile, ringFile };
 }
 
 /** Collects the state that survives a rebuild. For `origin`, see `metaKeys.ring`. */
-function inherit(path: string, isRebuilding: boolean, origin?: Uint8Array): InheritedState {
-  const state = inheritedState(join(path, stateFileName), isRebuilding);
-  const ring = DiskStateFile.salvage(ringFormat, join(path, ringFileName))?.state.ring;
+function inherit(
+  files: FileSystem,
+  path: string,
+  isRebuilding: boolean,
+  origin?: Uint8Array,
+): InheritedState {
+  const state = inheritedState(files, join(path, stateFileName), isRebuilding);
+  const ring = DiskStateFile.salvage(files, ringFormat, join(path, ringFileName))?.state.ring;
   return {
     state: formatHex(nodeStateFormat.encode(state)),
     ring: formatHex(ringFormat.encode({ ...noStoredRing, ring })),
@@ -248,8 +250,8 @@ function decodeHexState<State>(format: StateFormat<State>, digits: string): Stat
 }
 
 /** The clock ceiling and the peers' dirty tokens belong to the node, so they outlive its data. */
-function inheritedState(path: string, isRebuilding: boolean): NodeState {
-  const salvaged = DiskStateFile.salvage(nodeStateFormat, path);
+function inheritedState(files: FileSystem, path: string, isRebuilding: boolean): NodeState {
+  const salvaged = DiskStateFile.salvage(files, nodeStateFormat, path);
   if (salvaged === undefined) return initialNodeState;
   const { dataId, state } = salvaged;
   const replaced = isRebuilding ? [...state.provenance.replaced, dataId].slice(-replacedMax) : [];

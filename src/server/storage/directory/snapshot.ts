@@ -1,4 +1,3 @@
-import { existsSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
 import { keyAfter } from '../../../base/bytes.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
@@ -7,8 +6,7 @@ import { tokenCount } from '../../../model/partitioner.ts';
 import { Ring } from '../../../model/ring.ts';
 import { TokenSet } from '../../../model/token-set.ts';
 import { madeAt, type VersionedValue } from '../../../model/versioned-value.ts';
-import type { Clock } from '../../../runtime/clock.ts';
-import { drawId, type Random } from '../../../runtime/random.ts';
+import { drawId } from '../../../runtime/random.ts';
 import { lineageOf } from '../../protocol/cluster-lineage.ts';
 import { decodeHint, encodeHint } from '../records/hint-row.ts';
 import { decodeRecord, encodeRecord } from '../records/record-format.ts';
@@ -18,18 +16,11 @@ import { type NodeState, nodeStateFormat, noProvenance } from '../state/node-sta
 import { RestoreMarker } from '../state/restore-marker.ts';
 import { noStoredRing, ringFormat } from '../state/stored-ring.ts';
 import { checkpointChanges } from '../tables/journaled-tables.ts';
-import { LmdbTables } from '../tables/lmdb-tables.ts';
 import { metaChanges } from '../tables/meta-rows.ts';
 import type { Entry, TableChange, TableName, Tables } from '../tables/tables.ts';
 import { type DirectoryIdentity, encodeIdentity, metaKeys } from './directory-identity.ts';
-import {
-  dataFileName,
-  flushFolder,
-  makeFolder,
-  partFileName,
-  ringFileName,
-  stateFileName,
-} from './files.ts';
+import type { DiskComponents, FileSystem } from './file-system.ts';
+import { dataFileName, partFileName, ringFileName, stateFileName } from './files.ts';
 import { createJournal } from './journaled-data.ts';
 import { damaged } from './refusal.ts';
 
@@ -69,43 +60,50 @@ export interface SnapshotState {
  * @throws QuorateError INVALID_ARGUMENT naming the directory.
  */
 export async function writeSnapshot(
-  components: { readonly clock: Clock },
+  components: DiskComponents,
   { identity, copyTo, readState }: SnapshotSource,
   directory: string,
 ): Promise<void> {
   if (!isAbsolute(directory)) throw refused(directory, 'is not an absolute path');
+  const { files } = components;
   const part = join(directory, partFileName);
   try {
-    makeFolder(directory);
-    if (readdirSync(directory).length > 0) throw refused(directory, 'is not empty: name a new one');
+    files.makeFolder(directory);
+    if (files.list(directory).length > 0) throw refused(directory, 'is not empty: name a new one');
     const snapshotMs = components.clock.realtimeMs();
     await copyTo(part);
     const lineage = lineageOf(readState().state.provenance.clusterId);
     await writeIdentity(components, part, { ...identity, snapshotMs, ...(lineage && { lineage }) });
     const { state, ring } = readState();
     const storedRing = { ...noStoredRing, ring };
-    DiskStateFile.create(ringFormat, join(directory, ringFileName), identity.dataId, storedRing);
-    DiskStateFile.create(nodeStateFormat, join(directory, stateFileName), identity.dataId, {
+    DiskStateFile.create(
+      files,
+      ringFormat,
+      join(directory, ringFileName),
+      identity.dataId,
+      storedRing,
+    );
+    DiskStateFile.create(files, nodeStateFormat, join(directory, stateFileName), identity.dataId, {
       ...state,
       writing: allTokens,
       isClean: false,
       provenance: noProvenance,
     });
-    rmSync(`${part}-lock`, { force: true });
-    renameSync(part, join(directory, dataFileName));
-    flushFolder(directory);
+    files.remove(`${part}-lock`);
+    files.rename(part, join(directory, dataFileName));
+    files.flushFolder(directory);
   } catch (error: unknown) {
     if (error instanceof QuorateError) throw error;
-    removeParts(directory);
+    removeParts(files, directory);
     const reason = error instanceof Error ? error.message : String(error);
     throw refused(directory, `cannot be written on the node's machine (${reason})`, error);
   }
 }
 
 /** The number of bytes written to a snapshot so far. */
-export function snapshotBytes(directory: string): number {
-  const sizes = [partFileName, dataFileName, stateFileName, ringFileName].map(
-    (name) => statSync(join(directory, name), { throwIfNoEntry: false })?.size ?? 0,
+export function snapshotBytes(files: FileSystem, directory: string): number {
+  const sizes = [partFileName, dataFileName, stateFileName, ringFileName].map((name) =>
+    files.size(join(directory, name)),
   );
   return sizes.reduce((sum, size) => sum + size);
 }
@@ -117,47 +115,49 @@ export function snapshotBytes(directory: string): number {
  * @throws QuorateError CONFIGURATION if the state file is missing.
  */
 export async function restoreSnapshot(
-  components: { readonly clock: Clock; readonly random: Random },
+  components: DiskComponents,
   directory: string,
   { snapshotMs: _, ...identity }: DirectoryIdentity,
 ): Promise<DirectoryIdentity> {
+  const { files } = components;
   const statePath = join(directory, stateFileName);
-  const salvaged = DiskStateFile.salvage(nodeStateFormat, statePath);
+  const salvaged = DiskStateFile.salvage(files, nodeStateFormat, statePath);
   if (salvaged === undefined) throw damaged(directory, `the file ${stateFileName} is missing`);
   const dataId = drawId(components.random);
   const ringPath = join(directory, ringFileName);
   // Snapshots from older releases have no ring file.
-  const stored = DiskStateFile.salvage(ringFormat, ringPath)?.state ?? noStoredRing;
+  const stored = DiskStateFile.salvage(files, ringFormat, ringPath)?.state ?? noStoredRing;
   // The restored nodes agree on a new baseline before they serve clients.
   const ring = stored.ring && new Ring({ ...stored.ring, versionBaseline: 0n });
-  replaceFile(ringFormat, ringPath, dataId, { ...stored, ring });
-  replaceFile(nodeStateFormat, statePath, dataId, salvaged.state);
-  createJournal(directory, dataId);
-  flushFolder(directory);
+  replaceFile(files, ringFormat, ringPath, dataId, { ...stored, ring });
+  replaceFile(files, nodeStateFormat, statePath, dataId, salvaged.state);
+  createJournal(files, directory, dataId);
+  files.flushFolder(directory);
   const restored = { ...identity, dataId };
   await writeIdentity(components, join(directory, dataFileName), restored);
   return restored;
 }
 
 function replaceFile<State>(
+  files: FileSystem,
   format: StateFormat<State>,
   path: string,
   dataId: string,
   state: State,
 ): void {
   const draft = `${path}.new`;
-  rmSync(draft, { force: true });
-  DiskStateFile.create(format, draft, dataId, state);
-  renameSync(draft, path);
+  files.remove(draft);
+  DiskStateFile.create(files, format, draft, dataId, state);
+  files.rename(draft, path);
 }
 
 /** Durably replaces a database's identity and clears its knowledge of the cluster. */
 async function writeIdentity(
-  components: { readonly clock: Clock },
+  components: DiskComponents,
   path: string,
   identity: DirectoryIdentity,
 ): Promise<void> {
-  const tables = new LmdbTables(components, path);
+  const tables = components.files.openDatabase(components, path);
   const peers: Uint8Array[] = [];
   tables.scan('meta', metaKeys.peerPrefix, ({ key }) => {
     const isPeer =
@@ -221,10 +221,10 @@ const sliceBytesMax = 16 * 1024 * 1024;
 /** The node name in the versions of restored conditional writes. */
 const restoredNode = 'restored';
 
-function removeParts(directory: string): void {
-  if (!existsSync(directory)) return;
+function removeParts(files: FileSystem, directory: string): void {
+  if (!files.exists(directory)) return;
   for (const name of [partFileName, `${partFileName}-lock`, stateFileName, ringFileName]) {
-    rmSync(join(directory, name), { force: true });
+    files.remove(join(directory, name));
   }
 }
 

@@ -5,11 +5,11 @@
  *
  * Copy-on-write file systems (btrfs, ZFS) may still reject the write when full.
  */
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
-import { type FileHandle, open } from 'node:fs/promises';
+
 import { assert } from '../../../base/assert.ts';
 import { asBuffer, formatHex } from '../../../base/bytes.ts';
 import { checksum } from '../tables/checksum.ts';
+import type { FileAccess, OpenFile } from '../tables/file-access.ts';
 import type { StateFile } from './state-file.ts';
 
 const magic = 0x31_54_53_51;
@@ -36,14 +36,14 @@ type StateFileFault = 'missing' | 'damaged' | 'of-other-data';
 
 export class DiskStateFile<State> implements StateFile<State> {
   readonly #format: StateFormat<State>;
-  readonly #handle: FileHandle;
+  readonly #handle: OpenFile;
   readonly #dataId: string;
   #sequence: bigint;
   #state: State;
 
   private constructor(
     format: StateFormat<State>,
-    handle: FileHandle,
+    handle: OpenFile,
     { sequence, dataId, state }: Slot<State>,
   ) {
     this.#format = format;
@@ -55,6 +55,7 @@ export class DiskStateFile<State> implements StateFile<State> {
 
   /** Creates the file durably. The caller must fsync the directory. */
   static create<State>(
+    files: FileAccess,
     format: StateFormat<State>,
     path: string,
     dataId: string,
@@ -62,27 +63,29 @@ export class DiskStateFile<State> implements StateFile<State> {
   ): void {
     const bytes = Buffer.alloc(2 * format.slotBytes);
     bytes.set(encodeSlot(format, { sequence: 2n, dataId, state }));
-    writeFileSync(path, bytes, { flag: 'wx', flush: true });
+    files.write(path, bytes, 'wx');
   }
 
   /** Opens a state file that belongs to `dataId`, or returns why it is unusable. */
   static async open<State>(
+    files: FileAccess,
     format: StateFormat<State>,
     path: string,
     dataId: string,
   ): Promise<DiskStateFile<State> | StateFileFault> {
-    const newest = readNewest(format, path);
+    const newest = readNewest(files, format, path);
     if (typeof newest === 'string') return newest;
     if (newest.dataId !== dataId) return 'of-other-data';
-    return new DiskStateFile(format, await open(path, 'r+'), newest);
+    return new DiskStateFile(format, files.open(path, false), newest);
   }
 
   /** Reads a state regardless of its data id; `undefined` if the file is missing or corrupt. */
   static salvage<State>(
+    files: FileAccess,
     format: StateFormat<State>,
     path: string,
   ): Pick<Slot<State>, 'dataId' | 'state'> | undefined {
-    const newest = readNewest(format, path);
+    const newest = readNewest(files, format, path);
     return typeof newest === 'string' ? undefined : newest;
   }
 
@@ -94,9 +97,8 @@ export class DiskStateFile<State> implements StateFile<State> {
     const sequence = this.#sequence + 1n;
     const bytes = encodeSlot(this.#format, { sequence, dataId: this.#dataId, state });
     const position = Number(sequence % 2n) * this.#format.slotBytes;
-    const { bytesWritten } = await this.#handle.write(bytes, 0, bytes.length, position);
-    if (bytesWritten !== bytes.length) throw new Error('short write to the state file');
-    await this.#handle.datasync();
+    await this.#handle.write(bytes, position);
+    await this.#handle.flush();
     this.#sequence = sequence;
     this.#state = state;
   }
@@ -140,12 +142,13 @@ function decodeSlot<State>(
 
 /** The newer intact slot. */
 function readNewest<State>(
+  files: FileAccess,
   format: StateFormat<State>,
   path: string,
 ): Slot<State> | 'missing' | 'damaged' {
   const { slotBytes } = format;
-  if (!existsSync(path)) return 'missing';
-  const bytes = readFileSync(path);
+  if (!files.exists(path)) return 'missing';
+  const bytes = files.read(path);
   const slots = [bytes.subarray(0, slotBytes), bytes.subarray(slotBytes)].flatMap(
     (slot) => decodeSlot(format, slot) ?? [],
   );

@@ -1,12 +1,4 @@
-import {
-  closeSync,
-  constants,
-  fdatasync,
-  openSync,
-  readFileSync,
-  write,
-  writeFileSync,
-} from 'node:fs';
+import type { FileAccess, OpenFile } from './file-access.ts';
 import type { JournalFile } from './journal.ts';
 
 /**
@@ -15,41 +7,26 @@ import type { JournalFile } from './journal.ts';
  * cache, so other platforms call `fdatasync`, which libuv maps to F_FULLFSYNC.
  */
 export class DiskJournalFile implements JournalFile {
+  readonly #files: FileAccess;
   readonly #path: string;
-  readonly #descriptor: number;
-  readonly #isWriteDurable: boolean;
+  readonly #file: OpenFile;
 
-  constructor(path: string, platform: NodeJS.Platform = process.platform) {
-    this.#isWriteDurable = platform === 'linux';
+  constructor(files: FileAccess, path: string) {
+    this.#files = files;
     this.#path = path;
-    this.#descriptor = openSync(
-      path,
-      constants.O_RDWR | (this.#isWriteDurable ? constants.O_DSYNC : 0),
-    );
-  }
-
-  /** Creates or overwrites the file durably. The caller must fsync the directory. */
-  static create(path: string, contents: Uint8Array): void {
-    writeFileSync(path, contents, { flush: true });
+    this.#file = files.open(path, files.isWriteThroughDurable);
   }
 
   read(): Uint8Array {
-    return readFileSync(this.#path);
+    return this.#files.read(this.#path);
   }
 
   write(bytes: Uint8Array, position: number): Promise<void> {
-    return new Promise((resolve, reject) => {
-      write(this.#descriptor, bytes, 0, bytes.length, position, (error, written) => {
-        if (error !== null) reject(error);
-        else if (written !== bytes.length) reject(new Error('short write to the journal'));
-        else if (this.#isWriteDurable) resolve();
-        else fdatasync(this.#descriptor, (failure) => (failure ? reject(failure) : resolve()));
-      });
-    });
+    const written = this.#file.write(bytes, position);
+    return this.#files.isWriteThroughDurable ? written : written.then(() => this.#file.flush());
   }
 
   close(): Promise<void> {
-    closeSync(this.#descriptor);
-    return Promise.resolve();
+    return this.#file.close();
   }
 }

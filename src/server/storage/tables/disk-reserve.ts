@@ -1,5 +1,5 @@
-import { appendFileSync, statfsSync, statSync } from 'node:fs';
 import type { Clock, Timer } from '../../../runtime/clock.ts';
+import type { FileAccess } from './file-access.ts';
 
 /** Page usage of a database file. */
 export interface PageUsage {
@@ -34,6 +34,7 @@ const checkIntervalMs = 1_000;
  */
 export class DiskReserve implements SpaceAlarm {
   readonly #clock: Clock;
+  readonly #files: FileAccess;
   readonly #path: string;
   readonly #usage: () => PageUsage;
   readonly #listeners: (() => void)[] = [];
@@ -41,8 +42,13 @@ export class DiskReserve implements SpaceAlarm {
   #isRaised = false;
   #isNearlyFull = false;
 
-  constructor(clock: Clock, path: string, usage: () => PageUsage) {
+  constructor(
+    { clock, files }: { readonly clock: Clock; readonly files: FileAccess },
+    path: string,
+    usage: () => PageUsage,
+  ) {
     this.#clock = clock;
+    this.#files = files;
     this.#path = path;
     this.#usage = usage;
   }
@@ -78,19 +84,21 @@ export class DiskReserve implements SpaceAlarm {
   }
 
   #measure(): void {
-    const { blocks, bavail, bsize } = statfsSync(this.#path);
-    const freeBytes = bavail * bsize;
-    const reserveBytes = Math.min(reserveBytesMax, Math.floor(blocks / 8) * bsize);
+    const { sizeBytes, freeBytes, blockBytes } = this.#files.space(this.#path);
+    const reserveBytes = Math.min(
+      reserveBytesMax,
+      Math.floor(sizeBytes / blockBytes / 8) * blockBytes,
+    );
     const { allocatedBytes, reusableBytes } = this.#usage();
-    const preallocatedBytes = Math.max(0, statSync(this.#path).size - allocatedBytes);
+    const preallocatedBytes = Math.max(0, this.#files.size(this.#path) - allocatedBytes);
     const growthBytes = freeBytes + preallocatedBytes;
     // Reusable pages do not count here: they may be too fragmented for large values.
-    this.#isNearlyFull = blocks > 0 && growthBytes < reserveBytes + checkpointBytes;
+    this.#isNearlyFull = sizeBytes > 0 && growthBytes < reserveBytes + checkpointBytes;
     this.#isRaised = growthBytes + reusableBytes < reserveBytes * (this.#isRaised ? 1.5 : 1.25);
     const missingBytes = Math.min(reserveBytes - preallocatedBytes, freeBytes);
     if (missingBytes > 0 && freeBytes < preallocateBelowBytes) {
       // An append cannot overwrite the pages of a concurrent commit.
-      appendFileSync(this.#path, Buffer.alloc(missingBytes));
+      this.#files.extend(this.#path, missingBytes);
     }
   }
 }

@@ -1,4 +1,3 @@
-import { statfsSync } from 'node:fs';
 import { constants } from 'node:os';
 import { dirname } from 'node:path';
 import { type Database, open, type RootDatabase } from 'lmdb';
@@ -10,6 +9,7 @@ import type { Clock } from '../../../runtime/clock.ts';
 import { DiskReserve, type PageUsage } from './disk-reserve.ts';
 import { GroupCommit } from './group-commit.ts';
 import { StorageError } from './storage-error.ts';
+import { systemFileAccess as files } from './system-file-access.ts';
 import {
   checkChanges,
   collectRange,
@@ -50,7 +50,8 @@ export class LmdbTables implements Tables {
    */
   constructor(components: { readonly clock: Clock }, path: string) {
     this.#directory = dirname(path);
-    this.#newReserve = () => new DiskReserve(components.clock, path, () => this.#usage());
+    this.#newReserve = () =>
+      new DiskReserve({ clock: components.clock, files }, path, () => this.#usage());
     this.#root = open({ path, ...options, maxDbs: tableNames.length });
     const opened = (encoders: object) =>
       new Map(tableNames.map((name) => [name, this.#root.openDB({ name, ...encoders })] as const));
@@ -292,8 +293,7 @@ export class LmdbTables implements Tables {
   }
 
   #spaceBytes(): number {
-    const { bavail, bsize } = statfsSync(this.#directory);
-    return bavail * bsize;
+    return files.space(this.#directory).freeBytes;
   }
 }
 

@@ -7,6 +7,7 @@ import {
   type NodeState,
   nodeStateFormat,
 } from '../../../../src/server/storage/state/node-state.ts';
+import { systemFileAccess as files } from '../../../../src/server/storage/tables/system-file-access.ts';
 import { temporaryFolder } from '../../../support/processes.ts';
 import { plain, sampleState } from './states.ts';
 
@@ -18,7 +19,7 @@ describe('the state file', () => {
   let count = 0;
 
   async function openFile(path: string): Promise<DiskStateFile<NodeState>> {
-    const file = await DiskStateFile.open(nodeStateFormat, path, dataId);
+    const file = await DiskStateFile.open(files, nodeStateFormat, path, dataId);
     assert.ok(file instanceof DiskStateFile, `the file is ${String(file)}`);
     return file;
   }
@@ -26,7 +27,7 @@ describe('the state file', () => {
   /** The bytes of a file after each of its first writes. */
   async function history(writes: number): Promise<{ path: string; images: readonly Buffer[] }> {
     const path = join(folder, `state-${count++}`);
-    DiskStateFile.create(nodeStateFormat, path, dataId, sampleState(0));
+    DiskStateFile.create(files, nodeStateFormat, path, dataId, sampleState(0));
     const file = await openFile(path);
     const images = [readFileSync(path)];
     for (let number = 1; number <= writes; number++) {
@@ -40,7 +41,7 @@ describe('the state file', () => {
   /** The state recovered from a file's bytes, as plain data. */
   async function found(path: string, bytes: Uint8Array): Promise<unknown> {
     writeFileSync(path, bytes);
-    const file = await DiskStateFile.open(nodeStateFormat, path, dataId);
+    const file = await DiskStateFile.open(files, nodeStateFormat, path, dataId);
     if (!(file instanceof DiskStateFile)) return file;
     await file.close();
     return plain(file.read());
@@ -97,24 +98,24 @@ describe('the state file', () => {
     assert.equal(await found(path, Buffer.alloc(image.length)), 'damaged');
     writeFileSync(path, images[2] ?? '');
     truncateSync(path, image.length - 1);
-    assert.equal(await DiskStateFile.open(nodeStateFormat, path, dataId), 'damaged');
+    assert.equal(await DiskStateFile.open(files, nodeStateFormat, path, dataId), 'damaged');
   });
 
   it('reports a missing file or a different data id', async () => {
     const { path } = await history(1);
     assert.equal(
-      await DiskStateFile.open(nodeStateFormat, join(folder, 'none'), dataId),
+      await DiskStateFile.open(files, nodeStateFormat, join(folder, 'none'), dataId),
       'missing',
     );
     assert.equal(
-      await DiskStateFile.open(nodeStateFormat, path, dataId.replace('0', '1')),
+      await DiskStateFile.open(files, nodeStateFormat, path, dataId.replace('0', '1')),
       'of-other-data',
     );
     assert.deepEqual(
-      plain(DiskStateFile.salvage(nodeStateFormat, path)?.state ?? sampleState(9)),
+      plain(DiskStateFile.salvage(files, nodeStateFormat, path)?.state ?? sampleState(9)),
       plain(sampleState(1)),
     );
-    assert.equal(DiskStateFile.salvage(nodeStateFormat, join(folder, 'none')), undefined);
+    assert.equal(DiskStateFile.salvage(files, nodeStateFormat, join(folder, 'none')), undefined);
   });
 
   it('is fully preallocated', async () => {

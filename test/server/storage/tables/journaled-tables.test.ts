@@ -12,6 +12,7 @@ import {
 } from '../../../../src/server/storage/tables/journaled-tables.ts';
 import { LmdbTables } from '../../../../src/server/storage/tables/lmdb-tables.ts';
 import { MemoryTables } from '../../../../src/server/storage/tables/memory-tables.ts';
+import { systemFileAccess as files } from '../../../../src/server/storage/tables/system-file-access.ts';
 import type { Tables } from '../../../../src/server/storage/tables/tables.ts';
 import { tablesConformance } from '../../../conformance/tables.ts';
 import { PowerCutJournalFile } from '../../../support/power-cut-journal-file.ts';
@@ -34,8 +35,12 @@ function open(clock: SystemClock | SimulatedHost, file: JournalFile, base: Table
 tablesConformance('JournaledTables', () => {
   const clock = new SystemClock();
   const path = join(folder.path, `${opened++}`);
-  DiskJournalFile.create(`${path}.journal`, Journal.blank(owner));
-  return open(clock, new DiskJournalFile(`${path}.journal`), new LmdbTables({ clock }, path));
+  files.write(`${path}.journal`, Journal.blank(owner), 'w');
+  return open(
+    clock,
+    new DiskJournalFile(files, `${path}.journal`),
+    new LmdbTables({ clock }, path),
+  );
 });
 
 /** One step: a write of some keys with a given value length, followed by a pause. */
@@ -87,14 +92,15 @@ describe('JournaledTables', () => {
   }
 
   it('calls fdatasync on macOS, and fails the write if the flush fails', async () => {
+    const darwin = { ...files, isWriteThroughDurable: false };
     const path = join(folder.path, 'darwin.journal');
-    DiskJournalFile.create(path, new Uint8Array(2));
-    const file = new DiskJournalFile(path, 'darwin');
+    files.write(path, new Uint8Array(2), 'w');
+    const file = new DiskJournalFile(darwin, path);
     await file.write(Uint8Array.of(7), 1);
     assert.deepEqual([...file.read()], [0, 7]);
     await file.close();
     // The null device accepts writes but cannot be flushed.
-    const device = new DiskJournalFile('/dev/null', 'darwin');
+    const device = new DiskJournalFile(darwin, '/dev/null');
     await assert.rejects(device.write(Uint8Array.of(7), 0), { syscall: 'fdatasync' });
     await device.close();
   });

@@ -1,0 +1,101 @@
+import * as fs from 'node:fs';
+import { stat, statfs } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import type { FileAccess, FileSystemSpace, OpenFile } from './file-access.ts';
+
+const { O_DSYNC, O_RDWR, R_OK, W_OK } = fs.constants;
+
+/** The operating system's files. */
+export const systemFileAccess: FileAccess = {
+  isWriteThroughDurable: process.platform === 'linux',
+  exists: (path) => fs.existsSync(path),
+  isDenied(path) {
+    try {
+      fs.accessSync(path, R_OK | W_OK);
+      return false;
+    } catch (error: unknown) {
+      return (error as NodeJS.ErrnoException).code === 'EACCES';
+    }
+  },
+  size: (path) => fs.statSync(path, { throwIfNoEntry: false })?.size ?? 0,
+  space: (path) => spaceOf(fs.statfsSync(path)),
+  async measure(file, folder) {
+    const [{ size }, stats] = await Promise.all([stat(file), statfs(folder)]);
+    return { ...spaceOf(stats), fileBytes: size };
+  },
+  list: (folder) => fs.readdirSync(folder),
+  read: (path) => fs.readFileSync(path),
+  write: (path, contents, flag) => fs.writeFileSync(path, contents, { flag, flush: true }),
+  extend: (path, bytes) => fs.appendFileSync(path, Buffer.alloc(bytes)),
+  open: (path, isWriteThrough) => new SystemFile(path, O_RDWR | (isWriteThrough ? O_DSYNC : 0)),
+  rename: (from, to) => fs.renameSync(from, to),
+  remove: (path) => fs.rmSync(path, { force: true }),
+  makeFolder,
+  flushFolder,
+};
+
+/** Like `mkdir -p`. Node's `recursive` option obscures the cause of a failure. */
+export function makeFolder(path: string): void {
+  try {
+    fs.mkdirSync(path);
+  } catch (error: unknown) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === 'ENOENT') {
+      makeFolder(dirname(path));
+      makeFolder(path);
+    } else if (code !== 'EEXIST') {
+      throw error;
+    }
+  }
+}
+
+/** Fsyncs a directory, making its entries durable. */
+export function flushFolder(path: string): void {
+  const descriptor = fs.openSync(path, 'r');
+  try {
+    fs.fsyncSync(descriptor);
+  } finally {
+    fs.closeSync(descriptor);
+  }
+}
+
+function spaceOf({ blocks, bavail, bsize }: fs.StatsFs): FileSystemSpace {
+  return { sizeBytes: blocks * bsize, freeBytes: bavail * bsize, blockBytes: bsize };
+}
+
+class SystemFile implements OpenFile {
+  readonly #path: string;
+  /** Invalid after closing, because the system reuses the number for another file. */
+  #descriptor: number;
+  #running: Promise<void> | undefined;
+
+  constructor(path: string, flags: number) {
+    this.#path = path;
+    this.#descriptor = fs.openSync(path, flags);
+  }
+
+  write(bytes: Uint8Array, position: number): Promise<void> {
+    this.#running = new Promise((resolve, reject) => {
+      fs.write(this.#descriptor, bytes, 0, bytes.length, position, (error, written) => {
+        if (error !== null) reject(error);
+        else if (written !== bytes.length) reject(new Error(`short write to ${this.#path}`));
+        else resolve();
+      });
+    });
+    return this.#running;
+  }
+
+  flush(): Promise<void> {
+    this.#running = new Promise((resolve, reject) => {
+      fs.fdatasync(this.#descriptor, (error) => (error ? reject(error) : resolve()));
+    });
+    return this.#running;
+  }
+
+  async close(): Promise<void> {
+    const descriptor = this.#descriptor;
+    this.#descriptor = -1;
+    await Promise.allSettled([this.#running]);
+    if (descriptor !== -1) fs.closeSync(descriptor);
+  }
+}
