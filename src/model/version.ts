@@ -25,9 +25,6 @@ export interface Version {
 /** Largest number of increments in a batch: an intermediate version has three hexadecimal digits for them. */
 export const batchSizeMax = 0xfff;
 
-/** No record has this version, so a condition on it never holds. */
-export const unmatchedVersion: Version = { clock: 0n, node: '' };
-
 const counterBits = 16n;
 const clockDigits = 16;
 
@@ -93,6 +90,12 @@ export function newerVersion(
  * so a threshold is older than every write with the same clock.
  */
 const thresholdNode = '!';
+
+/**
+ * No replica reports this version, so a condition on it never holds. It needs a node name because
+ * peers reject a version without one.
+ */
+export const unmatchedVersion: Version = { clock: 0n, node: thresholdNode };
 
 /** The version that a replica reports for an absent key under this GC threshold; none for 0. */
 export function thresholdVersion(clock: bigint): Version | undefined {

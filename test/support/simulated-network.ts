@@ -1,3 +1,9 @@
+import {
+  decodeRequestFrame,
+  decodeResponseFrame,
+  encodeRequestFrame,
+  encodeResponseFrame,
+} from '../../src/server/peers/codecs/frame-codec.ts';
 import type {
   FrameChannel,
   FrameDialer,
@@ -9,7 +15,8 @@ import type { SimulatedHost, SimulatedTime } from './simulated-time.ts';
 
 /**
  * An endpoint of the simulated network. Streams are ordered, have latency, and break when either
- * host dies. As with TCP, a partition delays frames until it heals.
+ * host dies. As with TCP, a partition delays frames until it heals. Frames pass through the peer
+ * codec, so a message that a real node cannot decode fails here too.
  */
 export interface NetworkPeer {
   readonly host: SimulatedHost;
@@ -98,7 +105,10 @@ export class SimulatedNetwork {
       const callee = this.#peers.get(to);
       if (callee === undefined) return this.#break(stream, 'connection refused');
       callee.host.run(() => {
-        accepted ??= callee.accept({ send: toCaller.send, close: () => toCaller.end() });
+        accepted ??= callee.accept({
+          send: (response) => toCaller.send(decodeResponseFrame(encodeResponseFrame(response))),
+          close: () => toCaller.end(),
+        });
         accepted.onFrame(frame);
       });
     });
@@ -111,7 +121,10 @@ export class SimulatedNetwork {
       if (!stream.isCallerGone) stream.onCallerBroken?.(reason);
       this.#peers.get(to)?.host.run(() => accepted?.onClosed(reason));
     };
-    return { send: toCallee.send, close: () => this.#break(stream, 'closed', from) };
+    return {
+      send: (request) => toCallee.send(decodeRequestFrame(encodeRequestFrame(request))),
+      close: () => this.#break(stream, 'closed', from),
+    };
   }
 
   /** One direction of a stream. */
