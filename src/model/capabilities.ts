@@ -19,6 +19,8 @@ export const capabilities = [
   'gc-consensus',
   // The node stores the ring's zone labels and places replicas by them.
   'zones',
+  // The node follows a ring change that alters the replication factor.
+  'replication-factor',
 ] as const;
 
 export type Capability = (typeof capabilities)[number];

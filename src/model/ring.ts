@@ -56,6 +56,8 @@ export interface RingChange {
   readonly leaver?: string | undefined;
   /** All zone labels after the change, if it relabels nodes. */
   readonly zones?: Zones | undefined;
+  /** The replication factor after the change, if it differs. */
+  readonly replicationFactor?: number | undefined;
 }
 
 /**
@@ -89,6 +91,7 @@ export interface RingKeeper extends RingView {
 export class Ring {
   readonly epoch: number;
   readonly partitioner: Partitioner;
+  /** During a change, the factor from before it. */
   readonly replicationFactor: number;
   /** All nodes, in join order. */
   readonly nodes: readonly string[];
@@ -104,7 +107,7 @@ export class Ring {
   readonly origin: string;
   /** The last epoch in which any placement changed. Later epochs route requests identically. */
   readonly lastMove: number;
-  /** The hybrid clock of the latest restore, or 0; see `version-baseline.ts`. */
+  /** The clock at which the cluster was created or restored, or 0; see `version-baseline.ts`. */
   readonly versionBaseline: bigint;
   /** The zone labels; during a change, those from before it. */
   readonly zones: Zones;
@@ -144,6 +147,12 @@ export class Ring {
   /** The zone labels once the current change, if any, is complete. */
   get targetZones(): Zones {
     return this.change?.zones ?? this.zones;
+  }
+
+  /** The preference list of each token once the current change, if any, is complete. */
+  targetLists(): readonly (readonly string[])[] {
+    const { owners = this.owners, replicationFactor = this.replicationFactor } = this.change ?? {};
+    return preferenceLists(owners, replicationFactor, this.targetZones);
   }
 
   get hasZones(): boolean {
@@ -253,6 +262,11 @@ export interface HeldRange extends Pick<TokenRange, 'first' | 'last'> {
   readonly preferenceList: readonly string[];
   /** The new replicas; empty unless the tokens are joint. */
   readonly next: readonly string[];
+}
+
+/** Whether a token is moving to a shorter preference list. */
+export function isShrinking({ replicas, next = replicas }: TokenPlace): boolean {
+  return next.length < replicas.length;
 }
 
 /** Assigns the 256 tokens to 1 to 256 nodes, in order and in equal contiguous ranges. */

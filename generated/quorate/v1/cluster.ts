@@ -210,7 +210,11 @@ export interface ChangeRingRequest {
    */
   without: string;
   /** With ZONE, the labels as "NODE=ZONE,NODE=ZONE". An empty zone removes the label. */
-  zones?: string | undefined;
+  zones?:
+    | string
+    | undefined;
+  /** With REPLICAS, the new replication factor, 1 to 256. */
+  replicationFactor?: number | undefined;
 }
 
 /** Ring operations. */
@@ -238,6 +242,8 @@ export const ChangeRingRequest_Action = {
   BALANCE: 8,
   /** ZONE - Sets or removes zone labels, and moves replicas accordingly. */
   ZONE: 9,
+  /** REPLICAS - Changes the replication factor, and adds or removes replicas accordingly. */
+  REPLICAS: 10,
 } as const;
 
 export type ChangeRingRequest_Action = typeof ChangeRingRequest_Action[keyof typeof ChangeRingRequest_Action];
@@ -253,6 +259,7 @@ export namespace ChangeRingRequest_Action {
   export type REPLACE = typeof ChangeRingRequest_Action.REPLACE;
   export type BALANCE = typeof ChangeRingRequest_Action.BALANCE;
   export type ZONE = typeof ChangeRingRequest_Action.ZONE;
+  export type REPLICAS = typeof ChangeRingRequest_Action.REPLICAS;
 }
 
 /** A planned or started ring change. */
@@ -265,7 +272,7 @@ export interface ChangeRingResponse {
   isBegun: boolean;
   /** The plan's effect on each node. */
   shares: NodeShare[];
-  /** Set if the resulting ring has zones but would not survive the loss of one of them. */
+  /** Set if the resulting ring would tolerate fewer failures than its settings suggest. */
   warning?: string | undefined;
 }
 
@@ -1305,7 +1312,17 @@ export const RingChange: MessageFns<RingChange> = {
 };
 
 function createBaseChangeRingRequest(): ChangeRingRequest {
-  return { action: 0, node: "", first: 0, last: 0, planId: "", replaced: "", without: "", zones: undefined };
+  return {
+    action: 0,
+    node: "",
+    first: 0,
+    last: 0,
+    planId: "",
+    replaced: "",
+    without: "",
+    zones: undefined,
+    replicationFactor: undefined,
+  };
 }
 
 export const ChangeRingRequest: MessageFns<ChangeRingRequest> = {
@@ -1333,6 +1350,9 @@ export const ChangeRingRequest: MessageFns<ChangeRingRequest> = {
     }
     if (message.zones !== undefined) {
       writer.uint32(66).string(message.zones);
+    }
+    if (message.replicationFactor !== undefined) {
+      writer.uint32(72).uint32(message.replicationFactor);
     }
     return writer;
   },
@@ -1414,6 +1434,14 @@ export const ChangeRingRequest: MessageFns<ChangeRingRequest> = {
             message.zones = reader.string();
             continue;
           }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.replicationFactor = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1439,6 +1467,7 @@ export const ChangeRingRequest: MessageFns<ChangeRingRequest> = {
     message.replaced = object.replaced ?? "";
     message.without = object.without ?? "";
     message.zones = object.zones ?? undefined;
+    message.replicationFactor = object.replicationFactor ?? undefined;
     return message;
   },
 };

@@ -16,10 +16,11 @@ import {
   toggle,
 } from '../framework/flags.ts';
 import { countOf } from '../framework/progress-line.ts';
+import { readWholeNumber } from '../framework/readers.ts';
 import type { Session } from '../framework/session.ts';
 import { printRows } from '../framework/table.ts';
 
-const changes = ['join', 'replace', 'leave', 'move', 'balance', 'zone'] as const;
+const changes = ['join', 'replace', 'leave', 'move', 'balance', 'zone', 'replicas'] as const;
 const actions = [...changes, 'status', 'pause', 'resume', 'abort'] as const;
 /** The other actions take no arguments. */
 const argumentsMax: Partial<Record<(typeof actions)[number], number>> = {
@@ -27,6 +28,7 @@ const argumentsMax: Partial<Record<(typeof actions)[number], number>> = {
   leave: 1,
   replace: 2,
   move: 2,
+  replicas: 1,
   zone: Number.POSITIVE_INFINITY,
 };
 const pollIntervalMs = 1_000;
@@ -51,10 +53,13 @@ export const ringCommand = defineCommand({
   describe: 'Show or change token ownership',
   positionals: {
     action: optional(
-      'join, replace, leave, move, balance or zone plans a change; status, pause, resume or abort applies to the change in progress',
+      'join, replace, leave, move, balance, zone or replicas plans a change; status, pause, resume or abort applies to the change in progress',
       (text) => parseChoice(text, actions, 'command for the ring'),
     ),
-    what: optional('the node that joins, leaves or is replaced, or tokens such as 40-47', String),
+    what: optional(
+      'the node that joins, leaves or is replaced, tokens such as 40-47, or a replication factor',
+      String,
+    ),
     node: optional('with replace and move: the node that receives the tokens', String),
     labels: moreLabels,
   },
@@ -73,6 +78,7 @@ export const ringCommand = defineCommand({
     ['$0 ring leave replica2', 'decommission a node'],
     ['$0 ring balance', 'even out the load'],
     ['$0 ring zone replica0=a replica1=b', 'set zones; NODE= removes one'],
+    ['$0 ring replicas 5', 'change the replication factor'],
     ['$0 ring status --watch', 'follow the progress'],
   ],
   notes:
@@ -132,6 +138,13 @@ const changeParsers = {
     throw usageError(
       'name the nodes and their zones, as in: quorate ring zone replica0=a replica1=b',
     );
+  },
+  replicas: ({ what }: ChangeArgs) => {
+    if (what === undefined) {
+      throw usageError('name the replication factor, as in: quorate ring replicas 5');
+    }
+    const replicationFactor = readWholeNumber(what, 'the replication factor', 1, tokenCount);
+    return { replicationFactor, words: `replicas ${replicationFactor}` };
   },
   balance: () => ({ words: 'balance' }),
 } satisfies Record<ChangeName, (args: ChangeArgs) => { readonly words: string }>;

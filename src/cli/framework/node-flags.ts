@@ -20,8 +20,10 @@ export const nodeFlags = {
     'hash spreads keys over all nodes, byte-ordered keeps adjacent keys together [default: hash for a new cluster, otherwise unchanged]',
     parsePartitioner,
   ),
-  replicationFactor: preset('3', 'number of replicas of each key', (text) =>
-    readWholeNumber(text, '--replication-factor', 1, 256),
+  replicationFactor: preset(
+    '3',
+    'number of replicas of each key when the cluster is created',
+    (text) => readWholeNumber(text, '--replication-factor', 1, 256),
   ),
   clusterName: preset('quorate', 'cluster name; must match on all nodes', readClusterName),
   hintLimit: optional(

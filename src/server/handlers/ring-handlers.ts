@@ -9,6 +9,8 @@ import { enumWords } from '../../wire/enum-words.ts';
 import type { Handlers } from '../api/request/engine.ts';
 import type { LinkSet } from '../peers/link-set.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
+import { planReplicationFactor, replicationWarning } from '../ring/replication-plan.ts';
+import { requireRingSupport } from '../ring/ring-capabilities.ts';
 import {
   abortChange,
   areTokensSettled,
@@ -28,7 +30,7 @@ import {
   requireNode,
 } from '../ring/ring-plan.ts';
 import { mergeLoads, type TokenLoad, unpackLoads } from '../ring/token-loads.ts';
-import { planZones, requireZoneSupport, zoneWarning } from '../ring/zone-plan.ts';
+import { planZones, zoneWarning } from '../ring/zone-plan.ts';
 import type { LoadMeter } from '../topology/load-meter.ts';
 import type { RingChanges } from '../topology/ring-changes.ts';
 
@@ -52,7 +54,7 @@ export function ringHandlers(
       if (action === undefined) {
         throw QuorateError.invalid(
           'action',
-          'specify an action: join, replace, leave, move, balance, zone, pause, resume or abort',
+          'specify an action: join, replace, leave, move, balance, zone, replicas, pause, resume or abort',
         );
       }
       if (action === 'pause' || action === 'resume' || action === 'abort') {
@@ -71,6 +73,7 @@ export function ringHandlers(
         leave: (ring: Ring) => planLeave(ring, node),
         move: (ring: Ring) => planMove(ring, request),
         replace: (ring: Ring) => planReplace(ring, replaced, node),
+        replicas: (ring: Ring) => planReplicationFactor(ring, request.replicationFactor ?? 0),
         zone: (ring: Ring) => planZones(ring, parseZones(request.zones ?? '')),
       }[action];
       const isGone = action === 'replace' && !components.links.isLive(replaced);
@@ -99,12 +102,13 @@ async function change(
   if (planId !== '' && current.change?.id === planId) return toResponse(current, undefined, true);
   requireNoChange(current);
   const plan = planOf(current);
-  if (plan.zones !== undefined) requireZoneSupport(current, components.links.capabilities);
-  if (planId === '') return toResponse(current, plan, false);
-  if (planId !== plan.id) throw stalePlan(current);
-  const { id, command, leaver, owners, zones } = plan;
-  const wanted = { id, command, owners, isPaused: false, without, leaver, zones };
+  const { shares: _, ...target } = plan;
+  const { id, command } = plan;
+  const wanted = { ...target, isPaused: false, without };
   const begun = beginChange(current, wanted);
+  requireRingSupport(current, begun, components.links.capabilities);
+  if (planId === '') return toResponse(current, plan, false);
+  if (planId !== id) throw stalePlan(current);
   for (const gone of without) requireDispensable(components, begun, gone);
   requireAllReachable(components, begun);
   await ringChanges.decide((now) => {
@@ -188,7 +192,7 @@ function toResponse(ring: Ring, plan: RingPlan | undefined, isBegun: boolean): C
     ringEpoch: ring.epoch,
     planId: plan?.id ?? ring.change?.id ?? '',
     isBegun,
-    warning: plan && zoneWarning(ring, plan),
+    warning: plan && (replicationWarning(plan) ?? zoneWarning(ring, plan)),
     shares: (plan?.shares ?? []).map((share) => {
       return { ...share, load: share.load, loadAfter: share.loadAfter };
     }),

@@ -9,12 +9,12 @@ import { connectionProblem } from '../../wire/transport-failure.ts';
 import { isNodeName } from '../config/replicas-file.ts';
 import type { AddressBook } from '../handlers/address-book.ts';
 import type { OwnData } from '../peers/data-history.ts';
-import { protocolVersion, refuseWithoutZones } from '../peers/handshake.ts';
+import { protocolVersion } from '../peers/handshake.ts';
 import type { LinkSet } from '../peers/link-set.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
+import { missingRingSupport, requireRingSupport } from '../ring/ring-capabilities.ts';
 import { withNode } from '../ring/ring-nodes.ts';
 import { formatRing } from '../ring/ring-text.ts';
-import { requireZoneSupport } from '../ring/zone-plan.ts';
 import type { RingChanges } from '../topology/ring-changes.ts';
 import { dial } from './joining.ts';
 
@@ -105,13 +105,13 @@ export class JoinAdmission {
     }
     let refusal: string | undefined;
     await ringChanges.decide((now) => {
-      const isLabelling = address.zone !== undefined && !now.nodes.includes(address.name);
-      if (isLabelling) requireZoneSupport(now, links.capabilities);
+      const next = withNode(now, address, addresses.all);
+      requireRingSupport(now, next, links.capabilities);
       refusal =
         this.#checkNameAndAddress(address, request) ??
-        refuseWithoutZones(now, address.name, request.capabilities)?.message;
+        missingRingSupport(now, address.name, request.capabilities);
       const isMember = isSameAddress(addresses.find(address.name), address);
-      return refusal !== undefined || isMember ? undefined : withNode(now, address, addresses.all);
+      return refusal !== undefined || isMember ? undefined : next;
     });
     return refusal;
   }

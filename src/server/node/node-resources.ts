@@ -5,6 +5,7 @@ import { AddressBook } from '../handlers/address-book.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import { ClusterRestore } from './cluster-restore.ts';
 import type { Disk } from './disk.ts';
+import { ignoredSettings } from './ignored-settings.ts';
 import { followNodeIdentity } from './node-identity.ts';
 import {
   clusterNameDefault,
@@ -14,7 +15,6 @@ import {
 } from './node-options.ts';
 import { openNodeStorage } from './open-node-storage.ts';
 import { PeerIdentity } from './peer-identity.ts';
-import { zoneWarnings } from './zone-warnings.ts';
 
 /** Everything that must be loaded before a node can be constructed. */
 export interface NodeResources {
@@ -41,7 +41,7 @@ export async function openNodeResources(
     { ...options, clusterName },
   );
   const context = { ...runtime, ring: disk.ring, memoryBytes: resourceLimits().memoryBytes };
-  for (const warning of zoneWarnings(disk.ring.current, options)) logger.warn(warning);
+  for (const warning of ignoredSettings(disk.ring.current, options)) logger.warn(warning);
   const addresses = new AddressBook(options.replicas, disk.ring);
   const marker = disk.restoreMarker;
   const restore = new ClusterRestore({ ...context, addresses, identity, marker });

@@ -1,5 +1,4 @@
 import { capabilities, type Release } from '../../model/capabilities.ts';
-import type { Ring } from '../../model/ring.ts';
 import { shortId } from '../../runtime/random.ts';
 import { programVersion } from '../process/program-version.ts';
 import type { Hello, Refusal } from './codecs/frames.ts';
@@ -58,7 +57,7 @@ export function validateHello(
       : '';
     return {
       reason: 'ring',
-      message: `the rings differ: ${own.node} has ${own.ringOrigin}, ${other.node} has ${other.ringOrigin}: use the same replicas file, in the same order, and the same --partitioner and --replication-factor on both; a node that is new to a running cluster joins it with --join and no file${zoneAdvice}`,
+      message: `the rings differ: ${own.node} has ${own.ringOrigin}, ${other.node} has ${other.ringOrigin}: use the same replicas file, in the same order, and the --partitioner and --replication-factor with which the cluster was created on both; a node that is new to a running cluster joins it with --join and no file${zoneAdvice}`,
     };
   }
   // Members of a cluster converge on the newest ring. Nodes without a cluster ID can differ in
@@ -77,19 +76,6 @@ export function validateHello(
     return { reason: 'duplicate-node', message };
   }
   return undefined;
-}
-
-/** A release without zone support would drop the labels from every ring that it stores or proposes. */
-export function refuseWithoutZones(
-  ring: Ring,
-  node: string,
-  announced: readonly string[] = [],
-): Refusal | undefined {
-  if (!ring.hasZones || announced.includes('zones')) return undefined;
-  return {
-    reason: 'protocol-version',
-    message: `the ring has zones, which the release on ${node} does not support: upgrade ${node}`,
-  };
 }
 
 /** The refusal for a node that is not in the local ring. */

@@ -5,6 +5,7 @@ import type { Membership } from '../membership/membership.ts';
 import type { ClockMonitor } from '../protocol/clock-monitor.ts';
 import type { HeartbeatStats } from '../protocol/heartbeat-stats.ts';
 import type { ReplicaStatus } from '../protocol/replica-messages.ts';
+import { missingRingSupport } from '../ring/ring-capabilities.ts';
 import { ClusterJoining, type ClusterRegister } from './cluster-joining.ts';
 import type { FrameChannel, FrameDialer, Hello, Refusal, ResponseFrame } from './codecs/frames.ts';
 import {
@@ -20,7 +21,6 @@ import {
   refuseData,
   refuseImpostor,
   refuseUnconfirmed,
-  refuseWithoutZones,
   validateHello,
 } from './handshake.ts';
 import { PeerLink, type PeerLinkContext } from './peer-link.ts';
@@ -279,10 +279,10 @@ export class LinkSet {
   /** Validates a peer whose address has been verified. */
   #validatePeer(other: Hello): Refusal | undefined {
     const ring = this.#context.ring.current;
-    const refusal =
-      validateHello(other, this.#hello(), ring.nodes) ??
-      refuseWithoutZones(ring, other.node, other.release?.capabilities);
+    const refusal = validateHello(other, this.#hello(), ring.nodes);
     if (refusal !== undefined) return refusal;
+    const message = missingRingSupport(ring, other.node, other.release?.capabilities);
+    if (message !== undefined) return { reason: 'protocol-version', message };
     // Check the data once per incarnation: a hello that predates the latest mark would look stale.
     if (this.#accepted.get(other.node) === other.incarnation) return undefined;
     const fault = validatePeerData(other.data, this.#context.peerData.knownOf(other.node));

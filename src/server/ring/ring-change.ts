@@ -35,7 +35,7 @@ export function advanceChange(
 ): Ring | undefined {
   const { change } = ring;
   if (change === undefined) return undefined;
-  const targets = preferenceLists(change.owners, ring.replicationFactor, ring.targetZones);
+  const targets = ring.targetLists();
   const epoch = ring.epoch + 1;
   let joint = 0;
   const settled = ring.places.map((place, token) => {
@@ -65,10 +65,10 @@ export function advanceChange(
 /** Completes a change whose tokens have all moved, and removes the leaving node from the ring. */
 export function endChange(ring: Ring): Ring {
   assert(ring.change !== undefined, 'a ring change is in progress');
-  const { leaver, owners } = ring.change;
+  const { leaver, owners, replicationFactor = ring.replicationFactor } = ring.change;
   const addresses = ring.addresses.filter(({ name }) => name !== leaver);
   const zones = new Map([...ring.targetZones].filter(([node]) => node !== leaver));
-  return nextEpoch(ring, { addresses, owners, zones, change: undefined });
+  return nextEpoch(ring, { addresses, owners, zones, replicationFactor, change: undefined });
 }
 
 /**
@@ -76,9 +76,7 @@ export function endChange(ring: Ring): Ring {
  * still be handing off its repair backlog.
  */
 export function areTokensSettled(ring: Ring): boolean {
-  const { change, owners } = ring;
-  if (change?.zones !== undefined) return false;
-  return change === undefined || (isSame(change.owners, owners) && tokensLeft(ring) === 0);
+  return ring.change === undefined || (keepsLayout(ring) && tokensLeft(ring) === 0);
 }
 
 /** Whether a node is leaving and only has its repair backlog left to hand off. */
@@ -104,6 +102,7 @@ export function abortChange(ring: Ring): Ring {
     isPaused: false,
     leaver: undefined,
     zones: undefined,
+    replicationFactor: undefined,
   };
   return nextEpoch(ring, { change: rollback, places });
 }
@@ -144,40 +143,41 @@ export function resumeChange(ring: Ring, gone?: string): Ring | undefined {
 }
 
 /** The number of tokens that have not reached their target replicas. */
-export function tokensLeft({ change, places, replicationFactor, targetZones }: Ring): number {
-  if (change === undefined) return 0;
-  const targets = preferenceLists(change.owners, replicationFactor, targetZones);
-  return places.filter(
+export function tokensLeft(ring: Ring): number {
+  if (ring.change === undefined) return 0;
+  const targets = ring.targetLists();
+  return ring.places.filter(
     ({ next, replicas }, token) => next !== undefined || !isSame(replicas, targets[token] ?? []),
   ).length;
 }
 
 /** The total number of tokens whose replicas the change alters; 0 during a rollback. */
-export function tokensMoving({
-  change,
-  owners,
-  replicationFactor,
-  zones,
-  targetZones,
-}: Ring): number {
-  if (change === undefined) return 0;
-  const before = preferenceLists(owners, replicationFactor, zones);
-  const after = preferenceLists(change.owners, replicationFactor, targetZones);
+export function tokensMoving(ring: Ring): number {
+  if (ring.change === undefined) return 0;
+  const before = preferenceLists(ring.owners, ring.replicationFactor, ring.zones);
+  const after = ring.targetLists();
   return before.filter((list, token) => !isSame(list, after[token] ?? [])).length;
 }
 
 /** Whether the current change is a rollback. */
-export function isRollback({ change, owners }: Ring): boolean {
-  if (change?.zones !== undefined) return false;
-  return change !== undefined && change.leaver === undefined && isSame(change.owners, owners);
+export function isRollback(ring: Ring): boolean {
+  return keepsLayout(ring) && ring.change?.leaver === undefined;
+}
+
+/** Whether a change is in progress that leads to the ring's own owners, zones and replication factor. */
+function keepsLayout({ change, owners }: Ring): boolean {
+  return (
+    change !== undefined &&
+    change.zones === undefined &&
+    change.replicationFactor === undefined &&
+    isSame(change.owners, owners)
+  );
 }
 
 /** A copy of the ring with the given fields replaced and the epoch incremented. */
 export function nextEpoch(
   ring: Ring,
-  changed: Partial<
-    Pick<RingInit, 'addresses' | 'owners' | 'change' | 'places' | 'versionBaseline' | 'zones'>
-  >,
+  changed: Partial<Omit<RingInit, 'epoch' | 'origin' | 'partitioner'>>,
 ): Ring {
   return new Ring({ ...ring, ...changed, epoch: ring.epoch + 1 });
 }

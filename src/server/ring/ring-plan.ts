@@ -23,6 +23,8 @@ export interface RingPlan {
   readonly leaver: string | undefined;
   /** All zone labels after the change, if it relabels nodes. */
   readonly zones?: Zones | undefined;
+  /** The replication factor after the change, if it differs. */
+  readonly replicationFactor?: number | undefined;
   readonly shares: readonly NodeShare[];
 }
 
@@ -73,9 +75,6 @@ export function planMove(ring: Ring, { first, last, node }: MoveRequest): RingPl
 /**
  * Plans a decommission. The node's tokens go to the nodes that own the fewest; no other token
  * changes owner.
- *
- * Only one node leaves at a time, so every majority of the old replicas intersects every majority
- * of the next ones, and the replicas that stay need not stream anything.
  *
  * @throws QuorateError INVALID_ARGUMENT if the node is unknown or is the only owner.
  */
@@ -220,11 +219,12 @@ export function planOf(
   ring: Ring,
   command: string,
   owners: readonly string[],
-  { leaver, zones }: Partial<Pick<RingPlan, 'leaver' | 'zones'>> = {},
+  settings: Partial<Pick<RingPlan, 'leaver' | 'zones' | 'replicationFactor'>> = {},
 ): RingPlan {
+  const { leaver, zones = ring.zones, replicationFactor = ring.replicationFactor } = settings;
   const text = `${ring.origin} ${ring.epoch} ${command} ${owners.join()}`;
   const id = murmur3(new TextEncoder().encode(text)).toString(16).padStart(8, '0');
-  const lists = preferenceLists(owners, ring.replicationFactor, zones ?? ring.zones);
+  const lists = preferenceLists(owners, replicationFactor, zones);
   const countOf = (list: readonly string[], node: string) =>
     list.filter((owner) => owner === node).length;
   const shares = ring.nodes.map((node) => ({
@@ -234,5 +234,5 @@ export function planOf(
     tokensCopied: lists.filter((list, token) => list.includes(node) && !ring.holds(node, token))
       .length,
   }));
-  return { id, command, owners, leaver, zones, shares };
+  return { id, command, owners, ...settings, leaver, shares };
 }

@@ -37,6 +37,7 @@ interface StoredChange {
   readonly without: readonly string[];
   readonly leaver: string | undefined;
   readonly zones: StoredZones | undefined;
+  readonly replicationFactor: number | undefined;
 }
 
 interface StoredPlace {
@@ -103,6 +104,7 @@ function encodeChange(change: RingChange): StoredChange {
     without: change.without,
     leaver: change.leaver,
     zones: change.zones && [...change.zones],
+    replicationFactor: change.replicationFactor,
   };
 }
 
@@ -114,6 +116,7 @@ function decodeChange(stored: StoredChange): RingChange {
     isPaused: stored.isPaused,
     without: stored.without,
     ...(stored.zones && { zones: new Map(stored.zones) }),
+    ...(stored.replicationFactor && { replicationFactor: stored.replicationFactor }),
   };
   return stored.leaver === undefined ? change : { ...change, leaver: stored.leaver };
 }

@@ -1,6 +1,5 @@
 /** Plans changes of zone labels, and checks any plan against the loss of a zone. */
 import { QuorateError } from '../../base/quorate-error.ts';
-import type { CapabilityGate } from '../../model/capabilities.ts';
 import { Ring } from '../../model/ring.ts';
 import { zoneTolerance } from '../../model/zone-tolerance.ts';
 import { formatZones, type Zones } from '../../model/zones.ts';
@@ -24,24 +23,12 @@ export function planZones(ring: Ring, labels: Zones): RingPlan {
 
 /** A warning if the ring has zones after a plan, but cannot lose every one of them. */
 export function zoneWarning(ring: Ring, plan: RingPlan): string | undefined {
-  const { epoch, partitioner, replicationFactor } = ring;
-  const { owners, zones = ring.zones } = plan;
+  const { epoch, partitioner } = ring;
+  const { owners, zones = ring.zones, replicationFactor = ring.replicationFactor } = plan;
   const after = new Ring({ epoch, partitioner, replicationFactor, owners, zones });
   const nodes = after.nodes.map((name) => {
     return { name, zone: zones.get(name), servesReads: true, takesWrites: true };
   });
   const tolerance = zoneTolerance({ nodes, tokenRanges: after.heldRanges() });
   return tolerance?.isTolerant === false ? `after this change, ${tolerance.message}` : undefined;
-}
-
-/**
- * Guards the first label of a ring. From then on the handshake rejects nodes without zone support.
- *
- * @throws QuorateError INVALID_ARGUMENT naming the nodes that might drop the labels.
- */
-export function requireZoneSupport(ring: Ring, gate: Pick<CapabilityGate, 'supports'>): void {
-  const missing = ring.nodes.filter((node) => !gate.supports(node, 'zones'));
-  if (ring.hasZones || missing.length === 0) return;
-  const message = `every node must run a release that supports zones: upgrade or start ${missing.join(', ')} first`;
-  throw QuorateError.invalid('zones', message);
 }
