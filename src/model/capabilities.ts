@@ -21,6 +21,8 @@ export const capabilities = [
   'zones',
   // The node follows a ring change that alters the replication factor.
   'replication-factor',
+  // A node without a cluster ID takes the version baseline together with the ID.
+  'founding-baseline',
 ] as const;
 
 export type Capability = (typeof capabilities)[number];
@@ -55,6 +57,12 @@ export class CapabilityGate {
   /** Whether every ring member, including those that are down or own no tokens, announced it. */
   allSupport(capability: Capability): boolean {
     return this.#ring.current.nodes.every((node) => this.supports(node, capability));
+  }
+
+  /** Whether a ring member has announced a release without the capability. */
+  anyLacks(capability: Capability): boolean {
+    const { nodes } = this.#ring.current;
+    return nodes.some((node) => this.#releases.has(node) && !this.supports(node, capability));
   }
 
   /** The last version that a node announced; `undefined` if it has not been seen. */

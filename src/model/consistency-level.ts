@@ -43,3 +43,8 @@ export function requiredAcks(level: ConsistencyLevel, replicas: number): number 
 export function isLinearizable(level: ConsistencyLevel): boolean {
   return level === 'QUORUM' || level === 'ALL';
 }
+
+/** The fewest of `replicaCount` replicas that always include a member of any majority. */
+export function intersectingCount(replicaCount: number): number {
+  return Math.ceil(replicaCount / 2);
+}

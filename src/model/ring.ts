@@ -5,6 +5,9 @@ import { preferenceLists } from './placement.ts';
 import { TokenSet } from './token-set.ts';
 import { formatZones, noZones, type Zones } from './zones.ts';
 
+/** The epoch of the ring with which a cluster is created. */
+export const firstEpoch = 1;
+
 /** The fields from which a {@link Ring} is constructed. */
 export interface RingInit {
   readonly epoch: number;
@@ -77,6 +80,11 @@ export interface RingKeeper extends RingView {
    * @returns a promise for the adoption; `undefined` if the ring is not newer than the current one.
    */
   adopt(ring: Ring): Promise<void> | undefined;
+  /**
+   * Persists the version baseline of the current epoch. Only for a node that has no cluster ID yet,
+   * and has therefore served no request.
+   */
+  setBaseline(versionBaseline: bigint): Promise<void>;
   /** Subscribes to ring changes. Listeners run in registration order. */
   onChange(listener: (ring: Ring, before: Ring) => void): void;
 }
@@ -262,11 +270,6 @@ export interface HeldRange extends Pick<TokenRange, 'first' | 'last'> {
   readonly preferenceList: readonly string[];
   /** The new replicas; empty unless the tokens are joint. */
   readonly next: readonly string[];
-}
-
-/** Whether a token is moving to a shorter preference list. */
-export function isShrinking({ replicas, next = replicas }: TokenPlace): boolean {
-  return next.length < replicas.length;
 }
 
 /** Assigns the 256 tokens to 1 to 256 nodes, in order and in equal contiguous ranges. */

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { Entry } from '../../generated/quorate/v1/cluster.ts';
 import { type Attempt, assumedAttempt } from '../../src/model/attempt.ts';
+import type { Release } from '../../src/model/capabilities.ts';
 import type { Condition } from '../../src/model/condition.ts';
 import { compareVersions, formatVersion, type Version } from '../../src/model/version.ts';
 import { exportEntries } from '../../src/server/handlers/export-handler.ts';
@@ -27,12 +28,22 @@ function restore(cluster: SimulatedCluster, entries: Entry[], asNew = false) {
   return cluster.time.settle(importEntries(components, request, { timeoutMs: 10_000 }));
 }
 
-/** An empty cluster whose clock is later than that of `old`. */
+/** An empty cluster that is created after the last write of `old`. */
 async function successorOf(old: SimulatedCluster, options: SimulatedClusterOptions = {}) {
-  const cluster = await SimulatedCluster.start(options);
-  const behindMs = old.host('replica0').realtimeMs() - cluster.host('replica0').realtimeMs();
-  await cluster.time.advance(behindMs + 1_000);
+  const cluster = new SimulatedCluster({ ...options, clusterId: '' });
+  await cluster.time.advance(old.time.nowMs + 1_000);
+  await Promise.all([
+    cluster.time.advance(3_000),
+    ...cluster.names.map((node) => cluster.boot(node)),
+  ]);
   return cluster;
+}
+
+/** The distinct baselines of the nodes. */
+function baselines(cluster: SimulatedCluster): bigint[] {
+  return [
+    ...new Set(cluster.names.map((node) => cluster.engine(node).ring.current.versionBaseline)),
+  ];
 }
 
 async function increment(cluster: SimulatedCluster, key: number): Promise<Version> {
@@ -168,17 +179,43 @@ describe('versions after an import into a new cluster', () => {
     assert.equal(await cluster.get('replica1', 7), 'saved');
   });
 
-  it('lose their baseline on every node when one node is rolled back', async () => {
-    const cluster = await SimulatedCluster.start();
-    const { baseline, links } = cluster.engine('replica0');
-    await cluster.time.settle(baseline.advancePast(0n));
-    assert.notEqual(cluster.engine('replica2').ring.current.versionBaseline, 0n);
-    links.capabilities.record('replica3');
-    cluster.kill('replica1');
-    await Promise.all([cluster.boot('replica1'), cluster.time.advance(5_000)]);
-    for (const node of cluster.names)
-      assert.equal(cluster.engine(node).ring.current.versionBaseline, 0n);
+  it('keep their baseline when a newer record is imported', async () => {
+    const other = await SimulatedCluster.start();
+    const cluster = await successorOf(other);
+    const { versionBaseline } = cluster.ring;
+    await other.time.advance(2_000);
+    const { version } = await other.put('replica0', 1, 'recent');
+    assert.ok(versionBaseline > 0n && version.clock > versionBaseline);
+    await restore(cluster, await backUp(other));
+    assert.equal(await cluster.get('replica1', 1), 'recent');
+    assert.deepEqual(baselines(cluster), [versionBaseline]);
+    assert.equal(cluster.ring.epoch, 1);
   });
+
+  it('keep their baseline on a node that restarts without data', async () => {
+    const cluster = await successorOf(await SimulatedCluster.start());
+    const { versionBaseline } = cluster.ring;
+    cluster.kill('replica0');
+    await Promise.all([cluster.boot('replica0'), cluster.time.advance(5_000)]);
+    assert.deepEqual(baselines(cluster), [versionBaseline]);
+  });
+
+  for (const [capabilities, isKept] of [
+    [[], false],
+    [['version-baseline'], true],
+  ] as const) {
+    it(`${isKept ? 'keep' : 'lose'} their baseline on every node when one runs ${isKept ? '0.2.0' : '0.1.0'}`, async () => {
+      let release: Release | undefined;
+      const releaseOf = (node: string) => (node === 'replica3' ? release : undefined);
+      const cluster = await successorOf(await SimulatedCluster.start(), { releaseOf });
+      const { versionBaseline } = cluster.ring;
+      release = { version: 'older', capabilities };
+      cluster.kill('replica3');
+      await Promise.all([cluster.boot('replica3'), cluster.time.advance(5_000)]);
+      assert.deepEqual(baselines(cluster), [isKept ? versionBaseline : 0n]);
+      assert.equal(cluster.ring.epoch, 2);
+    });
+  }
 });
 
 describe('two values under one version', () => {

@@ -347,7 +347,7 @@ export class SimulatedCluster {
       .filter((node) => this.#running.has(node) && this.isUp(node))
       .map((node) => this.engine(node).ring.current);
     return rings.reduce(
-      (left, right) => (left.epoch < right.epoch ? right : left),
+      (left, right) => (left.epoch <= right.epoch ? right : left),
       this.#firstRing,
     );
   }

@@ -47,7 +47,6 @@ import { type SnapshotWriter, snapshot } from './snapshot-handler.ts';
 
 /** The components that ClusterService uses. */
 export interface ClusterComponents extends RingComponents {
-  readonly baseline: ImportComponents['baseline'];
   readonly clockMonitor: ClockMonitor;
   readonly coordinator: Coordinator;
   readonly healthMonitor: HealthMonitor;

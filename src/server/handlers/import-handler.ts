@@ -29,10 +29,8 @@ import { aheadOfClocks, olderThanForgotten } from '../coordinator/quorum/write-o
 import type { GcThresholds } from '../protocol/gc-thresholds.ts';
 import { type HybridClock, isTooFarAhead } from '../protocol/hybrid-clock.ts';
 import { asPlainRecord, decideImport, type ImportDecision } from '../protocol/import-decision.ts';
-import type { BaselineKeeper } from '../topology/baseline-keeper.ts';
 
 export interface ImportComponents {
-  readonly baseline: Pick<BaselineKeeper, 'advancePast'>;
   readonly clock: Clock;
   readonly hybridClock: Pick<HybridClock, 'timeAt'>;
   readonly coordinator: Pick<Coordinator, 'get' | 'probeEmptyRange' | 'write' | 'writeIf'>;
@@ -57,9 +55,6 @@ export async function importEntries(
   const batch = { request, deadlineMs: components.clock.monotonicMs() + timeoutMs, ...components };
   const records = request.entries.map(entryFromWire);
   if (request.asNew) {
-    const { versionBaseline } = batch.ring.current;
-    const recent = records.filter(({ record }) => madeAt(record) > versionBaseline);
-    if (!request.dryRun) await advanceBaseline(batch, await plan(batch, recent));
     return collect(
       batch,
       records.map((keyed) => writeAsNew(batch, keyed)),
@@ -67,7 +62,6 @@ export async function importEntries(
   }
   const planned = await plan(batch, records);
   rejectConflicts(planned);
-  await advanceBaseline(batch, planned);
   return collect(
     batch,
     planned.map((record) => restore(batch, record)),
@@ -126,13 +120,6 @@ function rejectConflicts(planned: readonly PlannedRecord[]): void {
     }
     seen.set(id, record);
   }
-}
-
-/** A record that the cluster is missing comes from another cluster, which issued later versions too. */
-async function advanceBaseline(batch: Batch, planned: readonly PlannedRecord[]): Promise<void> {
-  const missing = planned.filter(({ decision }) => decision === 'write');
-  if (missing.length === 0) return;
-  await batch.baseline.advancePast(missing.map(({ record }) => madeAt(record)).reduce(laterClock));
 }
 
 async function restore(batch: Batch, { key, record, decision }: PlannedRecord): Promise<Outcome> {

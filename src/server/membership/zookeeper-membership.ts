@@ -7,6 +7,7 @@ import { decodeMember, type MemberRecord, ringPath } from '../../zookeeper/znode
 import { ZookeeperError } from '../../zookeeper/zookeeper-error.ts';
 import type { ZookeeperSession } from '../../zookeeper/zookeeper-session.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
+import type { ClusterIdentity } from '../protocol/ports.ts';
 import { LeaderElection } from './leader-election.ts';
 import { MemberList, type Registration } from './member-list.ts';
 import { Incarnations, type Membership, type MembershipView } from './membership.ts';
@@ -25,6 +26,8 @@ export interface ZookeeperMembershipContext extends NodeContext {
 const rereadMs = 10_000;
 const retryMs = 500;
 const clusterPath = '/cluster';
+/** The version baseline of the initial ring, in decimal. Missing below the root of an older release. */
+const baselinePath = '/baseline';
 
 /**
  * Registers this node in ZooKeeper and tracks the registrations of its peers.
@@ -113,13 +116,17 @@ export class ZookeeperMembership implements Membership {
   }
 
   /**
-   * Returns the cluster id in ZooKeeper, or stores the proposed one if there is none yet;
+   * Returns the cluster identity in ZooKeeper, or stores the proposed one if there is none yet;
    * `undefined` if ZooKeeper cannot be reached.
    */
-  async agree(proposed: string): Promise<string | undefined> {
+  async agree(proposed: ClusterIdentity): Promise<ClusterIdentity | undefined> {
+    const { session } = this.#context;
     try {
-      await this.#context.session.ensure(membersPath);
-      return (await this.#readOrPut(clusterPath, proposed)).text;
+      await session.ensure(membersPath);
+      const clusterId = await this.#registerCluster(proposed);
+      const baseline = await session.get(baselinePath);
+      const digits = /^\d+$/.exec((baseline && decodeText(baseline.data)) ?? '');
+      return { clusterId, versionBaseline: BigInt(digits?.[0] ?? 0) };
     } catch (error: unknown) {
       if (error instanceof ZookeeperError) return undefined;
       throw error;
@@ -262,9 +269,19 @@ export class ZookeeperMembership implements Membership {
   async #compareCluster(): Promise<string | undefined> {
     const own = this.#context.clusterId();
     if (own === '') return undefined;
-    const { text } = await this.#readOrPut(clusterPath, own);
+    const { versionBaseline } = this.#context.ring.current;
+    const text = await this.#registerCluster({ clusterId: own, versionBaseline });
     if (text === own) return undefined;
     return `ZooKeeper has cluster ${shortId(text)} under this root, this node belongs to cluster ${shortId(own)}: use another root, or the data directory of that cluster`;
+  }
+
+  /** Stores an identity unless the root has one, and returns the stored ID. */
+  async #registerCluster({ clusterId, versionBaseline }: ClusterIdentity): Promise<string> {
+    const stored = await this.#context.session.get(clusterPath);
+    if (stored !== undefined) return decodeText(stored.data) ?? '';
+    // The baseline comes first, so that every node that finds the ID finds the baseline too.
+    await this.#readOrPut(baselinePath, String(versionBaseline));
+    return (await this.#readOrPut(clusterPath, clusterId)).text;
   }
 
   /** The text of a znode, which is created with the proposed text if it does not exist. */

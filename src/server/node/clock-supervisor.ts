@@ -45,6 +45,9 @@ export class ClockSupervisor {
     this.#disk = disk;
     this.#storedClock = disk.storage.newestClock() ?? 0n;
     this.hybridClock = new HybridClock(disk.clockCeiling, () => this.versionTimeMsMin);
+    // A put below the baseline could fall between a version and its conditional successor.
+    this.hybridClock.raiseTo(ring.current.versionBaseline);
+    disk.ring.onChange(({ versionBaseline }) => this.hybridClock.raiseTo(versionBaseline));
     const steps = new ForwardClockSteps((realtimeMs) => this.hybridClock.timeAt(realtimeMs));
     this.monitor = new ClockMonitor(readClock(clock), ring.current.nodes.length - 1, steps);
   }
@@ -113,7 +116,6 @@ export class ClockSupervisor {
       this.#storedClock,
       this.hybridClock.last,
       promises.bound,
-      ring.current.versionBaseline,
       floors.newest.highest,
     ];
     const highestMs = clockToMs(clocks.reduce(laterClock)) + 1;

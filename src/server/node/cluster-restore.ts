@@ -3,31 +3,28 @@
  *
  * The restored ring has the old addresses. The replicas file overrides those of the founding nodes.
  * A node that joined later announces its new address to the first node of the ring, which must reach
- * every node to found the cluster. Before any node serves clients, the new addresses and a new
- * version baseline are committed to the ring.
+ * every node to found the cluster. Before a node serves clients, the new addresses that it knows
+ * are committed to the ring.
  */
 import { QuorateError } from '../../base/quorate-error.ts';
 import { everyHost, formatHostPort } from '../../model/node-address.ts';
-import { readClock, sleep } from '../../runtime/clock.ts';
+import { sleep } from '../../runtime/clock.ts';
 import type { AddressBook } from '../handlers/address-book.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import { nextEpoch } from '../ring/ring-change.ts';
 import type { RestoreMarker } from '../storage/state/restore-marker.ts';
 import type { Engine } from './engine.ts';
-import { type JoinParams, joinCluster } from './joining.ts';
+import type { JoinCluster, JoinParams } from './joining.ts';
 import type { NodeStorageOptions } from './open-node-storage.ts';
-import type { PeerIdentity } from './peer-identity.ts';
 
 interface RestoreContext extends NodeContext {
   readonly addresses: AddressBook;
-  readonly identity: PeerIdentity | undefined;
+  readonly joinCluster: JoinCluster;
   readonly marker: RestoreMarker;
 }
 
 const retryMs = 1_000;
 const announceAttemptsMax = 30;
-const clockPollMs = 20;
-const clockPollsMax = 100;
 
 export class ClusterRestore {
   readonly #context: RestoreContext;
@@ -58,16 +55,14 @@ export class ClusterRestore {
     }
   }
 
-  /** Commits the restore to the ring, retrying until that succeeds or the node stops. */
+  /** Commits the new addresses to the ring, retrying until that succeeds or the node stops. */
   async commit(engine: Engine, isStopping: () => boolean): Promise<void> {
     const { addresses, clock, logger, marker } = this.#context;
     while (!isStopping() && marker.isSet) {
       try {
-        await this.#untilClocksAreCompared(engine);
         await engine.ringChanges.decide((ring) =>
           addresses.hasRelocations ? nextEpoch(ring, { addresses: addresses.all }) : undefined,
         );
-        await engine.baseline.advancePast(0n);
         if (addresses.hasRelocations || isStopping()) continue;
         return await marker.clear();
       } catch (error: unknown) {
@@ -80,9 +75,9 @@ export class ClusterRestore {
   }
 
   async #announceTo(params: JoinParams, attempt = 1): Promise<void> {
-    const { addresses, clock, identity, logger } = this.#context;
+    const { addresses, clock, joinCluster, logger } = this.#context;
     try {
-      const { ring } = await joinCluster(this.#context, params, identity?.credentialsFor());
+      const { ring } = await joinCluster(params);
       for (const address of ring.addresses) addresses.relocate(address);
     } catch (error: unknown) {
       if (QuorateError.from(error).code !== 'CONNECTION_FAILED') throw error;
@@ -94,14 +89,6 @@ export class ClusterRestore {
       if (attempt === 1) logger.info('waiting for a restored node', { address: params.through });
       await sleep(clock, retryMs);
       await this.#announceTo(params, attempt + 1);
-    }
-  }
-
-  async #untilClocksAreCompared({ clockMonitor }: Engine): Promise<void> {
-    const { clock } = this.#context;
-    for (let poll = 0; poll < clockPollsMax; poll++) {
-      if (clockMonitor.verdict(readClock(clock)) !== 'uncompared') return;
-      await sleep(clock, clockPollMs);
     }
   }
 }

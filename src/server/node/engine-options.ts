@@ -1,10 +1,10 @@
 import type { Release } from '../../model/capabilities.ts';
 import type { RepairMode } from '../../model/repair-mode.ts';
 import type { Membership } from '../membership/membership.ts';
-import type { ClusterRegister } from '../peers/cluster-joining.ts';
 import type { FrameDialer } from '../peers/codecs/frames.ts';
 import type { ClockVerdict } from '../protocol/clock-monitor.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
+import type { ClusterRegister } from '../protocol/ports.ts';
 import type { Disk } from './disk.ts';
 
 /** The environment of an engine: clock, randomness, network, membership and disk. */

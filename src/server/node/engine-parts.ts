@@ -17,7 +17,7 @@ import { SplitDetector } from '../repair/split-detector.ts';
 import { ThresholdExchange } from '../repair/threshold-exchange.ts';
 import { RecentChanges } from '../replica/recent-changes.ts';
 import { Replica } from '../replica/replica.ts';
-import { BaselineKeeper } from '../topology/baseline-keeper.ts';
+import { BaselineRollback } from '../topology/baseline-rollback.ts';
 import { Bootstrap } from '../topology/bootstrap.ts';
 import { Decommission } from '../topology/decommission.ts';
 import { LoadMeter } from '../topology/load-meter.ts';
@@ -50,7 +50,7 @@ interface ClusterParts {
   readonly replicas: ReplicaDirectory;
   readonly healthMonitor: HealthMonitor;
   readonly ringChanges: RingChanges;
-  readonly baseline: BaselineKeeper;
+  readonly baselineRollback: BaselineRollback;
 }
 
 /** Range streaming, and the tombstone GC that depends on it. */
@@ -153,14 +153,14 @@ function createClusterParts(
   { context, disk, network, options, heartbeatStats }: Wiring,
   { clocks, replica }: ReplicaParts,
 ): ClusterParts {
-  const { ring, ownData, peerData } = disk;
-  const { monitor: clockMonitor, hybridClock } = clocks;
+  const { ring, ownData, peerData, restoreMarker } = disk;
   const links = new LinkSet({
     ...context,
     ring,
     ownData,
     peerData,
-    clockMonitor,
+    restoreMarker,
+    clockMonitor: clocks.monitor,
     dialerOf: network.dialerOf,
     membership: network.membership,
     register: network.register,
@@ -174,12 +174,8 @@ function createClusterParts(
   const replicas = new NodeReplicaDirectory(context.node, replica, links);
   const healthMonitor = new HealthMonitor({ ...context, clocks, disk, links });
   const ringChanges = new RingChanges({ ...context, ring, replicas });
-  const baseline = new BaselineKeeper(
-    { ...context, ring, replicas, clockMonitor, hybridClock },
-    links,
-    ringChanges,
-  );
-  return { links, replicas, healthMonitor, ringChanges, baseline };
+  const baselineRollback = new BaselineRollback({ ...context, ring, links, ringChanges });
+  return { links, replicas, healthMonitor, ringChanges, baselineRollback };
 }
 
 function createStreamingParts(
@@ -261,7 +257,7 @@ function createRepairParts(
       clockMonitor: clocks.monitor,
       hybridClock: clocks.hybridClock,
       progress: disk.rebuild,
-      hasSyncedRing: (peer) => links.hasSyncedRing(peer),
+      links,
     });
   const corruptionRepair = new CorruptionRepair({
     ...context,

@@ -21,7 +21,6 @@ import type { Scrubber } from '../repair/scrubber.ts';
 import type { SplitDetector } from '../repair/split-detector.ts';
 import type { Storage } from '../storage/records/storage.ts';
 import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
-import type { BaselineKeeper } from '../topology/baseline-keeper.ts';
 import type { LoadMeter } from '../topology/load-meter.ts';
 import type { RingChanges } from '../topology/ring-changes.ts';
 import type { Watches } from '../watch/watches.ts';
@@ -60,7 +59,6 @@ export class Engine {
   readonly scrubber: Scrubber;
   readonly reclaim: TombstoneGc;
   readonly ringChanges: RingChanges;
-  readonly baseline: BaselineKeeper;
   readonly #parts: EngineParts;
   readonly #options: EngineOptions;
   readonly #disk: Disk;
@@ -93,7 +91,6 @@ export class Engine {
     this.storage = disk.storage;
     this.membership = membership;
     this.antiEntropy = parts.antiEntropy;
-    this.baseline = parts.baseline;
     this.hybridClock = parts.clocks.hybridClock;
     this.clockMonitor = parts.clocks.monitor;
     this.coordinator = parts.coordinator;
@@ -128,7 +125,7 @@ export class Engine {
     this.#onRingMembers(this.ring.current.nodes);
     this.#parts.bootstrap.start({ replicas: this.#parts.replicas, streamer: this.streamer });
     this.ringChanges.start();
-    this.baseline.start();
+    this.#parts.baselineRollback.start();
     this.#parts.decommission.start();
     this.#parts.clocks.start(this.links, this.#options.onClockVerdict);
     this.healthMonitor.start();
@@ -225,7 +222,7 @@ export class Engine {
       this.streamer.stop(),
       this.#parts.bootstrap.stop(),
       this.ringChanges.stop(),
-      this.baseline.stop(),
+      this.#parts.baselineRollback.stop(),
       this.rebuild?.stop(),
       this.corruptionRepair.stop(),
       this.antiEntropy.stop(),

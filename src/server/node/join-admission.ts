@@ -5,7 +5,6 @@ import { tokenCount } from '../../model/partitioner.ts';
 import { Ring } from '../../model/ring.ts';
 import { parseZoneName } from '../../model/zones.ts';
 import { shortId } from '../../runtime/random.ts';
-import { connectionProblem } from '../../wire/transport-failure.ts';
 import { isNodeName } from '../config/replicas-file.ts';
 import type { AddressBook } from '../handlers/address-book.ts';
 import type { OwnData } from '../peers/data-history.ts';
@@ -16,7 +15,6 @@ import { missingRingSupport, requireRingSupport } from '../ring/ring-capabilitie
 import { withNode } from '../ring/ring-nodes.ts';
 import { formatRing } from '../ring/ring-text.ts';
 import type { RingChanges } from '../topology/ring-changes.ts';
-import { dial } from './joining.ts';
 
 /** Dependencies of {@link JoinAdmission}. */
 export interface AdmissionComponents extends NodeContext {
@@ -27,10 +25,9 @@ export interface AdmissionComponents extends NodeContext {
   readonly isRestoring: () => boolean;
   readonly links: LinkSet;
   readonly ownData: OwnData;
+  readonly probeNonce: (address: NodeAddress, sign: string) => Promise<string | undefined>;
   readonly ringChanges: RingChanges;
 }
-
-const probeMsMax = 2_000;
 
 /**
  * Admits nodes that are not in the replicas file to the ring. A joining node needs a unique name
@@ -150,24 +147,10 @@ export class JoinAdmission {
 
   /** Checks that the caller serves the nonce at its advertised address. */
   async #checkReachable(address: NodeAddress, sign: string): Promise<string | undefined> {
-    const problem = await this.#probe(address, sign);
+    const problem = await this.#components.probeNonce(address, sign);
     if (problem === undefined) return undefined;
     const endpoint = formatHostPort({ host: address.host, port: peerPortOf(address) });
     return `${this.#components.node} cannot reach ${address.name} at ${endpoint} (${problem}): open that port for the other nodes, or set --host to an address that they can reach`;
-  }
-
-  #probe(address: NodeAddress, sign: string): Promise<string | undefined> {
-    return new Promise((resolve) => {
-      let received = '';
-      const endpoint = { host: address.host, port: peerPortOf(address) };
-      const socket = dial(this.#components.clock, endpoint, probeMsMax);
-      socket.on('data', (bytes) => {
-        received += bytes.toString('latin1');
-        if (received.length >= sign.length) socket.destroy();
-      });
-      socket.on('error', ({ message }) => resolve(connectionProblem(message)));
-      socket.on('close', () => resolve(received === sign ? undefined : 'another process answers'));
-    });
   }
 }
 

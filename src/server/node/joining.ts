@@ -1,5 +1,5 @@
 import { connect, createServer, isIP, type Server, type Socket } from 'node:net';
-import type { JoinRequest } from '../../../generated/quorate/internal/v1/peer.ts';
+import type { JoinRequest, JoinResponse } from '../../../generated/quorate/internal/v1/peer.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { capabilities } from '../../model/capabilities.ts';
 import {
@@ -37,8 +37,12 @@ export interface JoinedCluster {
   readonly clusterId: string;
 }
 
+/** Sends a join request to a seed node; see {@link joinCluster}. */
+export type JoinCluster = (params: JoinParams) => Promise<JoinedCluster>;
+
 const lookupMsMax = 15_000;
 const connectMsMax = 3_000;
+const probeMsMax = 2_000;
 /** Allows time for consensus on the new ring. */
 const responseMsMax = 15_000;
 
@@ -55,38 +59,58 @@ export async function joinCluster(
 ): Promise<JoinedCluster> {
   const target = splitAddress(params.through);
   const localHost = await localHostTowards(clock, target);
-  const { node, clusterName, clusterId, isRebuilding } = params;
   const isNamed = params.host !== undefined && !everyHost.includes(params.host);
   const host = isNamed ? (params.host ?? localHost) : localHost;
-  const address = { name: node, host, port: params.port ?? target.port };
+  const address = { name: params.node, host, port: params.port ?? target.port };
   const sign = drawId(random);
   const nonceServer = await serveNonce(params.host ?? host, address, sign);
   try {
-    const { port } = address;
-    const request = {
-      protocolVersion,
-      clusterName,
-      clusterId,
-      node,
-      host,
-      port,
-      sign,
-      isRebuilding,
-      zone: params.zone,
-      capabilities: [...capabilities],
-    };
+    const request = joinRequestOf(params, address, sign);
     const peer = { host: target.host, port: peerPortOf(target) };
     const deadline =
       clock.realtimeMs() +
       responseMsMax +
       (isIP(target.host) === 0 || isIP(host) === 0 ? lookupMsMax : 0);
     const response = await requestJoin(formatHostPort(peer), { request, deadline }, credentials);
-    const ring = parseRing(response.ring);
-    if (response.refusal !== '' || ring === undefined) throw refused(response.refusal);
-    return { ring, clusterId: response.clusterId };
+    return joinedClusterOf(response);
   } finally {
     await new Promise((resolve) => nonceServer.close(resolve));
   }
+}
+
+/** The request of a node that serves the nonce `sign` at `address`. */
+export function joinRequestOf(
+  { node, clusterName, clusterId, isRebuilding, zone }: JoinParams,
+  { host, port }: NodeAddress,
+  sign: string,
+): JoinRequest {
+  const identity = { protocolVersion, clusterName, clusterId, node, isRebuilding, zone };
+  return { ...identity, host, port, sign, capabilities: [...capabilities] };
+}
+
+/** @throws QuorateError CONFIGURATION if the seed node refused the request. */
+export function joinedClusterOf({ clusterId, refusal, ring: text }: JoinResponse): JoinedCluster {
+  const ring = parseRing(text);
+  if (refusal !== '' || ring === undefined) throw refused(refusal);
+  return { ring, clusterId };
+}
+
+/** Checks that a joining node serves the nonce at its address. @returns the problem, if any. */
+export function probeNonce(
+  clock: Clock,
+  address: NodeAddress,
+  sign: string,
+): Promise<string | undefined> {
+  return new Promise((resolve) => {
+    let received = '';
+    const socket = dial(clock, { host: address.host, port: peerPortOf(address) }, probeMsMax);
+    socket.on('data', (bytes) => {
+      received += bytes.toString('latin1');
+      if (received.length >= sign.length) socket.destroy();
+    });
+    socket.on('error', ({ message }) => resolve(connectionProblem(message)));
+    socket.on('close', () => resolve(received === sign ? undefined : 'another process answers'));
+  });
 }
 
 function splitAddress(text: string): Pick<NodeAddress, 'host' | 'port'> {
@@ -136,11 +160,7 @@ function serveNonce(host: string, address: NodeAddress, sign: string): Promise<S
 }
 
 /** Opens a TCP connection that fails with an error unless it closes within `limitMs`. */
-export function dial(
-  clock: Clock,
-  target: Pick<NodeAddress, 'host' | 'port'>,
-  limitMs: number,
-): Socket {
+function dial(clock: Clock, target: Pick<NodeAddress, 'host' | 'port'>, limitMs: number): Socket {
   const socket = connect(target);
   const failAfter = (delayMs: number, reason: string) =>
     clock.schedule(delayMs, () => socket.destroy(new Error(reason)));

@@ -1,8 +1,11 @@
 import type { RepairMode } from '../../model/repair-mode.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Logger } from '../../runtime/logger.ts';
+import type { Random } from '../../runtime/random.ts';
 import type { IdentityFiles } from '../../tls/identity-files.ts';
+import type { FileSystem } from '../storage/directory/file-system.ts';
 import type { OpenDirectory } from './disk.ts';
+import type { JoinCluster } from './joining.ts';
 import type { NodeStorageOptions } from './open-node-storage.ts';
 
 /** The configuration of a node. Defaults match those of the command line. */
@@ -51,6 +54,10 @@ export interface QuorateNodeComponents {
   readonly logger: Logger;
   /** Defaults to the system clock. Tests inject skewed clocks. */
   readonly clock?: Clock;
+  /** The simulator replaces these three; by default they use the operating system. */
+  readonly random?: Random;
+  readonly files?: FileSystem;
+  readonly joinCluster?: JoinCluster;
   /** Replaces the data directory. */
   readonly directory?: OpenDirectory;
   /**

@@ -12,6 +12,7 @@ import type { Disk } from './disk.ts';
 import { Engine } from './engine.ts';
 import type { EngineOptions } from './engine-options.ts';
 import { JoinAdmission } from './join-admission.ts';
+import { probeNonce } from './joining.ts';
 import {
   type QuorateNodeOptions,
   startupWindowMsDefault,
@@ -125,6 +126,7 @@ function createServers(
     isRestoring: () => disk.restoreMarker.isSet,
     links,
     ownData: disk.ownData,
+    probeNonce: (address, sign) => probeNonce(context.clock, address, sign),
     ringChanges,
   });
   const peers = { ...transport, links, identity, admission };

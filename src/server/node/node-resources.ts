@@ -6,6 +6,7 @@ import type { NodeContext } from '../protocol/node-context.ts';
 import { ClusterRestore } from './cluster-restore.ts';
 import type { Disk } from './disk.ts';
 import { ignoredSettings } from './ignored-settings.ts';
+import { type JoinCluster, joinCluster } from './joining.ts';
 import { followNodeIdentity } from './node-identity.ts';
 import {
   clusterNameDefault,
@@ -34,17 +35,21 @@ export async function openNodeResources(
   const { logger, onDiskFailure: onFailure = () => undefined } = components;
   const { node, clusterName = clusterNameDefault } = options;
   const clock = components.clock ?? new SystemClock();
-  const runtime = { node, logger, clock, random: new SystemRandom() };
+  const runtime = { node, logger, clock, random: components.random ?? new SystemRandom() };
   const identity = peerIdentity(runtime, clusterName, options.tls);
+  const { directory, files } = components;
+  const join: JoinCluster =
+    components.joinCluster ??
+    ((params) => joinCluster(runtime, params, identity?.credentialsFor()));
   const disk = await openNodeStorage(
-    { ...runtime, directory: components.directory, identity, onFailure },
+    { ...runtime, directory, files, joinCluster: join, onFailure },
     { ...options, clusterName },
   );
   const context = { ...runtime, ring: disk.ring, memoryBytes: resourceLimits().memoryBytes };
   for (const warning of ignoredSettings(disk.ring.current, options)) logger.warn(warning);
   const addresses = new AddressBook(options.replicas, disk.ring);
   const marker = disk.restoreMarker;
-  const restore = new ClusterRestore({ ...context, addresses, identity, marker });
+  const restore = new ClusterRestore({ ...context, addresses, joinCluster: join, marker });
   await restore.announce(options, clusterName).catch(async (error: unknown) => {
     await disk.close(false);
     throw error;

@@ -1,7 +1,7 @@
 import type { NodeAddress } from '../../model/node-address.ts';
 import { type PartitionerName, partitionerNamed } from '../../model/partitioner.ts';
 import { alternateZones } from '../../model/placement.ts';
-import { evenOwners, Ring } from '../../model/ring.ts';
+import { evenOwners, firstEpoch, Ring } from '../../model/ring.ts';
 import { type Zones, zonesOf } from '../../model/zones.ts';
 
 /** The settings that determine replica placement. They must match on all nodes. */
@@ -14,13 +14,11 @@ export interface NodeRingOptions {
   readonly replicationFactor?: number;
 }
 
-const ringEpochFirst = 1;
-
 /** Builds the initial ring of a cluster. */
 export function nodeRing(options: NodeRingOptions, zones: Zones = zonesOf(options.replicas)): Ring {
   const names = options.replicas.map(({ name }) => name);
   return new Ring({
-    epoch: ringEpochFirst,
+    epoch: firstEpoch,
     partitioner: partitionerNamed(options.partitioner ?? 'hash'),
     replicationFactor: options.replicationFactor ?? 3,
     owners: evenOwners(alternateZones(names, zones)),

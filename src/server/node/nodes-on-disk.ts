@@ -2,11 +2,13 @@ import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { NodeAddress } from '../../model/node-address.ts';
 import { alternateZones } from '../../model/placement.ts';
+import type { Ring } from '../../model/ring.ts';
 import { ringOfOrigin } from '../../model/ring-origin.ts';
 import { ringFileName } from '../storage/directory/files.ts';
 import { DiskStateFile } from '../storage/state/disk-state-file.ts';
-import { ringFormat } from '../storage/state/stored-ring.ts';
-import { systemFileAccess as files } from '../storage/tables/system-file-access.ts';
+import { changedRing, ringFormat } from '../storage/state/stored-ring.ts';
+import type { FileAccess } from '../storage/tables/file-access.ts';
+import { systemFileAccess } from '../storage/tables/system-file-access.ts';
 
 /**
  * Returns the members of a local cluster according to the newest stored ring. The replicas file
@@ -21,8 +23,7 @@ export function nodesOnDisk(
   const names = replicas.map(({ name }) => name);
   const folders = existsSync(root) ? readdirSync(root) : [];
   const rings = folders.flatMap((folder) => {
-    const ring = DiskStateFile.salvage(files, ringFormat, join(root, folder, ringFileName))?.state
-      .ring;
+    const ring = changedRingIn(join(root, folder));
     const first = ring && ringOfOrigin(ring.origin);
     return first && first.nodes.join() === alternateZones(names, first.zones).join() ? [ring] : [];
   });
@@ -34,6 +35,15 @@ export function nodesOnDisk(
 
 /** Whether a node's data directory records its address, as it does after the node has joined. */
 export function hasStoredAddress(directory: string, node: string): boolean {
-  const ring = DiskStateFile.salvage(files, ringFormat, join(directory, ringFileName))?.state.ring;
-  return ring?.addresses.some(({ name }) => name === node) ?? false;
+  return changedRingIn(directory)?.addresses.some(({ name }) => name === node) ?? false;
+}
+
+/** The ring in a data directory that is not open; `undefined` if it has never changed. */
+export function changedRingIn(
+  directory: string,
+  files: FileAccess = systemFileAccess,
+): Ring | undefined {
+  return changedRing(
+    DiskStateFile.salvage(files, ringFormat, join(directory, ringFileName))?.state,
+  );
 }

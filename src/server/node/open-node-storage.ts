@@ -6,13 +6,15 @@ import { defaultHintLimits, type HintLimits } from '../hinted-handoff/hint-store
 import type { NodeContext } from '../protocol/node-context.ts';
 import { DataDirectory } from '../storage/directory/data-directory.ts';
 import { type FileSystem, systemFileSystem } from '../storage/directory/file-system.ts';
+import { hasOwnFiles } from '../storage/directory/files.ts';
 import { RestoreMarker } from '../storage/state/restore-marker.ts';
+import { changedRing } from '../storage/state/stored-ring.ts';
 import { type Disk, type OpenDirectory, openDisk } from './disk.ts';
 import { retryJoin } from './join-retry.ts';
-import { type JoinedCluster, joinCluster } from './joining.ts';
+import type { JoinCluster, JoinedCluster } from './joining.ts';
 import { MemoryDirectory } from './memory-directory.ts';
 import { type NodeRingOptions, nodeRing } from './node-ring.ts';
-import type { PeerIdentity } from './peer-identity.ts';
+import { changedRingIn } from './nodes-on-disk.ts';
 import { type ZookeeperRoot, zookeeperPartitioner } from './zookeeper-partitioner.ts';
 
 /** The settings that locate a node's data and its cluster. */
@@ -34,7 +36,7 @@ export interface NodeStorageOptions extends NodeRingOptions {
   readonly dataDirectory?: string;
   /** Whether to start empty and rebuild lost data from the other replicas. */
   readonly rebuild?: boolean;
-  /** Whether the data directory may be a snapshot, as in a full cluster restore. */
+  /** Whether the whole cluster is restored from snapshots. A node without one rebuilds. */
   readonly restore?: boolean;
 }
 
@@ -43,7 +45,7 @@ interface StorageComponents extends Omit<NodeContext, 'ring'> {
   readonly directory: OpenDirectory | undefined;
   /** Holds the data directory; the operating system's by default. */
   readonly files?: FileSystem | undefined;
-  readonly identity: PeerIdentity | undefined;
+  readonly joinCluster: JoinCluster;
   readonly onFailure: (reason: unknown) => void;
 }
 
@@ -70,9 +72,12 @@ export async function openNodeStorage(
     const found = directory ?? new MemoryDirectory().open(clock);
     return openDisk(components, found, { limits, firstRing, onFailure });
   }
+  const { clusterName, restore = false } = options;
+  const rebuild = mustRebuild(files, dataDirectory, options);
   // Join before creating the directory, so that a refused node leaves no files behind.
-  const joinedEarly = files.exists(dataDirectory) ? undefined : await join(components, options);
-  const { clusterName, rebuild = false, restore = false } = options;
+  const joinedEarly = files.exists(dataDirectory)
+    ? undefined
+    : await join(components, { ...options, rebuild });
   const place = { node, clusterName, rebuild, restore };
   const opened = await DataDirectory.open(components, dataDirectory, place);
   let joined: JoinedCluster | undefined;
@@ -88,6 +93,8 @@ export async function openNodeStorage(
   await opened.bindToRing(firstRing.origin);
   const disk = await openDisk(components, opened, { limits, firstRing, onFailure });
   if (joined !== undefined) await adoptCluster(disk, joined);
+  if (restore && opened.isRebuilding && disk.ownData.clusterId === '')
+    await disk.restoreMarker.set();
   const known = [...options.replicas, ...disk.ring.current.addresses];
   if (known.some(({ name }) => name === node)) return disk;
   await disk.close(false);
@@ -109,7 +116,9 @@ async function adoptCluster(
   // A peer that left and rejoined while this node was down has a new data ID.
   for (const peer of joined.ring.nodes) if (!nodes.includes(peer)) peerData.forget(peer);
   await ring.adopt(joined.ring);
-  if (ownData.clusterId === '') await ownData.joinCluster(joined.clusterId);
+  if (ownData.clusterId !== '') return;
+  if (joined.ring.epoch === ring.current.epoch) await ring.setBaseline(joined.ring.versionBaseline);
+  await ownData.joinCluster(joined.clusterId);
 }
 
 /** Contacts the seed node, if there is one. An existing member tolerates an unreachable seed. */
@@ -118,20 +127,18 @@ async function join(
   { clusterName, host, join: through, port, rebuild = false, zone }: NamedOptions,
   opened?: DataDirectory,
 ): Promise<JoinedCluster | undefined> {
-  const { identity, logger, node } = components;
+  const { joinCluster, logger, node } = components;
   if (through === undefined) return undefined;
   // ClusterRestore announces a restored node, which keeps the ring of its snapshot.
-  if (opened !== undefined && new RestoreMarker(opened.tables).isSet) return undefined;
+  if (opened?.isRebuilding === false && new RestoreMarker(opened.tables).isSet) return undefined;
   const { isRebuilding } = opened ?? { isRebuilding: rebuild };
   const clusterId = opened?.stateFile.read().provenance.clusterId ?? '';
-  const addresses = opened?.ringFile.read().ring?.addresses ?? [];
+  const addresses = changedRing(opened?.ringFile.read())?.addresses ?? [];
   const known = addresses.find(({ name }) => name === node);
   const place = { host: host ?? known?.host, port: port ?? known?.port };
   const params = { node, through, clusterName, clusterId, isRebuilding, zone, ...place };
   try {
-    return await retryJoin(components, params, known !== undefined, () =>
-      joinCluster(components, params, identity?.credentialsFor()),
-    );
+    return await retryJoin(components, params, known !== undefined, () => joinCluster(params));
   } catch (error: unknown) {
     const { code, message } = QuorateError.from(error);
     if (known === undefined || code !== 'CONNECTION_FAILED') throw error;
@@ -149,7 +156,7 @@ async function firstRingOf(
   const storedRing = opened.firstRing;
   if (replicas.length > 0) {
     // An unused directory may remember the default from a start that ZooKeeper then rejected.
-    const isUnused = opened.isEmpty && opened.ringFile.read().ring === undefined;
+    const isUnused = opened.isEmpty && changedRing(opened.ringFile.read()) === undefined;
     const partitioner =
       options.partitioner ??
       (isUnused ? await zookeeperPartitioner(components, options.zookeeper) : undefined) ??
@@ -176,6 +183,24 @@ function requireCluster(
   if (dataDirectory !== undefined && files.exists(dataDirectory)) return;
   if (replicas.length === 0) throw noClusterError(node);
   if (!replicas.some(({ name }) => name === node)) throw notListedError({ node, replicas });
+}
+
+/**
+ * Whether the node must copy its data from its peers. A restored node without a snapshot must too,
+ * because it is missing writes that it acknowledged.
+ *
+ * @throws QuorateError CONFIGURATION if it knows no peer.
+ */
+function mustRebuild(
+  files: FileSystem,
+  dataDirectory: string,
+  { join: through, node, rebuild, replicas, restore }: NodeStorageOptions,
+): boolean {
+  if (!rebuild && (!restore || hasOwnFiles(files, dataDirectory))) return false;
+  const nodes = changedRingIn(dataDirectory, files)?.nodes ?? replicas.map(({ name }) => name);
+  if (nodes.length !== 1 || through !== undefined) return true;
+  const message = `${node} knows no other node from which to copy its data: if nodes have joined its cluster, add --join host:port with one of them; to start a new, empty cluster, use an empty data directory without --rebuild or --restore`;
+  throw new QuorateError('CONFIGURATION', { node }, message);
 }
 
 function notListedError({

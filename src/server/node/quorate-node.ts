@@ -1,14 +1,11 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import { formatHostPort, type NodeAddress, peerPortOf } from '../../model/node-address.ts';
-import { sleep } from '../../runtime/clock.ts';
 import type { ApiServer } from '../api/api-server.ts';
 import type { NodeStatus } from '../handlers/cluster-handlers.ts';
 import type { NodeEngineService } from '../handlers/engine-service.ts';
 import type { ZookeeperMembership } from '../membership/zookeeper-membership.ts';
-import type { Refusal } from '../peers/codecs/frames.ts';
-import { liveSilenceMsMax } from '../peers/peer-link.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
-import type { ClusterRestore } from './cluster-restore.ts';
+import { ClusterEntry } from './cluster-entry.ts';
 import type { Engine } from './engine.ts';
 import type { QuorateNodeComponents, QuorateNodeOptions } from './node-options.ts';
 import { createNodeParts } from './node-parts.ts';
@@ -19,7 +16,6 @@ import type { Warnings } from './warnings.ts';
 /** Grace period for in-flight requests during shutdown. */
 const drainMsMax = 5_000;
 
-const joinedCheckMs = 20;
 /** How long startup waits for ZooKeeper before continuing without it. */
 const zookeeperWaitMsMax = 5_000;
 
@@ -35,7 +31,7 @@ export class QuorateNode {
   readonly #options: QuorateNodeOptions;
   readonly #own: NodeAddress;
   readonly #engine: Engine;
-  readonly #restore: ClusterRestore;
+  readonly #entry: ClusterEntry;
   readonly #service: NodeEngineService;
   readonly #apiServer: ApiServer;
   /** `undefined` if peers use the client port. */
@@ -44,7 +40,6 @@ export class QuorateNode {
   readonly #warnings: Warnings;
   #status: NodeStatus = 'initializing';
   #isClockSkewed = false;
-  #dataRefusal: Refusal | undefined;
   #listening: Promise<NodePorts> | undefined;
   #stopping: Promise<void> | undefined;
 
@@ -68,7 +63,6 @@ export class QuorateNode {
     onOutdated: (message: string) => void,
   ) {
     const { context, addresses, restore } = resources;
-    this.#restore = restore;
     this.#context = context;
     this.#options = options;
     this.#own = addresses.of(context.node);
@@ -90,7 +84,9 @@ export class QuorateNode {
     this.#warnings = parts.warnings;
     this.#apiServer = parts.apiServer;
     this.#peerServer = parts.peerServer;
-    this.#engine.links.onDataRefused((refusal) => this.#onDataRefused(refusal, onOutdated));
+    this.#entry = new ClusterEntry(parts.engine, restore, (message) =>
+      this.#onDataRefused(message, onOutdated),
+    );
     this.#reportMembership();
   }
 
@@ -135,12 +131,9 @@ export class QuorateNode {
     // The node may have been stopped while its worker processes were starting.
     if (this.#stopping !== undefined) return;
     await Promise.all([this.#engine.start(), this.#zookeeper?.start(zookeeperWaitMsMax)]);
-    const rejection = await this.#untilJoined();
-    const isAborted = () =>
-      Boolean(this.#stopping ?? this.#dataRefusal ?? this.#zookeeper?.problem);
-    if (rejection === undefined) await this.#restore.commit(this.#engine, isAborted);
-    const { message } = rejection ?? this.#dataRefusal ?? {};
-    const refusal = this.#zookeeper?.problem ?? message ?? this.#engine.rebuildProblem;
+    const isAborted = () => this.#status === 'draining' || this.#zookeeper?.problem !== undefined;
+    const rejection = await this.#entry.complete(isAborted);
+    const refusal = this.#zookeeper?.problem ?? rejection;
     if (refusal !== undefined) {
       await this.stop();
       throw new QuorateError('CONFIGURATION', {}, refusal);
@@ -150,27 +143,6 @@ export class QuorateNode {
     this.#warnings.start();
     this.#status = 'ready';
     this.#reportHealth();
-  }
-
-  /**
-   * Waits until this node has a cluster ID. A `duplicate-node` refusal is tolerated briefly,
-   * because peers with half-open connections consider the previous run live until it times out.
-   *
-   * @returns the refusal, if no peer accepts this node.
-   */
-  async #untilJoined(): Promise<Refusal | undefined> {
-    const { clock } = this.#context;
-    const { links } = this.#engine;
-    const untilMs = clock.monotonicMs() + 2 * liveSilenceMsMax;
-    while (this.#status !== 'draining') {
-      const [refusal, ...others] = links.peerRefusals();
-      const isDuplicate = [refusal, ...others].some((one) => one?.reason === 'duplicate-node');
-      const isTransient = isDuplicate && clock.monotonicMs() < untilMs;
-      if (refusal !== undefined && !isTransient) return refusal;
-      if (this.#dataRefusal !== undefined || (links.isJoined && !isTransient)) return undefined;
-      await sleep(clock, joinedCheckMs);
-    }
-    return undefined;
   }
 
   /** The client address, as `host:port`. */
@@ -229,15 +201,12 @@ export class QuorateNode {
     await this.#peerServer?.stop();
   }
 
-  /** One peer's refusal is final. Otherwise two nodes that lost their data could form a quorum. */
-  #onDataRefused(refusal: Refusal, onOutdated: (message: string) => void): void {
-    const isKnown = this.#dataRefusal !== undefined;
-    this.#dataRefusal = refusal;
-    if (isKnown || this.#status !== 'ready') return;
+  #onDataRefused(message: string, onOutdated: (message: string) => void): void {
+    if (this.#status !== 'ready') return;
     this.#status = 'draining';
     this.#reportHealth();
     void this.#engine.drain();
-    onOutdated(refusal.message);
+    onOutdated(message);
   }
 
   #drain(): Promise<void> {

@@ -6,37 +6,69 @@
  * 2. A node without an ID (new, in-memory, rebuilding or restored) serves no requests. It adopts
  *    the ID of the first peer that welcomes it, and serves once the ID is durable. A peer welcomes
  *    only nodes that it can call back at their configured address, which excludes other clusters.
- * 3. If no node has an ID, the cluster is new. The first node of the ring generates one, but only
- *    after a handshake with every other node, so an existing ID is always found first.
- * 4. With ZooKeeper, nodes agree on the ID there without waiting for missing nodes, except that a
- *    rebuilding node still waits. If ZooKeeper is unreachable, rule 3 applies after a delay that
+ * 3. If no node has an ID, the cluster is new or restored. The first node of the ring generates one,
+ *    but only after a handshake with every other node, so an existing ID is always found first.
+ * 4. The replicas file lists only the founding nodes, so the cluster may live on in others. No ID is
+ *    generated if every known node is rebuilding, or while such a later member is calling.
+ * 5. With ZooKeeper, new nodes agree on the ID there without waiting for missing nodes. Rebuilding
+ *    and restored nodes still wait. If ZooKeeper is unreachable, rule 3 applies after a delay that
  *    lets peers fetch an ID from it.
+ * 6. The version baseline is chosen and adopted together with the ID, and is durable first. Every
+ *    node that serves requests therefore has the same one.
  *
  * A crash before a new ID is durable is harmless, because the ID has not been announced. This
- * module makes the decision; `cluster-joining.ts` collects the inputs and acts on it.
+ * module makes the decisions; `cluster-joining.ts` collects the inputs and acts on them.
  */
+import { clockAtMs } from '../../model/version.ts';
+import type { Hello } from './codecs/frames.ts';
 
-/**
- * The next step of a node without a cluster ID: adopt one (`take`), generate one (`draw`) or wait.
- */
+/** The part of a reachable peer's handshake that these rules use. */
+export interface FoundingPeer
+  extends Pick<Hello, 'clusterId' | 'epoch' | 'clockMs' | 'versionBaseline'> {
+  readonly data: { readonly isRebuilding: boolean };
+}
+
+/** What a node without a cluster ID knows about its cluster. */
+export interface FoundingView {
+  readonly own: string;
+  readonly isRebuilding: boolean;
+  /** All node names, in ring order. */
+  readonly nodes: readonly string[];
+  readonly peers: ReadonlyMap<string, FoundingPeer>;
+  /** Whether a node that is not in `nodes` has recently called as a member of this cluster. */
+  readonly hasLaterMember: boolean;
+}
+
+/** The next step of a node without a cluster ID. */
 export type FoundingStep =
-  | { readonly kind: 'take'; readonly clusterId: string }
+  /** Adopt the ID of a peer. */
+  | { readonly kind: 'take'; readonly from: FoundingPeer }
+  /** Generate an ID. */
   | { readonly kind: 'draw' }
-  | { readonly kind: 'wait'; readonly for: readonly string[] };
+  | { readonly kind: 'wait'; readonly for: readonly string[] }
+  /** The cluster exists elsewhere, and the operator must name one of its members. */
+  | { readonly kind: 'needs-seed' };
 
-/**
- * @param nodes all node names, in ring order.
- * @param peerClusterIds the cluster ID of each reachable peer; empty for a peer without one.
- */
-export function nextFoundingStep(
-  own: string,
-  nodes: readonly string[],
-  peerClusterIds: ReadonlyMap<string, string>,
-): FoundingStep {
-  const clusterId = [...peerClusterIds.values()].find((id) => id !== '');
-  if (clusterId !== undefined) return { kind: 'take', clusterId };
-  const missing = nodes.filter((node) => node !== own && !peerClusterIds.has(node));
+export function nextFoundingStep(view: FoundingView): FoundingStep {
+  const { own, nodes, peers } = view;
+  const from = [...peers.values()].find(({ clusterId }) => clusterId !== '');
+  if (from !== undefined) return { kind: 'take', from };
+  if (view.hasLaterMember) return { kind: 'needs-seed' };
+  const missing = nodes.filter((node) => node !== own && !peers.has(node));
   if (missing.length > 0) return { kind: 'wait', for: missing };
+  const isAllLost = view.isRebuilding && [...peers.values()].every(({ data }) => data.isRebuilding);
+  if (isAllLost) return { kind: 'needs-seed' };
   const [first = own] = nodes;
   return first === own ? { kind: 'draw' } : { kind: 'wait', for: [first] };
+}
+
+/**
+ * The version baseline of a cluster that is founded now; 0 if a peer's release would not adopt it.
+ * It is the median of the nodes' clocks, so that one wrong clock does not affect every version.
+ */
+export function foundingBaseline(realtimeMs: number, peers: FoundingView['peers']): bigint {
+  const hellos = [...peers.values()];
+  if (hellos.some(({ versionBaseline }) => versionBaseline === undefined)) return 0n;
+  const clocksMs = [realtimeMs, ...hellos.map(({ clockMs }) => clockMs)].sort((a, b) => a - b);
+  return clockAtMs(clocksMs[Math.floor(hellos.length / 2)] ?? realtimeMs);
 }

@@ -1,24 +1,26 @@
+import { firstEpoch, type RingKeeper } from '../../model/ring.ts';
 import type { Timer } from '../../runtime/clock.ts';
 import { drawId, shortId } from '../../runtime/random.ts';
 import { withLineage } from '../protocol/cluster-lineage.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
-import { type FoundingStep, nextFoundingStep } from './cluster-founding.ts';
+import type { ClusterIdentity, ClusterRegister } from '../protocol/ports.ts';
+import {
+  type FoundingStep,
+  type FoundingView,
+  foundingBaseline,
+  nextFoundingStep,
+} from './cluster-founding.ts';
 import type { OwnData } from './data-history.ts';
 
-/** A write-once register in which a new cluster agrees on its ID without waiting for all nodes. */
-export interface ClusterRegister {
-  /**
-   * Stores `proposed` if the register is empty. Returns the stored ID, or `undefined` if
-   * unreachable.
-   */
-  agree(proposed: string): Promise<string | undefined>;
-}
-
+/** Dependencies of {@link ClusterJoining}. */
 export interface ClusterJoiningContext extends NodeContext {
+  readonly ring: RingKeeper;
   readonly ownData: OwnData;
   readonly register?: ClusterRegister | undefined;
-  /** The cluster ids of the reachable peers; see {@link nextFoundingStep}. */
-  readonly heard: () => ReadonlyMap<string, string>;
+  /** Set while the node takes part in a snapshot restore. */
+  readonly restoreMarker?: { readonly isSet: boolean };
+  /** The handshakes of the reachable peers, once the local ring is at least as new as theirs. */
+  readonly heard: () => FoundingView['peers'];
   /** Called once the node's cluster id is durable. */
   readonly onJoined: () => void;
 }
@@ -28,6 +30,13 @@ const pollEveryMs = 500;
 const registerMsMax = 5_000;
 /** Delays the "waiting" warning, so that nodes that start together do not log it. */
 const warnAfterMs = 2_000;
+/** A running member dials an unreachable peer at least once in this time. */
+const redialMsMax = 1_500;
+/** How long a call from a later member prevents founding. */
+const laterMemberMs = 60_000;
+
+const seedAdvice =
+  'restart it with --rebuild --join HOST:PORT, naming a running node of its cluster';
 
 /** Obtains a node's cluster ID, following the rules in `cluster-founding.ts`. */
 export class ClusterJoining {
@@ -36,9 +45,10 @@ export class ClusterJoining {
   #startedAtMs: number | undefined;
   /** The earliest time at which this node may generate an ID; unset while a peer is missing. */
   #generateAtMs: number | undefined;
+  #laterMemberAtMs = Number.NEGATIVE_INFINITY;
   #isBusy = false;
   #isStopped = false;
-  #lastMissing = '';
+  #lastWarning = '';
   #warnedAtMs = 0;
 
   constructor(context: ClusterJoiningContext) {
@@ -57,6 +67,11 @@ export class ClusterJoining {
     this.#timer?.cancel();
   }
 
+  /** Records a call from a member of this cluster that the local ring does not list. */
+  noteLaterMember(): void {
+    this.#laterMemberAtMs = this.#context.clock.monotonicMs();
+  }
+
   /** Re-evaluates the rules, for example after a handshake. */
   look(): void {
     if (this.#isBusy || this.#isStopped || this.#context.ownData.clusterId !== '') return;
@@ -71,55 +86,108 @@ export class ClusterJoining {
   }
 
   async #step(): Promise<void> {
-    const { node, logger, ownData, ring, heard, onJoined } = this.#context;
-    const next = () => nextFoundingStep(node, ring.current.nodes, heard());
-    const { kind } = next();
-    // A rebuilding node waits for its peers, which have the ID even if the register has lost it.
-    const usesRegister = kind === 'draw' || (kind === 'wait' && !ownData.origin.isRebuilding);
-    const agreed = usesRegister ? await this.#agree() : undefined;
+    const { logger, ownData, ring, onJoined } = this.#context;
+    // A sole founder has no peer to ask, so it first gives later members time to call.
+    const isSoleFounder = ring.current.nodes.length === 1 && ownData.origin.id !== '';
+    if (isSoleFounder && this.#waitedMs < redialMsMax) return;
+    const agreed = await this.#agree();
     // Decide again: a peer may have supplied an ID during the call to the register.
-    const clusterId = agreed ?? this.#idFromStep(next());
-    if (clusterId === undefined || this.#isStopped) return;
-    await ownData.joinCluster(clusterId);
+    const step = this.#nextStep();
+    const identity = step.kind === 'take' ? this.#taken(step) : (agreed ?? this.#drawn(step));
+    if (identity === undefined || this.#isStopped) return;
+    await ring.setBaseline(identity.versionBaseline);
+    await ownData.joinCluster(identity.clusterId);
     if (this.#isStopped) return;
-    logger.info('joined the cluster', { cluster: shortId(clusterId) });
+    logger.info('joined the cluster', { cluster: shortId(identity.clusterId) });
     onJoined();
   }
 
-  async #agree(): Promise<string | undefined> {
-    const { register } = this.#context;
-    // A peer that has not been contacted yet may already have an ID.
-    return this.#startedAtMs === undefined ? undefined : register?.agree(this.#newId());
+  #nextStep(): FoundingStep {
+    const { clock, heard, node, ownData, ring } = this.#context;
+    return nextFoundingStep({
+      own: node,
+      isRebuilding: ownData.origin.isRebuilding,
+      nodes: ring.current.nodes,
+      peers: heard(),
+      hasLaterMember: clock.monotonicMs() < this.#laterMemberAtMs + laterMemberMs,
+    });
   }
 
-  /** The cluster ID that results from a step; `undefined` if the node must keep waiting. */
-  #idFromStep(step: FoundingStep): string | undefined {
+  #usesRegister(): boolean {
+    // A peer that has not been contacted yet may already have an ID.
+    if (this.#startedAtMs === undefined) return false;
+    const { kind } = this.#nextStep();
+    // The register may have lost the ID of a rebuilding node, and has the baseline from before a restore.
+    const isNew = !this.#context.ownData.origin.isRebuilding && !this.#isRestoring;
+    return kind === 'draw' || (kind === 'wait' && isNew);
+  }
+
+  async #agree(): Promise<ClusterIdentity | undefined> {
+    const { register, ring } = this.#context;
+    if (register === undefined || !this.#usesRegister()) return undefined;
+    const proposed = this.#newIdentity();
+    const agreed = await register.agree(proposed);
+    if (agreed === undefined || (ring.current.epoch === firstEpoch && !this.#isRestoring))
+      return agreed;
+    const { versionBaseline } = this.#isRestoring ? proposed : ring.current;
+    return { clusterId: agreed.clusterId, versionBaseline };
+  }
+
+  #taken({ from }: FoundingStep & { readonly kind: 'take' }): ClusterIdentity {
+    const { epoch, versionBaseline: own } = this.#context.ring.current;
+    const versionBaseline = from.epoch === epoch ? (from.versionBaseline ?? own) : own;
+    return { clusterId: from.clusterId, versionBaseline };
+  }
+
+  /** A new identity; `undefined` if the node must keep waiting. */
+  #drawn(step: Exclude<FoundingStep, { readonly kind: 'take' }>): ClusterIdentity | undefined {
     const { clock, register } = this.#context;
     const nowMs = clock.monotonicMs();
-    if (step.kind === 'take') return step.clusterId;
     if (step.kind === 'draw') {
       // A peer that just connected may be able to reach the register, so give it time to do so.
       this.#generateAtMs ??= nowMs + (register === undefined ? 0 : registerMsMax);
-      return nowMs >= this.#generateAtMs ? this.#newId() : undefined;
+      return nowMs >= this.#generateAtMs ? this.#newIdentity() : undefined;
     }
     this.#generateAtMs = undefined;
-    const waitedMs = this.#startedAtMs === undefined ? 0 : nowMs - this.#startedAtMs;
-    if (waitedMs >= warnAfterMs) this.#warnWaiting(step.for.join(', '));
+    if (this.#waitedMs >= warnAfterMs) this.#warn(this.#obstacleOf(step));
     return undefined;
   }
 
-  #newId(): string {
-    return withLineage(drawId(this.#context.random), this.#context.ownData.lineage);
+  #newIdentity(): ClusterIdentity {
+    const { clock, heard, ownData, random } = this.#context;
+    return {
+      clusterId: withLineage(drawId(random), ownData.lineage),
+      versionBaseline: foundingBaseline(clock.realtimeMs(), heard()),
+    };
   }
 
-  #warnWaiting(missing: string): void {
+  #obstacleOf(step: FoundingStep): string {
+    if (step.kind !== 'wait') return `no node that it knows has the cluster's data; ${seedAdvice}`;
+    const waiting = `waiting for ${step.for.join(', ')}`;
+    if (this.#context.ownData.origin.isRebuilding)
+      return `${waiting}; if they have left the cluster, ${seedAdvice}`;
+    return this.#isRestoring
+      ? `${waiting}; a restored cluster starts when all its nodes are connected`
+      : `${waiting}; a new cluster starts when all nodes in the replicas file are connected`;
+  }
+
+  #warn(obstacle: string): void {
     const nowMs = this.#context.clock.monotonicMs();
-    if (missing === this.#lastMissing || nowMs - this.#warnedAtMs < warnAfterMs) return;
-    this.#lastMissing = missing;
+    if (obstacle === this.#lastWarning || nowMs - this.#warnedAtMs < warnAfterMs) return;
+    this.#lastWarning = obstacle;
     this.#warnedAtMs = nowMs;
     this.#context.logger.warn(
-      `this node has not joined a cluster and serves no requests: waiting for ${missing}; a new cluster starts when all nodes in the replicas file are connected`,
+      `this node has not joined a cluster and serves no requests: ${obstacle}`,
     );
+  }
+
+  get #isRestoring(): boolean {
+    return this.#context.restoreMarker?.isSet === true;
+  }
+
+  get #waitedMs(): number {
+    const nowMs = this.#context.clock.monotonicMs();
+    return nowMs - (this.#startedAtMs ?? nowMs);
   }
 
   #poll(): void {

@@ -61,8 +61,10 @@ export function validateHello(
     };
   }
   // Members of a cluster converge on the newest ring. Nodes without a cluster ID can differ in
-  // epoch only after a restore, where each snapshot holds the data for its own ring.
-  if (own.clusterId === '' && other.clusterId === '' && other.epoch !== own.epoch) {
+  // epoch only after a restore, where each snapshot holds the data for its own ring. A rebuilding
+  // node has no data, and can adopt the ring of a snapshot.
+  const canAdopt = (other.epoch < own.epoch ? other : own).data.isRebuilding;
+  if (own.clusterId === '' && other.clusterId === '' && other.epoch !== own.epoch && !canAdopt) {
     return {
       reason: 'ring',
       message: `the snapshots differ: ${own.node} was restored with epoch ${own.epoch} of the ring, ${other.node} with epoch ${other.epoch}, so keys could be missing: restore snapshots between which the ring did not change`,
@@ -76,6 +78,13 @@ export function validateHello(
     return { reason: 'duplicate-node', message };
   }
   return undefined;
+}
+
+/** Whether a caller joined a cluster with the same name and initial ring after the local ring. */
+export function isLaterMember(other: Hello, own: Hello, nodes: readonly string[]): boolean {
+  const isSameCluster =
+    other.clusterName === own.clusterName && other.ringOrigin === own.ringOrigin;
+  return isSameCluster && other.epoch > own.epoch && !nodes.includes(other.node);
 }
 
 /** The refusal for a node that is not in the local ring. */

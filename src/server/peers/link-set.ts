@@ -6,7 +6,7 @@ import type { ClockMonitor } from '../protocol/clock-monitor.ts';
 import type { HeartbeatStats } from '../protocol/heartbeat-stats.ts';
 import type { ReplicaStatus } from '../protocol/replica-messages.ts';
 import { missingRingSupport } from '../ring/ring-capabilities.ts';
-import { ClusterJoining, type ClusterRegister } from './cluster-joining.ts';
+import { ClusterJoining, type ClusterJoiningContext } from './cluster-joining.ts';
 import type { FrameChannel, FrameDialer, Hello, Refusal, ResponseFrame } from './codecs/frames.ts';
 import {
   formerIds,
@@ -16,6 +16,7 @@ import {
   validatePeerData,
 } from './data-history.ts';
 import {
+  isLaterMember,
   ownRelease,
   protocolVersion,
   refuseData,
@@ -27,7 +28,9 @@ import { PeerLink, type PeerLinkContext } from './peer-link.ts';
 import { PeerSession, type ReplicaService } from './peer-session.ts';
 
 /** Dependencies of {@link LinkSet}. */
-export interface LinkSetContext extends PeerLinkContext {
+export interface LinkSetContext
+  extends PeerLinkContext,
+    Pick<ClusterJoiningContext, 'register' | 'restoreMarker'> {
   readonly clusterName: string;
   /** A random 64-bit ID of this run of the process. */
   readonly incarnation: bigint;
@@ -40,8 +43,6 @@ export interface LinkSetContext extends PeerLinkContext {
   readonly onNews?: (news: HeartbeatStats) => void;
   readonly ownData: OwnData;
   readonly peerData: PeerDataStore;
-  /** Assigns the ID of a new cluster. Without it, the first node of the ring does. */
-  readonly register?: ClusterRegister | undefined;
   readonly dialerOf: (node: string) => FrameDialer;
   /** Overrides the announced release, to simulate a mixed-version cluster. */
   readonly release?: Release | undefined;
@@ -74,6 +75,7 @@ export class LinkSet {
   readonly #accepted = new Map<string, bigint>();
   #onSettled: (() => void) | undefined;
   #timer: Timer | undefined;
+  #hasFormerData = false;
   #isStarted = false;
   #isStopped = false;
 
@@ -87,10 +89,11 @@ export class LinkSet {
     context.ring.onChange(() => {
       this.#broadcastRing();
       this.#syncLinks();
+      this.#joining.look();
     });
     this.#joining = new ClusterJoining({
       ...context,
-      heard: () => this.#peerClusterIds(),
+      heard: () => this.#syncedWelcomes(),
       onJoined: () => this.#onJoined(),
     });
   }
@@ -161,6 +164,11 @@ export class LinkSet {
   hasSyncedRing(node: string): boolean {
     const welcome = this.#links.get(node)?.welcome;
     return welcome !== undefined && welcome.epoch <= this.#context.ring.current.epoch;
+  }
+
+  /** Whether every peer confirms that it has never known another data directory for this node. */
+  get isFirstDirectory(): boolean {
+    return !this.#hasFormerData && [...this.#links.keys()].every((peer) => this.isLive(peer));
   }
 
   /** The operations that a replica currently serves; none while it is unreachable. */
@@ -252,6 +260,8 @@ export class LinkSet {
 
   /** Must run synchronously, so that the ring precedes every request planned under it. */
   #broadcastRing(): void {
+    // A node without a snapshot must not carry one restored node's ring to another.
+    if (!this.isJoined) return;
     for (const link of this.#links.values()) link.sendRingIfNewer();
     for (const session of this.#sessions) session.sendRingIfNewer();
   }
@@ -273,6 +283,9 @@ export class LinkSet {
       data: this.#context.ownData.origin,
       standing: this.#context.service.standing,
       release: this.#release,
+      ...(this.#release.capabilities.includes('founding-baseline') && {
+        versionBaseline: this.#context.ring.current.versionBaseline,
+      }),
     };
   }
 
@@ -292,7 +305,10 @@ export class LinkSet {
   /** Verifies the caller by asking the node at its address to confirm the stream. */
   #onHello(hello: Hello, stream: bigint, session: PeerSession): void {
     const { node } = this.#context;
-    const refusal = validateHello(hello, this.#hello(), this.#context.ring.current.nodes);
+    const own = this.#hello();
+    const { nodes } = this.#context.ring.current;
+    if (isLaterMember(hello, own, nodes)) this.#joining.noteLaterMember();
+    const refusal = validateHello(hello, own, nodes);
     if (refusal !== undefined) return this.#refuse(session, hello.node, refusal);
     const link = this.#links.get(hello.node);
     assert(link !== undefined, 'each other node of the ring has a link');
@@ -338,6 +354,7 @@ export class LinkSet {
     const known = peerData.knownOf(node);
     const learned = learnData(data, known);
     if (learned !== undefined && learned !== known) peerData.remember(node, learned);
+    this.#hasFormerData ||= replaced.length > 0;
     if (ownData.origin.isRebuilding) ownData.addReplaced(replaced);
     this.#accepted.set(node, incarnation);
     this.capabilities.record(node, release);
@@ -351,13 +368,15 @@ export class LinkSet {
     if (known !== undefined) peerData.remember(node, { ...known, mark });
   }
 
-  #peerClusterIds(): ReadonlyMap<string, string> {
+  #syncedWelcomes(): ReadonlyMap<string, Hello> {
     const welcomes = [...this.#links.values()].flatMap(({ welcome }) => welcome ?? []);
-    return new Map(welcomes.map(({ node, clusterId }) => [node, clusterId]));
+    const synced = welcomes.filter(({ node }) => this.hasSyncedRing(node));
+    return new Map(synced.map((welcome) => [welcome.node, welcome]));
   }
 
   /** Announces the new cluster ID on established streams, which enables requests on them. */
   #onJoined(): void {
+    this.#broadcastRing();
     for (const session of this.#sessions) {
       if (session.peer !== undefined) this.#welcome(session.peer, session);
     }

@@ -45,8 +45,13 @@ export class HybridClock {
    */
   observe(clock: bigint, realtimeMs: number): boolean {
     if (isTooFarAhead(clock, this.timeAt(realtimeMs))) return false;
-    if (clock > this.#last) this.#last = clock;
+    this.raiseTo(clock);
     return true;
+  }
+
+  /** Ensures that all later clocks exceed `clock`, even if it is too far ahead to issue any yet. */
+  raiseTo(clock: bigint): void {
+    if (clock > this.#last) this.#last = clock;
   }
 
   /**

@@ -54,3 +54,16 @@ export interface HintSink {
   /** Marks tokens dirty: the target may be missing writes for which no hint exists. */
   mark(target: string, tokens: TokenSet): Promise<void>;
 }
+
+/** The values that are chosen once, when a cluster is created or restored. */
+export interface ClusterIdentity {
+  readonly clusterId: string;
+  /** See `version-baseline.ts`; 0 if the cluster has none. */
+  readonly versionBaseline: bigint;
+}
+
+/** A write-once register in which a new cluster agrees on its identity without waiting for all nodes. */
+export interface ClusterRegister {
+  /** Stores `proposed` if the register is empty. Returns its contents, or `undefined` if unreachable. */
+  agree(proposed: ClusterIdentity): Promise<ClusterIdentity | undefined>;
+}

@@ -3,12 +3,13 @@
  *
  * A conditional write normally takes the version directly after its base, so a restored cluster
  * would reissue every conditional version that was issued after the backup. To prevent that, the
- * nodes agree on a baseline, the clock at the time of the restore, and store it in the ring. A
- * chain of conditional writes that would start below the baseline starts at the baseline instead.
+ * ring holds a baseline: the clock at which the cluster was created or its snapshots were restored.
+ * A chain of conditional writes that would start below the baseline starts at the baseline instead.
  * Restores turn conditional records into plain ones, so every restored or absent key starts a chain.
  *
- * The successor of a version remains the same on every coordinator, as Paxos requires, and no new
- * put falls between a version and its successor, because hybrid clocks observe the baseline.
+ * Paxos requires every coordinator to give a version the same successor. The baseline is therefore
+ * fixed before the first request (see `cluster-founding.ts`), and imports never move it. No new put
+ * falls between a version and its successor, because hybrid clocks start above the baseline.
  */
 import type { Attempt } from '../../model/attempt.ts';
 import type { ConditionalChange } from '../../model/request.ts';

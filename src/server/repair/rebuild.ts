@@ -1,12 +1,13 @@
 import { assert } from '../../base/assert.ts';
 import { requestLifeMsMax } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
-import { requiredAcks } from '../../model/consistency-level.ts';
-import type { RingKeeper } from '../../model/ring.ts';
+import { intersectingCount } from '../../model/consistency-level.ts';
+import type { Ring, RingKeeper } from '../../model/ring.ts';
 import { noTokens, type TokenSet } from '../../model/token-set.ts';
 import { clockAtMs, laterClock } from '../../model/version.ts';
 import { readClock } from '../../runtime/clock.ts';
 import type { RepairBacklog } from '../hinted-handoff/repair-backlog.ts';
+import type { LinkSet } from '../peers/link-set.ts';
 import { Pause } from '../process/pause.ts';
 import type { ClockMonitor } from '../protocol/clock-monitor.ts';
 import { clockDriftMsMax, type HybridClock } from '../protocol/hybrid-clock.ts';
@@ -28,8 +29,7 @@ export interface RebuildContext extends NodeContext {
   readonly progress: RebuildProgress;
   readonly backlog: Pick<RepairBacklog, 'mark'>;
   readonly ring: RingKeeper & { readonly isUncertain: boolean; confirm(): Promise<void> };
-  /** Whether a peer has reported its ring and the local ring is at least as new. */
-  readonly hasSyncedRing: (node: string) => boolean;
+  readonly links: Pick<LinkSet, 'hasSyncedRing' | 'isFirstDirectory' | 'isJoined'>;
   /** A skewed clock would make the node promise ballots in the future. */
   readonly clockMonitor: Pick<ClockMonitor, 'verdict'>;
   readonly hybridClock: Pick<HybridClock, 'timeAt'>;
@@ -53,7 +53,8 @@ const logIntervalMs = 60_000;
 /**
  * Restores the data of a node that lost its disk. A write acknowledged by the lost disk may survive
  * on only one other replica, and it is unknown which. The node therefore accepts writes, but serves
- * no reads or version queries until it has streamed all its tokens from EVERY other replica.
+ * no reads or version queries until it has streamed all its tokens from EVERY other replica. With
+ * four or more replicas, it skips one that a ring change declares lost, if the others suffice.
  *
  * 1. Confirm the ring, which may have changed since the one that the node starts with. Enough peers
  *    must report theirs to intersect every quorum in which this node took part. Until then the node
@@ -63,7 +64,7 @@ const logIntervalMs = 60_000;
  *    may count an acknowledgement from the lost disk without having reached a second replica. No
  *    write acknowledged later depends on the lost data, since the node stores new writes
  *    throughout. For the same reason an interrupted stream can resume at its cursor without
- *    revisiting earlier keys.
+ *    revisiting earlier keys. There is no wait if no peer has known the lost disk, as after a restore.
  * 4. Stream each peer's accepted Paxos proposals, then its records. A record that is corrupt at the
  *    source is lost on two replicas. It is marked corrupt locally too, so that only its key waits
  *    for an operator while all others are served.
@@ -105,7 +106,10 @@ export class Rebuild {
     const known = saved?.ringDigest === ring.digest() ? saved : undefined;
     this.#arePeersMarkedDirty = known !== undefined;
     this.#keysCopied = known?.keysCopied ?? 0;
-    this.#tokens = streamer.sourcesOf(ring.tokensHeld(node));
+    const sources = [...streamer.sourcesOf(ring.tokensHeld(node))];
+    this.#tokens = new Map(
+      sources.filter(([source, tokens]) => !isDispensable(ring, node, source, tokens)),
+    );
     this.#sources = new Map(
       [...this.#tokens.keys()].map((source) => [source, known?.sources.get(source) ?? notStarted]),
     );
@@ -135,19 +139,19 @@ export class Rebuild {
   }
 
   async #run(): Promise<void> {
-    const { clock, logger } = this.#context;
+    const { clock, links, logger, ring } = this.#context;
     const beginMs = clock.monotonicMs() + requestLifeMsMax;
     while (!this.#pause.isEnded) {
       try {
-        if (this.#context.ring.isUncertain) await this.#tryConfirmRing();
+        if (ring.isUncertain) await this.#tryConfirmRing();
         if (!this.#arePeersMarkedDirty) await this.#markPeersDirty();
-        const isDue = this.#isClockTrusted() && clock.monotonicMs() >= beginMs;
-        if (isDue && (await this.#copyAll())) return;
+        const isDue = clock.monotonicMs() >= beginMs || links.isFirstDirectory;
+        if (isDue && !ring.isUncertain && this.#isClockTrusted() && (await this.#copyAll())) return;
       } catch (error: unknown) {
         logger.warn('rebuild step failed; retrying', { reason: QuorateError.from(error).message });
       }
       this.#logPendingSources();
-      await this.#pause.rest(this.#context.ring.isUncertain ? ringPollIntervalMs : retryEveryMs);
+      await this.#pause.rest(ring.isUncertain ? ringPollIntervalMs : retryEveryMs);
     }
   }
 
@@ -158,15 +162,23 @@ export class Rebuild {
 
   /** Confirms the ring once the reporting peers intersect every quorum that includes this node. */
   async #tryConfirmRing(): Promise<void> {
-    const { hasSyncedRing, node, ring } = this.#context;
-    const { owners, places } = ring.current;
+    const { links, node, ring } = this.#context;
+    if (!links.isJoined) return;
+    const { nodes: members, owners, places } = ring.current;
+    const isPeer = (other: string) => other !== node;
+    const countSynced = (peers: readonly string[]) =>
+      peers.filter((peer) => links.hasSyncedRing(peer)).length;
+    const acceptors = [...new Set(owners)];
+    // A sole acceptor decides rings alone, so any one member may be the only one that knows the last.
+    const witnesses = acceptors.some(isPeer) ? [] : members.filter(isPeer);
     const lists = places.flatMap(({ replicas, next = [] }) => [replicas, next]);
-    const isKnown = [[...new Set(owners)], ...lists].every((nodes) => {
-      if (!nodes.includes(node)) return true;
-      const others = nodes.filter((other) => other !== node);
-      const required = nodes.length - requiredAcks('QUORUM', nodes.length) + 1;
-      return others.filter(hasSyncedRing).length >= Math.min(others.length, required);
-    });
+    const isKnown =
+      countSynced(witnesses) === witnesses.length &&
+      [acceptors, ...lists].every((nodes) => {
+        if (!nodes.includes(node)) return true;
+        const others = nodes.filter(isPeer);
+        return countSynced(others) >= Math.min(others.length, intersectingCount(nodes.length));
+      });
     if (isKnown) await ring.confirm();
   }
 
@@ -251,6 +263,22 @@ export class Rebuild {
       { waitsFor: this.#pendingSources().join(', '), keysCopied: this.#keysCopied },
     );
   }
+}
+
+/** Whether a source is declared lost, and the remaining replicas of its tokens intersect every quorum. */
+function isDispensable(ring: Ring, node: string, source: string, tokens: TokenSet): boolean {
+  const without = ring.change?.without ?? [];
+  const isCovered = (list: readonly string[]) =>
+    !list.includes(node) ||
+    list.filter((each) => each !== node && !without.includes(each)).length >=
+      intersectingCount(list.length);
+  return (
+    without.includes(source) &&
+    tokens.tokens().every((token) => {
+      const { replicas, next = [] } = ring.placeOf(token);
+      return isCovered(replicas) && isCovered(next);
+    })
+  );
 }
 
 const notStarted: SourceProgress = { next: new Uint8Array(), isDone: false };

@@ -13,7 +13,7 @@ describe('an import as new', () => {
 
   /** Imports a value for the key, with client operations interleaved before the write. */
   async function importWhile(cluster: SimulatedCluster, meanwhile: () => Promise<unknown>) {
-    const { baseline, coordinator, hybridClock, ring } = cluster.engine('replica0');
+    const { coordinator, hybridClock, ring } = cluster.engine('replica0');
     await cluster.put('replica0', 7, 'old');
     const { record } = await cluster.read('replica0', 7);
     assert.ok(record !== undefined);
@@ -30,7 +30,6 @@ describe('an import as new', () => {
       },
     } as unknown as Coordinator;
     const components = {
-      baseline,
       clock: cluster.host('replica0'),
       coordinator: watched,
       hybridClock,
@@ -65,7 +64,7 @@ describe('an import as new', () => {
 describe('a plain import', () => {
   it('preserves a later conditional write even if its version is lower', async () => {
     const cluster = await SimulatedCluster.start();
-    const { baseline, coordinator, hybridClock, ring } = cluster.engine('replica0');
+    const { coordinator, hybridClock, ring } = cluster.engine('replica0');
     const clock = cluster.host('replica0');
     const textOf = (text: string) => ({ kind: 'text', bytes: Buffer.from(text) }) as const;
     const importOf = async (atMs: number) => {
@@ -75,7 +74,7 @@ describe('a plain import', () => {
       const request = { entries, asNew: false, overwrite: false, dryRun: false };
       const context = { timeoutMs: 2_000, onCancel: () => undefined };
       await cluster.time.settle(
-        importEntries({ baseline, clock, coordinator, hybridClock, ring }, request, context),
+        importEntries({ clock, coordinator, hybridClock, ring }, request, context),
       );
       return cluster.get('replica1', 7);
     };

@@ -212,13 +212,15 @@ describe('ZookeeperMembership', () => {
 
   it('stores the first cluster ID proposed', async () => {
     const { fixture, members } = await joinAll();
-    const agreed = members.map(({ membership }, index) => membership.agree(`cluster ${index}`));
+    const agreed = members.map(({ membership }, index) =>
+      membership.agree({ clusterId: `cluster ${index}`, versionBaseline: BigInt(index + 1) }),
+    );
     const [first, ...others] = await fixture.time.settle(Promise.all(agreed));
-    assert.match(first ?? '', /^cluster [012]$/);
+    assert.match(`${first?.clusterId} ${first?.versionBaseline}`, /^cluster [012] [123]$/);
     assert.deepEqual(others, [first, first]);
     fixture.zookeeper.state = 'down';
     await fixture.time.advance(2 * sessionTimeoutMs);
-    const away = members[0]?.membership.agree('another');
+    const away = members[0]?.membership.agree({ clusterId: 'another', versionBaseline: 9n });
     assert.equal(await fixture.time.settle(away ?? assert.fail()), undefined);
   });
 
@@ -233,7 +235,11 @@ describe('ZookeeperMembership', () => {
       other.membership.problem ?? '',
       /^ZooKeeper has cluster 11111111 under this root, this node belongs to cluster 22222222: /,
     );
-    assert.equal(await fixture.time.settle(own.membership.agree('new')), '11111111aaaa');
+    const agreed = own.membership.agree({ clusterId: 'new', versionBaseline: 9n });
+    assert.deepEqual(await fixture.time.settle(agreed), {
+      clusterId: '11111111aaaa',
+      versionBaseline: 0n,
+    });
   });
 
   it('delays readiness of a new cluster until all nodes have registered', async () => {

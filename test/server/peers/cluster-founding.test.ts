@@ -1,6 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { nextFoundingStep } from '../../../src/server/peers/cluster-founding.ts';
+import { clockAtMs } from '../../../src/model/version.ts';
+import { foundingBaseline, nextFoundingStep } from '../../../src/server/peers/cluster-founding.ts';
+
+function peer(clusterId: string, isRebuilding = false) {
+  return { clusterId, epoch: 1, clockMs: 0, versionBaseline: 0n, data: { isRebuilding } };
+}
 
 /** A model of nodes a, b and c with their stored IDs. All running nodes can reach each other. */
 class Story {
@@ -28,11 +33,17 @@ class Story {
   /** Runs one node's next step and returns it. */
   acts(node: string): string {
     const others = [...this.#present].filter((other) => other !== node);
-    const heard = new Map(others.map((other) => [other, this.#kept.get(other) ?? '']));
+    const peers = new Map(others.map((other) => [other, peer(this.#kept.get(other) ?? '')]));
     if (this.#kept.has(node)) return `is in ${this.#kept.get(node)}`;
-    const step = nextFoundingStep(node, ['a', 'b', 'c'], heard);
+    const step = nextFoundingStep({
+      own: node,
+      nodes: ['a', 'b', 'c'],
+      peers,
+      isRebuilding: false,
+      hasLaterMember: false,
+    });
     if (step.kind === 'wait') return `waits for ${step.for.join(' and ')}`;
-    const clusterId = step.kind === 'take' ? step.clusterId : `cluster ${++this.#drawn}`;
+    const clusterId = step.kind === 'take' ? step.from.clusterId : `cluster ${++this.#drawn}`;
     this.#kept.set(node, clusterId);
     return `${step.kind}s ${clusterId}`;
   }
@@ -105,5 +116,45 @@ describe('the cluster ID', () => {
       ['b', 'waits for a'],
       ['a', 'draws cluster 2'],
     ]);
+  });
+});
+
+describe('the first node', () => {
+  const sole = {
+    own: 'a',
+    nodes: ['a'],
+    peers: new Map(),
+    isRebuilding: false,
+    hasLaterMember: false,
+  };
+
+  it('generates no ID while it rebuilds, unless a peer has data to restore', () => {
+    const rebuilding = { ...sole, isRebuilding: true };
+    const beside = (other: ReturnType<typeof peer>) =>
+      nextFoundingStep({ ...rebuilding, nodes: ['a', 'b'], peers: new Map([['b', other]]) }).kind;
+    assert.equal(nextFoundingStep(rebuilding).kind, 'needs-seed');
+    assert.equal(beside(peer('', true)), 'needs-seed');
+    assert.equal(beside(peer('')), 'draw');
+  });
+
+  it('generates no ID while a later member is calling', () => {
+    assert.equal(nextFoundingStep(sole).kind, 'draw');
+    assert.equal(nextFoundingStep({ ...sole, hasLaterMember: true }).kind, 'needs-seed');
+  });
+});
+
+describe('the version baseline of a new cluster', () => {
+  const peersAt = (...clocksMs: number[]) =>
+    new Map(clocksMs.map((clockMs, index) => [`n${index}`, { ...peer(''), clockMs }]));
+
+  it('ignores one wrong clock', () => {
+    assert.equal(foundingBaseline(9_000_000, peersAt(1_000, 1_001)), clockAtMs(1_001));
+    assert.equal(foundingBaseline(1_000, peersAt(5, 1_001)), clockAtMs(1_000));
+    assert.equal(foundingBaseline(9_000_000, peersAt(1_000)), clockAtMs(1_000));
+  });
+
+  it('is omitted if a peer runs a release that would not adopt it', () => {
+    const { versionBaseline: _, ...older } = peer('');
+    assert.equal(foundingBaseline(1_000, new Map([['b', older]])), 0n);
   });
 });

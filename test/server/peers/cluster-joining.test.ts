@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { ClusterJoining } from '../../../src/server/peers/cluster-joining.ts';
+import type { ClusterIdentity } from '../../../src/server/protocol/ports.ts';
 import { contextOf } from '../../support/node-context.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 import { dataOf } from './fake-streams.ts';
@@ -27,14 +28,22 @@ function join(
     mark: () => undefined,
   };
   const agree = () =>
-    new Promise<string | undefined>((resolve) =>
-      time.at(time.nowMs + answerMs, () => resolve(found)),
+    new Promise<ClusterIdentity | undefined>((resolve) =>
+      time.at(time.nowMs + answerMs, () =>
+        resolve(found === undefined ? undefined : { clusterId: found, versionBaseline: 0n }),
+      ),
     );
   const joining = new ClusterJoining({
     ...contextOf(new SimulatedHost(time)),
     ownData,
     register: { agree },
-    heard: () => heard,
+    heard: () =>
+      new Map(
+        [...heard].map(([node, clusterId]) => [
+          node,
+          { clusterId, epoch: 1, clockMs: 0, data: { isRebuilding: false } },
+        ]),
+      ),
     onJoined: () => undefined,
   });
   joining.start();

@@ -120,6 +120,7 @@ describe('LinkSet', () => {
       ringOrigin: ring.digest(),
       data: dataOf('1-a'),
       release: ownRelease,
+      versionBaseline: 0n,
     };
     const [sent] = dialerTo('c').stream.channel.sent;
     assert.equal(sent?.kind, 'hello');

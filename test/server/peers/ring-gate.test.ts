@@ -16,6 +16,7 @@ describe('RingGate', () => {
       current: ringOf('a', 'b'),
       adopt: ({ epoch }: Ring) =>
         epoch === 1 ? undefined : new Promise<void>((resolve) => writes.push(resolve)),
+      setBaseline: async () => undefined,
       onChange: () => undefined,
     };
     type Frame = { readonly kind: 'number'; readonly number: number };

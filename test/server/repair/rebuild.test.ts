@@ -82,7 +82,7 @@ class Node {
           return this.copyFrom(source, tokens, options);
         },
       },
-      hasSyncedRing: () => true,
+      links: { isJoined: true, isFirstDirectory: false, hasSyncedRing: () => true },
       hybridClock: { timeAt: (realtimeMs) => realtimeMs },
       clockMonitor: { verdict: () => (this.isClockApart ? 'apart' : 'agrees') },
       backlog: {

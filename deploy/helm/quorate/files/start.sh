@@ -17,6 +17,10 @@ if [ -f "$config/rebuild-$POD_NAME" ]; then
     printf '%s\n' "$label" >>$applied
     sync $applied /var/lib/quorate
     set -- "$@" --rebuild
+    # A sole founder finds no peer in the replicas file.
+    if [ "$(grep -c . $config/replicas.txt)" = 1 ] && grep -q "^$POD_NAME " $config/replicas.txt; then
+      set -- "$@" --join "$SEED" --host "$POD_HOST"
+    fi
   fi
 fi
 

@@ -163,7 +163,11 @@ export interface Hello {
   /** The epoch of its ring. */
   epoch: number;
   /** The software that the node runs. Version 0.1.0 omits it. */
-  release: Release | undefined;
+  release:
+    | Release
+    | undefined;
+  /** The version baseline of its ring, or 0. Version 0.2.0 and earlier omit it. */
+  versionBaseline?: bigint | undefined;
 }
 
 /** The software that a node runs. */
@@ -1517,6 +1521,7 @@ function createBaseHello(): Hello {
     formerDataIds: [],
     epoch: 0,
     release: undefined,
+    versionBaseline: undefined,
   };
 }
 
@@ -1585,6 +1590,12 @@ export const Hello: MessageFns<Hello> = {
     }
     if (message.release !== undefined) {
       Release.encode(message.release, writer.uint32(138).fork()).join();
+    }
+    if (message.versionBaseline !== undefined) {
+      if (BigInt.asUintN(64, message.versionBaseline) !== message.versionBaseline) {
+        throw new globalThis.Error("value provided for field message.versionBaseline of type fixed64 too large");
+      }
+      writer.uint32(145).fixed64(message.versionBaseline);
     }
     return writer;
   },
@@ -1740,6 +1751,14 @@ export const Hello: MessageFns<Hello> = {
             message.release = Release.decode(reader, reader.uint32());
             continue;
           }
+          case 18: {
+            if (tag !== 145) {
+              break;
+            }
+
+            message.versionBaseline = reader.fixed64() as bigint;
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1778,6 +1797,9 @@ export const Hello: MessageFns<Hello> = {
     message.epoch = object.epoch ?? 0;
     message.release = (object.release !== undefined && object.release !== null)
       ? Release.fromPartial(object.release)
+      : undefined;
+    message.versionBaseline = (object.versionBaseline !== undefined && object.versionBaseline !== null)
+      ? BigInt(object.versionBaseline)
       : undefined;
     return message;
   },

@@ -302,6 +302,7 @@ function helloFromWire(wire: WireHello): Hello {
     data: { id, isRebuilding, replaced, marks },
     standing: wire.standing ?? unavailableStatus,
     ...(wire.release && { release: wire.release }),
+    ...(wire.versionBaseline !== undefined && { versionBaseline: wire.versionBaseline }),
   };
 }
 

@@ -31,6 +31,8 @@ export interface Hello {
   readonly standing: ReplicaStatus;
   /** Absent from the handshake of version 0.1.0. */
   readonly release?: Release;
+  /** The baseline of the sender's current ring. Absent from version 0.2.0 and earlier. */
+  readonly versionBaseline?: bigint;
 }
 
 /** The identity of a node's data directory; see `data-history.ts`. */

@@ -127,7 +127,7 @@ export async function restoreSnapshot(
   const ringPath = join(directory, ringFileName);
   // Snapshots from older releases have no ring file.
   const stored = DiskStateFile.salvage(files, ringFormat, ringPath)?.state ?? noStoredRing;
-  // The restored nodes agree on a new baseline before they serve clients.
+  // The restored cluster gets a new baseline together with its cluster ID.
   const ring = stored.ring && new Ring({ ...stored.ring, versionBaseline: 0n });
   replaceFile(files, ringFormat, ringPath, dataId, { ...stored, ring });
   replaceFile(files, nodeStateFormat, statePath, dataId, salvaged.state);

@@ -1,5 +1,5 @@
 import type { QuorateError } from '../../../base/quorate-error.ts';
-import type { Ring, RingKeeper } from '../../../model/ring.ts';
+import { Ring, type RingKeeper } from '../../../model/ring.ts';
 import { type ReplicaReply, refused } from '../../protocol/replica-messages.ts';
 import type { RingRequest } from '../../protocol/topology-messages.ts';
 import { DurableState } from './durable-state.ts';
@@ -21,7 +21,7 @@ export class DurableRing implements RingKeeper {
   constructor(file: StateFile<StoredRing>, first: Ring, onFailure: (error: QuorateError) => void) {
     this.#first = first;
     this.#state = new DurableState(file, onFailure);
-    this.#current = this.#state.durable.ring ?? first;
+    this.#current = this.#ringIn(this.#state.durable);
   }
 
   get current(): Ring {
@@ -35,6 +35,18 @@ export class DurableRing implements RingKeeper {
     return this.#state
       .update((stored) => (this.#ringIn(stored).epoch >= ring.epoch ? stored : after(stored)))
       .then(() => this.#publish());
+  }
+
+  async setBaseline(versionBaseline: bigint): Promise<void> {
+    const { epoch } = this.#current;
+    if (versionBaseline === this.#current.versionBaseline) return;
+    await this.#state.update((stored) => {
+      const ring = this.#ringIn(stored);
+      // A newer ring that arrived in the meantime has its own baseline.
+      if (ring.epoch !== epoch) return stored;
+      return { ...stored, ring: new Ring({ ...ring, versionBaseline }) };
+    });
+    this.#publish();
   }
 
   onChange(listener: (ring: Ring, before: Ring) => void): void {
@@ -80,14 +92,18 @@ export class DurableRing implements RingKeeper {
     return this.#state.stop();
   }
 
+  /** Until the first ring change, the replicas file defines everything but the baseline. */
   #ringIn({ ring }: StoredRing): Ring {
-    return ring ?? this.#first;
+    if (ring === undefined) return this.#first;
+    if (ring.epoch > this.#first.epoch) return ring;
+    return new Ring({ ...this.#first, versionBaseline: ring.versionBaseline });
   }
 
   #publish(): void {
     const before = this.#current;
     const durable = this.#ringIn(this.#state.durable);
-    if (durable.epoch <= before.epoch) return;
+    if (durable.epoch === before.epoch && durable.versionBaseline === before.versionBaseline)
+      return;
     this.#current = durable;
     for (const listener of this.#listeners) listener(durable, before);
   }

@@ -4,8 +4,8 @@ import type { TableChange, Tables } from '../tables/tables.ts';
 const row = { table: 'meta', key: encodeText('restoring') } as const;
 
 /**
- * Marks data that was restored from a snapshot until the cluster has recorded the restore in its
- * ring, so that a restart resumes the restore. Only the presence of the row matters.
+ * Marks a node that takes part in a snapshot restore until it has joined the restored cluster, so
+ * that a restart resumes the restore. Only the presence of the row matters.
  */
 export class RestoreMarker {
   /** The change that sets the marker. */
@@ -18,6 +18,10 @@ export class RestoreMarker {
 
   get isSet(): boolean {
     return this.#tables.get(row.table, row.key) !== undefined;
+  }
+
+  set(): Promise<void> {
+    return this.#tables.write([RestoreMarker.change]);
   }
 
   /** Clears the marker. If the disk is full it stays set, and the next start clears it. */

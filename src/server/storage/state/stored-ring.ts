@@ -1,5 +1,5 @@
 import { decodeText, encodeText } from '../../../base/bytes.ts';
-import type { Ring } from '../../../model/ring.ts';
+import { firstEpoch, type Ring } from '../../../model/ring.ts';
 import { formatVersion, parseVersion, type Version } from '../../../model/version.ts';
 import type { RingVote } from '../../protocol/topology-messages.ts';
 import { formatRing, parseRing } from '../../ring/ring-text.ts';
@@ -7,7 +7,7 @@ import type { StateFormat } from './disk-state-file.ts';
 
 /** The contents of the `ring` file: the current ring and the Paxos acceptor state for the next. */
 export interface StoredRing {
-  /** `undefined` while the initial ring, from the replicas file, is current. */
+  /** `undefined` while the initial ring, from the replicas file, is current and has no baseline. */
   readonly ring: Ring | undefined;
   /** Highest ballot promised for the next ring. */
   readonly promised: Version | undefined;
@@ -23,6 +23,11 @@ export const noStoredRing: StoredRing = {
   accepted: undefined,
   votesFrom: 0,
 };
+
+/** The stored ring, unless it is the initial one, which the replicas file defines. */
+export function changedRing(stored: StoredRing | undefined): Ring | undefined {
+  return stored?.ring?.epoch === firstEpoch ? undefined : stored?.ring;
+}
 
 /** The state after a disk loss. The node has forgotten its promises, so it abstains. */
 export function lostRing(ring: Ring | undefined): StoredRing {
