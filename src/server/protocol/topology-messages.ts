@@ -4,7 +4,7 @@ import type { Version } from '../../model/version.ts';
 /** Requests that change the ring or track a bootstrap or decommission. */
 export type TopologyRequest =
   | {
-      /** Requests the tokens that the replica has fully bootstrapped. */
+      /** Requests the tokens that the replica holds and no longer has to stream. */
       readonly operation: 'read-arrivals';
     }
   | {

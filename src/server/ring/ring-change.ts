@@ -12,6 +12,10 @@ import { Ring, type RingChange, type RingInit, type TokenPlace } from '../../mod
  * new replicas stream from the old ones. The quorums of adjacent stages therefore intersect, and
  * replicas reject requests planned in earlier stages. No token skips the joint stage, in either
  * direction.
+ *
+ * Every completed write must be on a majority of the next replicas when the joint stage ends. A new
+ * replica has all writes, which makes up for one that leaves. If the list shrinks, the replicas that
+ * stay must therefore stream as well.
  */
 
 /** Begins a change; no token moves yet. */
@@ -25,7 +29,7 @@ export function beginChange(ring: Ring, change: RingChange): Ring {
  * endChange} after that node has handed off its repair backlog.
  *
  * @param jointMax how many tokens may be joint at the same time.
- * @param isCopied whether all new replicas of a joint token have finished bootstrapping it.
+ * @param isCopied whether all {@link copiersOf} a joint token have streamed it.
  * @returns `undefined` if no step is possible until more data is streamed.
  */
 export function advanceChange(
@@ -49,8 +53,7 @@ export function advanceChange(
     const isJointOrDone = place.next !== undefined || isSame(place.replicas, target);
     if (isJointOrDone || change.isPaused || ring.placeOf(token).next !== undefined) return place;
     // Only the order differs, so no replica needs to bootstrap.
-    if (isSame([...place.replicas].sort(), [...target].sort()))
-      return { ...place, replicas: target };
+    if (haveSameNodes(place.replicas, target)) return { ...place, replicas: target };
     return joint++ < jointMax ? placeOf(place.replicas, target, place, epoch) : place;
   });
   if (places.some((place, token) => place !== ring.placeOf(token))) {
@@ -60,6 +63,11 @@ export function advanceChange(
   if (!isComplete) return undefined;
   if (change.leaver === undefined) return endChange(ring);
   return areTokensSettled(ring) ? undefined : nextEpoch(ring, { owners: change.owners, change });
+}
+
+/** The replicas that must stream a joint token before its old replicas are released. */
+export function copiersOf({ replicas, next = [] }: TokenPlace): readonly string[] {
+  return next.length < replicas.length ? next : next.filter((node) => !replicas.includes(node));
 }
 
 /** Completes a change whose tokens have all moved, and removes the leaving node from the ring. */
@@ -109,19 +117,20 @@ export function abortChange(ring: Ring): Ring {
 
 /**
  * Whether the change can complete if a node is permanently lost: the node is not a new replica of
- * any token, and every token still to be streamed keeps a majority of its old replicas.
+ * any token, and every token that still has to move keeps a majority of its old and its next replicas.
  */
 export function canDoWithout(ring: Ring, node: string): boolean {
-  const { change, places, replicationFactor, targetZones } = ring;
+  const { change, places } = ring;
   if (change === undefined) return false;
   const gone = [...change.without, node];
-  const targets = preferenceLists(change.owners, replicationFactor, targetZones);
+  const keepsMajority = (list: readonly string[]) =>
+    list.filter((each) => !gone.includes(each)).length >= requiredAcks('QUORUM', list.length);
+  const targets = ring.targetLists();
   return places.every(({ replicas }, token) => {
     const target = targets[token] ?? [];
-    if (target.every((each) => replicas.includes(each))) return true;
-    const left = replicas.filter((each) => !gone.includes(each));
+    if (haveSameNodes(replicas, target)) return true;
     const isEntering = target.includes(node) && !replicas.includes(node);
-    return !isEntering && left.length >= requiredAcks('QUORUM', replicas.length);
+    return !isEntering && keepsMajority(replicas) && keepsMajority(target);
   });
 }
 
@@ -196,6 +205,10 @@ function placeOf(
     if (since !== undefined) enteredAt[node] = since;
   }
   return { replicas, next, changedAt: epoch, enteredAt };
+}
+
+function haveSameNodes(left: readonly string[], right: readonly string[]): boolean {
+  return left.length === right.length && left.every((node) => right.includes(node));
 }
 
 function isSame(left: readonly string[], right: readonly string[]): boolean {

@@ -12,6 +12,7 @@ import { GcThresholds, noThresholds } from '../protocol/gc-thresholds.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
 import type { RangeStreamer } from '../repair/range-streamer.ts';
+import { copiersOf } from '../ring/ring-change.ts';
 import type { OutcomeCache } from '../storage/records/outcome-cache.ts';
 import type { PromisedBallots } from '../storage/records/promised-ballots.ts';
 import type { Storage } from '../storage/records/storage.ts';
@@ -61,6 +62,9 @@ const retryEveryMs = 500;
  * which is safe because every joint quorum includes a majority of the old replicas. A source
  * refuses to stream until it knows that the token is joint. Every write completed before that is
  * therefore in the streams of a majority, and every later write is also sent to this node.
+ *
+ * When a token's preference list shrinks, each replica that stays runs step 3 alone, keeping its
+ * data. It does not persist that it has finished, and streams the token again after a restart.
  */
 export class Bootstrap {
   readonly #context: BootstrapContext;
@@ -69,6 +73,8 @@ export class Bootstrap {
   #blocked = noTokens;
   #unblocked: Promise<void> = Promise.resolve();
   #unblock: () => void = () => undefined;
+  /** By token, the `changedAt` of the last placement under which this node streamed it. */
+  readonly #streamedAt = new Map<Token, number>();
   #hasRingChanged = false;
   #dependencies: LateDependencies | undefined;
   #running: Promise<void> | undefined;
@@ -121,11 +127,10 @@ export class Bootstrap {
     return this.#context.bootstrapStates.tokens.length === 0;
   }
 
-  /** The fully bootstrapped tokens. */
+  /** The tokens that this node replicates and does not have to stream. */
   whole(): TokenSet {
     const { node, ring } = this.#context;
-    const held = ring.current.tokensHeld(node).tokens();
-    return TokenSet.of(held.filter((token) => this.isWhole(token)));
+    return ring.current.tokensHeld(node).without(TokenSet.of(this.#incompleteTokens()));
   }
 
   /** Blocks new tokens synchronously with the ring change, before a request can reach them. */
@@ -184,7 +189,13 @@ export class Bootstrap {
   #incompleteTokens(): readonly Token[] {
     const { node, ring } = this.#context;
     const held = ring.current.tokensHeld(node).tokens();
-    return held.filter((token) => !this.isWhole(token));
+    return held.filter((token) => {
+      const place = ring.current.placeOf(token);
+      const mustStream = copiersOf(place).includes(node) && place.replicas.includes(node);
+      return (
+        !this.isWhole(token) || (mustStream && this.#streamedAt.get(token) !== place.changedAt)
+      );
+    });
   }
 
   async #prepare(dependencies: LateDependencies, tokens: TokenSet): Promise<void> {
@@ -257,13 +268,17 @@ export class Bootstrap {
     return isKnown() ? closed : undefined;
   }
 
-  /** Whether `nodes` includes a majority of a token's old replicas, or all except this node. */
+  /**
+   * Whether `nodes` includes a majority of a token's old replicas, or all except this node. This
+   * node counts too if it has the token's data.
+   */
   #hasQuorum(token: Token, nodes: ReadonlySet<string>): boolean {
     const { node, ring } = this.#context;
     const { replicas } = ring.current.placeOf(token);
     const others = replicas.filter((other) => other !== node);
     const count = others.filter((other) => nodes.has(other)).length;
-    return count >= Math.min(others.length, requiredAcks('QUORUM', replicas.length));
+    const required = requiredAcks('QUORUM', replicas.length) - (this.isWhole(token) ? 1 : 0);
+    return count >= Math.min(others.length, required);
   }
 
   /** The old replicas, each with the tokens that can be copied from it. */
@@ -317,6 +332,7 @@ export class Bootstrap {
     await bootstrapStates.set(done, (token) => {
       return { enteredAt: enteredAt(ring, node, token), isWhole: true };
     });
+    for (const token of done) this.#streamedAt.set(token, ring.placeOf(token).changedAt);
     logger.info('bootstrap of tokens complete', { tokens: done.length });
   }
 }

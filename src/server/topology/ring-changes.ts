@@ -9,7 +9,13 @@ import { Pause } from '../process/pause.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
-import { advanceChange, areTokensSettled, endChange, nextEpoch } from '../ring/ring-change.ts';
+import {
+  advanceChange,
+  areTokensSettled,
+  copiersOf,
+  endChange,
+  nextEpoch,
+} from '../ring/ring-change.ts';
 import { RingProposer } from './ring-proposer.ts';
 
 /** Dependencies of {@link RingChanges}. */
@@ -156,14 +162,15 @@ export class RingChanges {
     return reply.outcome === 'copying' && reply.isDone;
   }
 
-  /** All joint tokens if every new replica has finished bootstrapping; otherwise none. */
+  /** All joint tokens if every replica that must stream them has finished; otherwise none. */
   async #copied(ring: Ring): Promise<TokenSet> {
     const joint = ring.jointTokens.tokens();
     const bootstrapping = new Map<string, Token[]>();
     for (const token of joint) {
-      const { replicas, next = [] } = ring.placeOf(token);
-      for (const node of next) {
-        if (replicas.includes(node)) continue;
+      const place = ring.placeOf(token);
+      for (const node of copiersOf(place)) {
+        // A lost replica that stays is in the minority; see canDoWithout.
+        if (place.replicas.includes(node) && ring.change?.without.includes(node)) continue;
         bootstrapping.set(node, [...(bootstrapping.get(node) ?? []), token]);
       }
     }
