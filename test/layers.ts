@@ -91,6 +91,7 @@ export const packageHomes: Record<string, readonly string[]> = {
     'server/node/peer-stream',
     'runtime/grpc-resolver',
   ],
+  'fs-native-extensions': ['server/storage/directory/kernel-lock'],
   '@grpc/reflection': ['server/api/'],
   'grpc-health-check': ['server/api/'],
   '@node-rs/crc32': ['server/storage/'],

@@ -78,7 +78,7 @@ describe('quorate replica with a data directory', () => {
     const [node, other] = await Promise.all([ready(flags), ready(otherFlags, 'replica1')]);
     await other.kill();
     assert.match(node.stderr, /storage is durable/);
-    await refuses(flags, /is in use by process \d+: stop that process first/);
+    await refuses(flags, /is in use by process \d+ \(node \w+ on .*\): stop that process first/);
     await node.kill();
     const next = await ready(flags);
     next.signal('SIGTERM');

@@ -436,11 +436,13 @@ describe('the lock of a data directory among processes', () => {
       const holder = start('hold', directory);
       assert.deepEqual(await once(holder, 'message'), ['held', undefined]);
       await assert.rejects(DataDirectory.open(components, directory, replica0), {
-        message: new RegExp(`is in use by process ${holder.pid}: stop that process first`),
+        message: new RegExp(
+          `is in use by process ${holder.pid} .node racer on .*: stop that process first`,
+        ),
       });
       // Deliberately do not wait for the exit event.
       holder.kill('SIGKILL');
-      const lock = await DirectoryLock.take(directory, components);
+      const lock = await DirectoryLock.take(directory, components, 'test');
       assert.ok(lock instanceof DirectoryLock);
       lock.release();
     }
@@ -457,7 +459,7 @@ describe('the lock of a data directory among processes', () => {
       return [code, Buffer.concat(chunks).toString()];
     });
     assert.deepEqual(await Promise.all(outputs), Array(3).fill([0, '0\n']));
-    const numbers = readdirSync(join(directory, 'lock')).map(Number);
+    const numbers = readdirSync(join(directory, 'lock')).map(Number).filter(Number.isInteger);
     assert.ok(Math.max(...numbers) >= 1_200, 'every round took over from the one before');
   });
 });

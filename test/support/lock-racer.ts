@@ -24,17 +24,18 @@ const clock = {
 const components = { clock, random: new SystemRandom() };
 
 if (mode === 'hold') {
-  const lock = await DirectoryLock.take(directory, components);
+  const lock = await DirectoryLock.take(directory, components, 'node racer');
   process.send?.(lock instanceof DirectoryLock ? 'held' : 'refused');
   system.schedule(600_000, () => undefined);
 } else {
   let collisions = 0;
   for (let left = Number(rounds); left > 0; ) {
-    const lock = await DirectoryLock.take(directory, components);
+    const lock = await DirectoryLock.take(directory, components, 'node racer');
     if (!(lock instanceof DirectoryLock)) continue;
     left--;
     if (!isAlone()) collisions++;
     leaveAsIfKilled();
+    lock.release();
   }
   process.stdout.write(`${collisions}\n`);
 }

@@ -61,8 +61,8 @@ export class MigrationDirectory {
 
   static async lock(clock: Clock, path: string): Promise<MigrationDirectory> {
     checkStopped(path);
-    const lock = await DirectoryLock.take(path, { clock });
-    if (!(lock instanceof DirectoryLock)) throw inUse(path, lock.pid);
+    const lock = await DirectoryLock.take(path, { clock }, 'quorate migrate');
+    if (!(lock instanceof DirectoryLock)) throw inUse(path, lock);
     return new MigrationDirectory(path, lock);
   }
 
@@ -130,7 +130,7 @@ export class MigrationDirectory {
       this.#giveToOwner(staged);
       renameSync(staged, join(this.path, name));
     }
-    this.#giveToOwner(join(this.path, 'lock'));
+    for (const name of ['lock', 'lock/holder']) this.#giveToOwner(join(this.path, name));
     flushFolder(this.path);
   }
 
@@ -164,10 +164,11 @@ export function checkStopped(path: string): void {
   for (const entry of readdirSync(folder, { withFileTypes: true })) {
     const text = entry.isFile() ? readFileSync(join(folder, entry.name), 'utf8') : '';
     const [, pid, start = ''] = /^\{"pid":(\d+),"start":"(.*)"\}$/.exec(text) ?? [];
-    if (pid !== undefined && isAlive({ pid: Number(pid), start })) throw inUse(path, Number(pid));
+    if (pid !== undefined && isAlive({ pid: Number(pid), start }))
+      throw inUse(path, `process ${pid}`);
   }
 }
 
-function inUse(path: string, pid: number): Error {
-  return migrationError(`${path} is in use by process ${pid}: stop every node before migrating`);
+function inUse(path: string, holder: string): Error {
+  return migrationError(`${path} is in use by ${holder}: stop every node before migrating`);
 }

@@ -62,9 +62,9 @@ export async function compactDirectory(
       directory,
       `it has no ${dataFileName}. Name the data directory of one node`,
     );
-  const lock = await DirectoryLock.take(directory, components);
+  const lock = await DirectoryLock.take(directory, components, 'quorate compact');
   if (!(lock instanceof DirectoryLock))
-    throw cannotCompact(directory, `process ${lock.pid} is using it. Stop the node first`);
+    throw cannotCompact(directory, `${lock} is using it. Stop the node first`);
   try {
     const path = join(directory, dataFileName);
     const { fault, identity } = await probe(path, components.clock);

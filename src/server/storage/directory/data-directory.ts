@@ -88,7 +88,7 @@ export class DataDirectory {
         throw refusal.unfinishedMigration(path);
       const other = hasOwnFiles(files, path) ? undefined : firstOtherFile(files, path);
       if (other !== undefined) throw refusal.otherFiles(path, other);
-      const lock = await files.lock(path, components);
+      const lock = await files.lock(path, components, `node ${options.node}`);
       try {
         const opened = await openOrCreate(components, path, options);
         return new DataDirectory(components, lock, path, opened);

@@ -1,7 +1,20 @@
-import { readdirSync, readlinkSync, realpathSync, rmSync, symlinkSync } from 'node:fs';
+import {
+  closeSync,
+  ftruncateSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  realpathSync,
+  rmSync,
+  symlinkSync,
+  writeSync,
+} from 'node:fs';
+import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { type Clock, sleep } from '../../../runtime/clock.ts';
 import { makeFolder } from '../tables/system-file-access.ts';
+import { dataFileName } from './files.ts';
+import { isFileLocked, lockFile } from './kernel-lock.ts';
 import { currentProcess, isAlive, type ProcessIdentity } from './process-identity.ts';
 
 /** Distinguishes this process's locks from those of an earlier process with the same pid. */
@@ -10,68 +23,97 @@ const heldHere = new Set<string>();
 /** Long enough for a holder that is exiting, short enough to report a conflict promptly. */
 const waitMs = 700;
 const pollMs = 50;
+const holderFileName = 'holder';
 const retainedGenerations = 8;
 /** The link target of a released lock. */
 const nobody = 'nobody';
 
 /**
- * An exclusive lock on a data directory. Node has no `flock`, so the holder records its process
- * identity, and a contender takes over if that process is dead.
+ * An exclusive lock on a data directory, in two parts.
  *
- * Deleting a stale lock would race with another contender acquiring it, so the current lock is
- * never deleted. Instead the `lock` folder holds numbered generations, and the highest names the
- * holder. A contender creates the next generation exclusively: one succeeds and the others retry.
- * Releasing creates a generation without a holder. Only much older generations are deleted. A
- * stalled contender that recreates one of them sees the higher ones and backs off.
+ * The kernel's lock on `lock/holder` excludes processes in other containers too. That file describes
+ * its holder for error messages. Releases up to 0.2.0 do not take this lock, but LMDB locks a file
+ * for as long as they have the database open.
+ *
+ * Those releases record their process identity instead, and so must this one to exclude them. The
+ * `lock` folder holds numbered generations, and the highest names the holder. If that process is dead,
+ * a contender creates the next generation exclusively: one succeeds and the others retry. Releasing
+ * creates a generation without a holder. Only much older generations are deleted. A stalled contender
+ * that recreates one of them sees the higher ones and backs off.
  *
  * Each generation is a dangling symbolic link whose target names the holder. Creating it is atomic
  * and needs no data block, so a node can restart on a full disk.
- *
- * The lock cannot see processes on other machines or in other containers. Peers cover that case by
- * rejecting a second process with the same node name.
  */
 export class DirectoryLock {
   readonly #folder: string;
   readonly #generation: number;
+  readonly #descriptor: number;
 
-  private constructor(folder: string, number: number) {
+  private constructor(folder: string, generation: number, descriptor: number) {
     this.#folder = folder;
-    this.#generation = number;
-    heldHere.add(join(folder, String(number)));
+    this.#generation = generation;
+    this.#descriptor = descriptor;
+    heldHere.add(join(folder, String(generation)));
   }
 
-  /** @returns the lock, or its holder if it is still held after a short wait. */
+  /**
+   * @param owner describes the caller to contenders, such as `node replica0`.
+   * @returns the lock, or a description of its holder if it is still held after a short wait.
+   */
   static async take(
     directory: string,
     { clock }: { readonly clock: Clock },
-  ): Promise<DirectoryLock | ProcessIdentity> {
+    owner: string,
+  ): Promise<DirectoryLock | string> {
     const folder = join(realpathSync(directory), 'lock');
     makeFolder(folder);
     const untilMs = clock.monotonicMs() + waitMs;
     for (;;) {
-      const outcome = tryToTake(folder);
-      if (typeof outcome === 'number') return new DirectoryLock(folder, outcome);
-      if (outcome === undefined) continue;
-      if (clock.monotonicMs() >= untilMs) return outcome;
+      const outcome = DirectoryLock.#tryToTake(folder, owner);
+      if (outcome instanceof DirectoryLock || clock.monotonicMs() >= untilMs) return outcome;
       await sleep(clock, pollMs);
     }
   }
 
+  static #tryToTake(folder: string, owner: string): DirectoryLock | string {
+    const path = join(folder, holderFileName);
+    const descriptor = lockFile(path);
+    if (descriptor === undefined) return readFileSync(path, 'utf8') || 'another process';
+    let outcome: number | string | undefined;
+    try {
+      while (outcome === undefined) outcome = takeGeneration(folder);
+    } finally {
+      if (typeof outcome !== 'number') closeSync(descriptor);
+    }
+    if (typeof outcome === 'string') return outcome;
+    try {
+      ftruncateSync(descriptor);
+      writeSync(descriptor, `process ${process.pid} (${owner} on ${hostname()})`);
+    } catch {
+      // The disk is full, and the description is only for messages.
+    }
+    return new DirectoryLock(folder, outcome, descriptor);
+  }
+
   release(): void {
-    heldHere.delete(join(this.#folder, String(this.#generation)));
+    if (!heldHere.delete(join(this.#folder, String(this.#generation)))) return;
     try {
       symlinkSync(nobody, join(this.#folder, String(this.#generation + 1)));
     } catch {
-      // The lock is then released when this process exits.
+      // The generation is then released when this process exits.
     }
+    closeSync(this.#descriptor);
   }
 }
 
 /** @returns the acquired generation, the live holder, or `undefined` after losing a race. */
-function tryToTake(folder: string): number | ProcessIdentity | undefined {
+function takeGeneration(folder: string): number | string | undefined {
   const highest = highestIn(folder);
   const holder = highest === 0 ? undefined : readHolder(join(folder, String(highest)));
-  if (holder !== undefined && isHeld(holder, join(folder, String(highest)))) return holder;
+  if (holder !== undefined && isHeld(holder, join(folder, String(highest))))
+    return `process ${holder.pid}`;
+  if (isFileLocked(join(folder, '..', `${dataFileName}-lock`)))
+    return 'a process in another container';
   const own = join(folder, String(highest + 1));
   const { pid, start } = currentProcess();
   try {

@@ -19,7 +19,11 @@ export interface FileSystem extends FileAccess {
   /** Checks a database and reads its identity, without changing the file. */
   probe(path: string, clock: Clock): Promise<ProbeResult>;
   /** @throws QuorateError CONFIGURATION if another process holds the directory. */
-  lock(directory: string, components: Omit<DiskComponents, 'files'>): Promise<HeldLock>;
+  lock(
+    directory: string,
+    components: Omit<DiskComponents, 'files'>,
+    owner: string,
+  ): Promise<HeldLock>;
   /** Loads a file into the page cache. */
   readAhead(path: string, signal: AbortSignal): Promise<unknown>;
 }
@@ -45,9 +49,9 @@ export const systemFileSystem: FileSystem = {
   ...systemFileAccess,
   openDatabase: (components, path) => new LmdbTables(components, path),
   probe,
-  async lock(directory, components) {
-    const lock = await DirectoryLock.take(directory, components);
-    if (!(lock instanceof DirectoryLock)) throw inUse(directory, lock.pid);
+  async lock(directory, components, owner) {
+    const lock = await DirectoryLock.take(directory, components, owner);
+    if (!(lock instanceof DirectoryLock)) throw inUse(directory, lock);
     return lock;
   },
   readAhead,

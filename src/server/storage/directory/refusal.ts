@@ -109,8 +109,8 @@ export function otherRing(directory: string, found: string, expected: string): Q
   return refusal('foreign', directory, problem);
 }
 
-export function inUse(directory: string, pid: number): QuorateError {
-  const problem = `is in use by process ${pid}: stop that process first, or ${elsewhere}.`;
+export function inUse(directory: string, holder: string): QuorateError {
+  const problem = `is in use by ${holder}: stop that process first, or ${elsewhere}.`;
   return refusal('in-use', directory, problem);
 }
 

@@ -34,10 +34,11 @@ export const systemFileAccess: FileAccess = {
   flushFolder,
 };
 
-/** Like `mkdir -p`. Node's `recursive` option obscures the cause of a failure. */
+/** Like `mkdir -p`, but durable. Node's `recursive` option obscures the cause of a failure. */
 export function makeFolder(path: string): void {
   try {
     fs.mkdirSync(path);
+    if (!systemFileAccess.isDenied(dirname(path))) systemFileAccess.flushFolder(dirname(path));
   } catch (error: unknown) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === 'ENOENT') {

@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict';
-import { mkdirSync, readdirSync, readlinkSync, symlinkSync } from 'node:fs';
+import { closeSync, mkdirSync, readdirSync, readlinkSync, symlinkSync } from 'node:fs';
+import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
 import { DirectoryLock } from '../../../../src/server/storage/directory/directory-lock.ts';
+import { lockFile } from '../../../../src/server/storage/directory/kernel-lock.ts';
 import {
   currentProcess,
   isAlive,
@@ -28,10 +30,13 @@ describe('DirectoryLock', () => {
     for (const [number, name] of Object.entries(names)) symlinkSync(name, join(inside, number));
     const time = new SimulatedTime();
     const clock = new SimulatedHost(time);
-    const take = () => time.settle(DirectoryLock.take(directory, { clock }), 2_000);
+    const take = () => time.settle(DirectoryLock.take(directory, { clock }, 'node a'), 2_000);
     const read = (number: string) => readlinkSync(join(inside, number));
-    const numbers = () => readdirSync(inside).sort((left, right) => Number(left) - Number(right));
-    return { take, read, numbers, time };
+    const numbers = () =>
+      readdirSync(inside)
+        .filter((name) => name !== 'holder')
+        .sort((left, right) => Number(left) - Number(right));
+    return { directory, take, read, numbers, time };
   }
 
   async function taken(lock: Promise<unknown>): Promise<DirectoryLock> {
@@ -45,7 +50,7 @@ describe('DirectoryLock', () => {
     const lock = await taken(take());
     assert.equal(read('1'), ownName);
     const sinceMs = time.nowMs;
-    assert.deepEqual(await take(), own);
+    assert.equal(await take(), `process ${own.pid} (node a on ${hostname()})`);
     assert.ok(time.nowMs - sinceMs < 1_000, 'a refusal comes within a second');
     lock.release();
     const next = await taken(take());
@@ -55,9 +60,20 @@ describe('DirectoryLock', () => {
 
   it('is refused while its holder is alive', async () => {
     const { take, numbers } = setUp({ 1: `${process.ppid}/` });
-    assert.deepEqual(await take(), { pid: process.ppid, start: '' });
+    assert.equal(await take(), `process ${process.ppid}`);
     assert.deepEqual(numbers(), ['1']);
   });
+
+  for (const file of ['lock/holder', 'data.mdb-lock']) {
+    it(`is refused while ${file} is locked by a process that looks dead`, async () => {
+      const { directory, take, numbers } = setUp({ 1: `${nobody}/` });
+      const descriptor = lockFile(join(directory, file)) ?? assert.fail();
+      assert.match(String(await take()), /another (process|container)$/);
+      assert.deepEqual(numbers(), ['1']);
+      closeSync(descriptor);
+      (await taken(take())).release();
+    });
+  }
 
   it('is acquired if it is released during the wait', async () => {
     const { take, time } = setUp();
