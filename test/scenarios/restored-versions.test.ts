@@ -183,7 +183,7 @@ describe('versions after an import into a new cluster', () => {
     const other = await SimulatedCluster.start();
     const cluster = await successorOf(other);
     const { versionBaseline } = cluster.ring;
-    await other.time.advance(2_000);
+    await other.time.advance(cluster.time.nowMs - other.time.nowMs);
     const { version } = await other.put('replica0', 1, 'recent');
     assert.ok(versionBaseline > 0n && version.clock > versionBaseline);
     await restore(cluster, await backUp(other));

@@ -5,7 +5,15 @@
  * The native module has no build for some platforms, such as musl. There every lock is granted, and
  * only the process check of DirectoryLock remains.
  */
-import { closeSync, constants, existsSync, fchmodSync, fchownSync, openSync, statSync } from 'node:fs';
+import {
+  closeSync,
+  constants,
+  existsSync,
+  fchmodSync,
+  fchownSync,
+  openSync,
+  statSync,
+} from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname } from 'node:path';
 
