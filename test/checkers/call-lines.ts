@@ -22,10 +22,11 @@ export function describeCall(call: Call): string {
 }
 
 function cellsOf(call: Call): readonly string[] {
-  const { client, kind, level, outcome, version, expireTimeMs } = call;
+  const { client, kind, step, level, outcome, version, expireTimeMs } = call;
   const expires = expireTimeMs === undefined ? '' : `expires ${format(expireTimeMs)}`;
   const time = `${format(call.startMs)}–${call.endMs === undefined ? '' : format(call.endMs)}`;
-  return [client, time, kind, level, outcome, resultOf(call), version, expires];
+  const action = step === undefined ? kind : `${kind} ${step}`;
+  return [client, time, action, level, outcome, resultOf(call), version, expires];
 }
 
 function resultOf({ kind, outcome, text }: Call): string {

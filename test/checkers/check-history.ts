@@ -1,6 +1,7 @@
 import { linesOf } from './call-lines.ts';
 import { brokenConditionsIn } from './conditions.ts';
 import { miscountsIn } from './counter.ts';
+import { brokenChainsIn } from './counter-chain.ts';
 import type { Call } from './history.ts';
 import { linearizabilityOf } from './linearizability.ts';
 import { inventionsIn } from './values.ts';
@@ -29,6 +30,9 @@ export function problemsOf(calls: readonly Call[], options: CheckOptions = {}): 
 }
 
 function problemsOfKey(calls: readonly Call[], options: CheckOptions): string[] {
+  if (calls.some(({ step }) => step !== undefined)) {
+    return [...brokenChainsIn(calls), ...backwardsIn(calls)];
+  }
   if (calls.some(({ kind }) => kind === 'add')) {
     return [...miscountsIn(calls), ...backwardsIn(calls)];
   }

@@ -4,14 +4,19 @@ import type { ConsistencyLevel } from '../../src/model/consistency-level.ts';
  * One client operation and its observed outcome. The simulator and the nemesis both record
  * histories in this format, so they share the same checkers.
  *
- * Every put writes a unique text, so a value identifies its write.
+ * Every put writes a unique text, so a value identifies its write, except on a counter.
  */
 export interface Call {
   /** A client makes one call at a time. */
   readonly client: string;
   readonly key: string;
-  /** `add` increments by 1. Counter keys receive no other writes. */
+  /** A key that receives an `add` is a counter. */
   readonly kind: 'get' | 'put' | 'delete' | 'add';
+  /**
+   * The amount of an `add`; 1 by default. A counter whose increments state it may also have a TTL
+   * and receive puts with an `expectedVersion`, and its successful calls must report versions.
+   */
+  readonly step?: number;
   readonly level: ConsistencyLevel;
   /** All times in a history come from the same clock. */
   readonly startMs: number;
@@ -35,4 +40,6 @@ export interface Call {
    * whose condition failed is recorded as a get.
    */
   readonly replaced?: { readonly text: string | undefined };
+  /** The version in a write's condition, also if the condition failed. */
+  readonly expectedVersion?: string;
 }

@@ -8,6 +8,8 @@ import type { Call } from './history.ts';
  *     w2 5-? put b ONE expires=1000 v2
  *     r1 20-30 get nothing ALL
  *     w3 40-50 delete failed
+ *     w4 60-70 add 5 step=-2 v3
+ *     w5 80-90 put 9 if=v3 v4
  *
  * The level defaults to QUORUM. An end time of `?` means no response, so the outcome is uncertain.
  */
@@ -29,11 +31,13 @@ function callOf(line: string): Call {
   let level: ConsistencyLevel = 'QUORUM';
   let outcome: Call['outcome'] = end === '?' ? 'uncertain' : 'ok';
   let version = '';
-  let expires: { readonly expireTimeMs?: number } = {};
+  const details: { expireTimeMs?: number; step?: number; expectedVersion?: string } = {};
   for (const word of words) {
     const [, expireTimeMs] = /^expires=(\d+)$/.exec(word) ?? [];
     if (word === 'failed' || word === 'uncertain') outcome = word;
-    else if (expireTimeMs !== undefined) expires = { expireTimeMs: Number(expireTimeMs) };
+    else if (expireTimeMs !== undefined) details.expireTimeMs = Number(expireTimeMs);
+    else if (word.startsWith('step=')) details.step = Number(word.slice('step='.length));
+    else if (word.startsWith('if=')) details.expectedVersion = word.slice('if='.length);
     else if (/^v\d/.test(word)) version = word;
     else {
       const parsed = parseConsistencyLevel(word);
@@ -51,6 +55,6 @@ function callOf(line: string): Call {
     outcome,
     text: found === 'nothing' ? undefined : found,
     version,
-    ...expires,
+    ...details,
   };
 }

@@ -4,7 +4,7 @@ import { type Attempt, assumedAttempt, parseAttempt } from '../../src/model/atte
 import type { Condition } from '../../src/model/condition.ts';
 import type { ConsistencyLevel } from '../../src/model/consistency-level.ts';
 import type { ConditionalChange, ConditionalRequest } from '../../src/model/request.ts';
-import { formatVersion, parseVersion } from '../../src/model/version.ts';
+import { formatVersion, parseExpectedVersion, parseVersion } from '../../src/model/version.ts';
 import { callsByKey, problemsOf } from '../checkers/check-history.ts';
 import type { Call } from '../checkers/history.ts';
 import { type HeldCopy, lossesIn, type SurvivalOptions } from '../checkers/survival.ts';
@@ -21,7 +21,9 @@ export interface WantedCall {
   readonly level?: ConsistencyLevel;
   /** The client's name in the history; the node's name by default. */
   readonly client?: string;
-  /** The TTL of a put. */
+  /** The amount of an increment; see {@link Call.step}. */
+  readonly step?: number | undefined;
+  /** The TTL of a put, or of a counter that an increment creates. */
   readonly ttlMs?: number | undefined;
   /** The precondition of a write: an absent key, or the version that an earlier call observed. */
   readonly condition?: 'absent' | Call | undefined;
@@ -59,7 +61,7 @@ export class CallRecorder {
     const text = repeated?.text ?? (kind === 'put' ? `${this.#sequence++}` : undefined);
     const key = formatHex(wanted.key);
     const startMs = repeated?.startMs ?? time.nowMs;
-    const begun = { client, key, kind, level, startMs };
+    const begun = { client, key, kind, level, startMs, ...argumentsOf(wanted) };
     const attempt = repeated && this.#attempts.get(repeated);
     const expireTimeMs = attempt?.expireTimeMs ?? (ttlMs && Math.ceil(host.realtimeMs() + ttlMs));
     const requestId = attempt?.requestId ?? `request-${this.#sequence++}`;
@@ -81,8 +83,9 @@ export class CallRecorder {
       ? heard
       : unheard(wanted, text, { requestId, attempt, expireTimeMs });
     // A write whose condition failed is recorded as a get, with nothing written.
-    const written =
-      answer.kind === 'get' ? {} : { ...expiryOf(expireTimeMs), ...replacedBy(wanted) };
+    // A successful increment reports the counter's actual expiry time.
+    const isEstimated = answer.kind !== 'get' && !(kind === 'add' && answer.outcome === 'ok');
+    const written = isEstimated ? { ...expiryOf(expireTimeMs), ...replacedBy(wanted) } : {};
     const endMs = isHeard ? time.nowMs : undefined;
     const call: Call = { ...begun, ...written, ...answer, endMs };
     if (repeated !== undefined) this.calls.splice(this.calls.indexOf(repeated), 1);
@@ -121,7 +124,7 @@ export class CallRecorder {
   }
 
   async #askIf(
-    { by, key, kind, level = 'QUORUM', timeoutMs, ttlMs, condition }: WantedCall,
+    { by, key, kind, level = 'QUORUM', timeoutMs, ttlMs, condition, step = 1 }: WantedCall,
     text: string | undefined,
     identity: Pick<ConditionalRequest, 'requestId' | 'attempt'>,
   ): Promise<Heard> {
@@ -130,7 +133,7 @@ export class CallRecorder {
     const value = text === undefined ? undefined : textValue(text);
     const change: ConditionalChange =
       kind === 'add'
-        ? { kind, by: 1n }
+        ? { kind, by: BigInt(step), ttlMs }
         : { kind: 'write', condition: conditionOf(condition), value, ttlMs };
     const request = { key, level, timeoutMs, isExplained: false, change, ...identity };
     try {
@@ -141,7 +144,9 @@ export class CallRecorder {
         version: formatVersion(record?.version),
         text: record?.value && textOf(record.value),
       } as const;
-      if (result.isApplied) return found;
+      if (result.isApplied) {
+        return kind === 'add' ? { ...found, ...expiryOf(record?.value?.expireTimeMs) } : found;
+      }
       // A failed condition is equivalent to a get during this attempt.
       const { expireTimeMs } = result.current;
       return {
@@ -187,7 +192,7 @@ export class CallRecorder {
 
 function conditionOf(condition: WantedCall['condition']): Condition {
   if (condition === undefined) return { kind: 'present' };
-  const version = condition === 'absent' ? undefined : parseVersion(condition.version);
+  const version = condition === 'absent' ? undefined : parseExpectedVersion(condition.version);
   return version === undefined ? { kind: 'absent' } : { kind: 'version', version };
 }
 
@@ -210,6 +215,13 @@ function unheard(
   const base = typeof condition === 'object' ? parseVersion(condition.version) : undefined;
   const lost = base && { ...assumedAttempt(base, requestId), expireTimeMs };
   return { outcome, version: '', text, left: lost && (attempt ?? lost) };
+}
+
+function argumentsOf({ step, condition }: WantedCall): Pick<Call, 'step' | 'expectedVersion'> {
+  return {
+    ...(step !== undefined && { step }),
+    ...(typeof condition === 'object' && { expectedVersion: condition.version }),
+  };
 }
 
 /** What a conditional write replaces if it is applied. */
