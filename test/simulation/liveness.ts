@@ -10,7 +10,6 @@
  * 3. Heal the majority and restart some of it. Every probe must succeed within a bound, with retries.
  * 4. Up to two weeks later, every probe must succeed at its first try, and status must be truthful.
  */
-import assert from 'node:assert/strict';
 import { everything } from '../../src/model/key-range.ts';
 import { problemsOf } from '../checkers/check-history.ts';
 import { connectClient } from '../support/simulated-client.ts';
@@ -21,7 +20,7 @@ import { type Fault, Faults, isDiskFault, planFaults } from './faults.ts';
 import { keyOnToken } from './key-on-token.ts';
 import { type LivenessProfile, livenessProfileOf } from './liveness-profile.ts';
 import { intermittentFaults, permanentFaults, pickUnhealthy } from './permanent-faults.ts';
-import { Prober } from './prober.ts';
+import { FailedRequest, Prober } from './prober.ts';
 import { clusterOf, type RunOptions, type RunOutcome } from './run-seed.ts';
 import { statusProblems } from './status-checks.ts';
 import { TraceHash } from './trace-hash.ts';
@@ -176,9 +175,11 @@ class LivenessRun {
     const client = await connectClient(this.#cluster);
     const updates = keysOf(this.#profile).map((key) => {
       const update = async () => {
-        const node = this.#random.pick(this.#serving(healthy()));
+        const serving = this.#serving(healthy());
+        if (serving.length === 0) throw new FailedRequest('no healthy node is running');
+        const node = this.#random.pick(serving);
         const { kind, outcome } = await this.#clients.update(node, key);
-        assert.equal(outcome, 'ok', `${kind} via ${node}: ${outcome}`);
+        if (outcome !== 'ok') throw new FailedRequest(`${kind} via ${node}: ${outcome}`);
       };
       return this.#prober.expect(`recovery: contended key ${Buffer.from(key)}`, update, true);
     });

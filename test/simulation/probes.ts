@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import type { QuorateClient } from '../../src/client/quorate-client.ts';
+import type { HeldLock } from '../../src/client/recipes/lease.ts';
 import type { SimulatedTime } from '../support/simulated-time.ts';
 
 interface ProbeContext {
@@ -9,6 +10,8 @@ interface ProbeContext {
   readonly key: string;
   /** Unique to this run. */
   readonly id: string;
+  /** The ids of failed runs on this key, whose writes may still take effect. */
+  readonly failedIds: readonly string[];
 }
 
 /** Exercises one kind of operation at QUORUM; throws if a call fails or returns a wrong result. */
@@ -19,50 +22,58 @@ const yearMs = 365 * 86_400_000;
 const leadMs = 4_000;
 
 export const probes: Readonly<Record<string, Probe>> = {
-  async put({ client, key, id }) {
+  async put({ client, key, id, failedIds }) {
     await client.get(key);
     await client.put(key, id);
-    assert.equal(await client.get(key), id);
+    assertOneOf(await client.get(key), [id, ...failedIds]);
   },
 
-  async delete({ client, key, id }) {
+  async delete({ client, key, id, failedIds }) {
     await client.delete(key);
-    assert.equal(await client.get(key), undefined);
+    assertOneOf(await client.get(key), [undefined, ...failedIds]);
     await client.put(key, id);
   },
 
-  async conditions({ client, key, id }) {
+  async conditions({ client, key, id, failedIds }) {
+    // A late write of a failed run can falsify a condition, but cannot bring a version back.
+    const assertApplied = ({ applied }: { readonly applied: boolean }, condition: string) =>
+      assert.ok(applied || failedIds.length > 0, condition);
     const created = await client.put(key, id, { ifAbsent: true });
     const ifVersion = created.applied ? created.version : created.current.version;
-    assert.ok((await client.put(key, id, { ifVersion })).applied, 'ifVersion');
+    assertApplied(await client.put(key, id, { ifVersion }), 'ifVersion');
     assert.ok(!(await client.delete(key, { ifVersion })).applied, 'outdated ifVersion');
-    assert.ok((await client.delete(key, { ifPresent: true })).applied, 'ifPresent');
-    assert.ok((await client.put(key, id, { ifAbsent: true })).applied, 'ifAbsent');
+    assertApplied(await client.delete(key, { ifPresent: true }), 'ifPresent');
+    assertApplied(await client.put(key, id, { ifAbsent: true }), 'ifAbsent');
   },
 
-  async increment({ client, key }) {
+  async increment({ client, key, failedIds }) {
     const { value } = await client.increment(key);
     // Writes of one key queue up, so the last gets the default timeout of all three.
     const sums = await Promise.all(
       [1, 1, 1].map((by) => client.increment(key, by, { timeoutMs: 6_000 })),
     );
-    assert.deepEqual(new Set(sums.map((sum) => sum.value - value)), new Set([1, 2, 3]));
+    const gains = new Set(sums.map((sum) => sum.value - value));
+    // Each failed run sent at most four increments.
+    const gainMax = 3 + 4 * failedIds.length;
+    const isRight = gains.size === 3 && [...gains].every((gain) => gain >= 1 && gain <= gainMax);
+    assert.ok(isRight, `three increments of ${value} gave ${sums.map((sum) => sum.value)}`);
   },
 
-  async ttl({ client, time, key, id }) {
+  async ttl({ client, time, key, id, failedIds }) {
     await client.get(key);
     await client.put(key, id, { ttlMs: 100 });
     await time.sleep(700);
-    assert.equal(await client.get(key), undefined);
+    assertOneOf(await client.get(key), [undefined, ...failedIds]);
     await client.put(key, id, { ttlMs: yearMs });
-    assert.equal(await client.get(key), id);
+    // The late write of a failed run may be the one that expires.
+    assertOneOf(await client.get(key), failedIds.length > 0 ? [id, undefined, ...failedIds] : [id]);
   },
 
-  async list({ client, key, id }) {
+  async list({ client, key, id, failedIds }) {
     await client.put(`${key}/a`, id, { ttlMs: yearMs });
     const listed = new Map<string, unknown>();
     for await (const entry of client.list()) listed.set(entry.key, entry.value);
-    assert.equal(listed.get(`${key}/a`), id);
+    assertOneOf(listed.get(`${key}/a`), [id, ...failedIds]);
   },
 
   async watch({ client, key, id }) {
@@ -74,13 +85,21 @@ export const probes: Readonly<Record<string, Probe>> = {
   },
 
   async lock({ client, time, key }) {
-    let holders = 0;
-    const hold = async () => {
-      assert.equal(++holders, 1, 'lock holders');
+    const holders = new Set<AbortSignal>();
+    const hold = async ({ signal }: HeldLock) => {
+      assert.ok(
+        [...holders].every(({ aborted }) => aborted),
+        'two lock holders',
+      );
+      holders.add(signal);
       await time.sleep(100);
-      holders--;
+      holders.delete(signal);
     };
-    await Promise.all([client.lock(key, hold), client.lock(key, hold)]);
+    const results = await Promise.allSettled([client.lock(key, hold), client.lock(key, hold)]);
+    const errors = results.flatMap((result) => (result.status === 'rejected' ? result.reason : []));
+    // One caller's failed request must not hide the other's failed assertion.
+    if (errors.length > 0)
+      throw errors.find((error) => error instanceof assert.AssertionError) ?? errors[0];
   },
 
   async lead({ client, time, key }) {
@@ -92,8 +111,13 @@ export const probes: Readonly<Record<string, Probe>> = {
     assert.ok(wasLeading, 'leadership lasts');
   },
 
-  async claim({ client, key, id }) {
-    const first = await client.claim(key, () => id);
+  async claim({ client, time, key, id, failedIds }) {
+    let first = await client.claim(key, () => id);
+    // A failed run may hold the claim until its lease expires.
+    while (!first.done && failedIds.length > 0) {
+      await time.sleep(500);
+      first = await client.claim(key, () => id);
+    }
     assert.ok(first.done, 'the claim completes');
     assert.deepEqual(await client.claim(key, () => 'duplicate'), first);
   },
@@ -104,3 +128,10 @@ export const probes: Readonly<Record<string, Probe>> = {
     assert.equal((await client.runOnce(id, () => id)).ran, true);
   },
 };
+
+function assertOneOf(value: unknown, expected: readonly unknown[]): void {
+  assert.ok(
+    expected.includes(value),
+    `read ${value} instead of ${expected.map(String).join(' or ')}`,
+  );
+}
