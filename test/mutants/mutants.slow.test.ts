@@ -91,8 +91,8 @@ describe('a scenario finds a cluster that', () => {
 describe('as a control, the simulator', () => {
   it('misses a quorum of one when its checkers are disabled', async () => {
     const [{ edits, profile }] = mutants as readonly [Mutant];
-    // Lists and watches have checks of their own.
-    const quiet = { ...profile, listers: 0, watchers: 0 };
+    // Lists, watches and locks have checks of their own.
+    const quiet = { ...profile, listers: 0, watchers: 0, lockers: 0 };
     const blind = await hunt('blind', [...edits, ...blindness], quiet, { limit: 8_000 });
     assert.equal(blind.seed, undefined, blind.problem);
   });

@@ -23,13 +23,13 @@ export class Clients {
     this.#profile = profile;
   }
 
-  /** Settles when all clients have made their last call. */
+  /** Settles when the workload's time is over and all clients have made their last call. */
   async run(): Promise<void> {
     const endMs = this.#cluster.time.nowMs + this.#profile.durationMs;
     const clients = Array.from({ length: this.#profile.clients }, (_, index) =>
       this.#client(`c${index}`, endMs),
     );
-    await Promise.all(clients);
+    await Promise.all([...clients, this.#rest(this.#profile.durationMs)]);
   }
 
   /** Reads every key through every node. At ALL, this converges replicas in any repair mode. */
@@ -43,7 +43,8 @@ export class Clients {
   /** Increments a counter, or reads another key and replaces it with a conditional write. */
   async update(by: string, key: Uint8Array): Promise<Call> {
     const wanted = { client: 'updater', by, key, timeoutMs: 2_000 };
-    if (decodeText(key) === String(firstCounter)) return this.#call({ ...wanted, kind: 'add' });
+    const number = Number(decodeText(key));
+    if (counterKeys.includes(number)) return this.#call({ ...wanted, ...this.#increment(number) });
     const read = await this.#call({ ...wanted, kind: 'get' });
     if (read.outcome !== 'ok') return read;
     return this.#call({
@@ -63,24 +64,73 @@ export class Clients {
       if (up.length === 0) continue;
       const isConditional = random.fraction() < this.#profile.conditional;
       const by = random.pick(up);
-      if (isConditional) await this.#callIf(this.#planIf(client, by));
-      else await this.#call(this.#plan(client, by));
+      const isCounting = this.#profile.counters > 0 && random.fraction() < 1 / 3;
+      if (!isConditional) await this.#call(this.#plan(client, by));
+      else if (isCounting) await this.#count(client, by);
+      else await this.#callIf(this.#planIf(client, by));
     }
   }
 
-  /** Plans an increment, or a write conditional on the client's last view of the key. */
+  /** Increments a counter, or reads or replaces the stepped one. */
+  async #count(client: string, by: string): Promise<void> {
+    const random = this.#random;
+    const { counters, counterTtlMs, timeoutsMs } = this.#profile;
+    const number = counters > 1 && random.fraction() < 0.75 ? steppedCounter : unitCounter;
+    const common = {
+      client,
+      by,
+      key: encodeText(String(number)),
+      level: random.pick(linearizableLevels),
+      timeoutMs: random.pick(timeoutsMs),
+    };
+    const choice = random.fraction();
+    if (choice < 0.15) return this.#burst(common, number);
+    if (number === unitCounter || choice < 0.6) {
+      return this.#callIf({ ...common, ...this.#increment(number) });
+    }
+    // Without this read, the condition names the version of the client's last write.
+    if (choice < 0.85) await this.#call({ ...common, kind: 'get' });
+    const seen = this.#seen.get(`${client} ${number}`);
+    if (seen === undefined || !this.#cluster.isUp(by)) return;
+    return this.#callIf({ ...common, kind: 'put', condition: seen, ttlMs: counterTtlMs });
+  }
+
+  /**
+   * Sends increments together, so that the coordinator batches them. Their deadline often falls
+   * within the batch's round, which makes the members retry.
+   */
+  async #burst(
+    common: Omit<WantedCall, 'kind'> & { readonly client: string },
+    number: number,
+  ): Promise<void> {
+    const random = this.#random;
+    const { delayMsMax, flushMsMax } = this.#profile;
+    const roundMs = 3 * delayMsMax + 2 * flushMsMax;
+    const isHurried = random.fraction() < 0.7;
+    const timeoutMs = isHurried ? roundMs + random.below(2 * roundMs) : common.timeoutMs;
+    const members = Array.from({ length: 3 + random.below(3) }, (_, index) => {
+      // The second increment opens the batch, so the client's next condition names its version.
+      const client = index === 1 ? common.client : `${common.client}.${index}`;
+      return this.#callIf({ ...common, ...this.#increment(number), client }, timeoutMs);
+    });
+    await Promise.all(members);
+  }
+
+  #increment(number: number): Pick<WantedCall, 'kind' | 'step' | 'ttlMs'> {
+    if (number === unitCounter) return { kind: 'add' };
+    return { kind: 'add', step: this.#random.pick(steps), ttlMs: this.#profile.counterTtlMs };
+  }
+
+  /** Plans a write conditional on the client's last view of the key. */
   #planIf(client: string, by: string): WantedCall {
     const random = this.#random;
-    const { keys, counters, deletes, expiring, ttlMsMax } = this.#profile;
+    const { keys, deletes, expiring, ttlMsMax } = this.#profile;
     const common = {
       client,
       by,
       level: random.pick(linearizableLevels),
       timeoutMs: random.pick(this.#profile.timeoutsMs),
     };
-    if (random.fraction() < counters / 3) {
-      return { ...common, kind: 'add', key: encodeText(String(firstCounter)) };
-    }
     const number = random.pick(keys);
     const seen = this.#seen.get(`${client} ${number}`);
     const isCreated = seen?.text === undefined || random.fraction() < 0.3;
@@ -96,8 +146,8 @@ export class Clients {
   }
 
   /** Makes a conditional write, retrying up to three times while its outcome is uncertain. */
-  async #callIf(wanted: WantedCall): Promise<void> {
-    let call = await this.#call(wanted);
+  async #callIf(wanted: WantedCall, firstTimeoutMs = wanted.timeoutMs): Promise<void> {
+    let call = await this.#call({ ...wanted, timeoutMs: firstTimeoutMs });
     for (let tries = 0; tries < 3 && this.recorder.mayRepeat(call); tries++) {
       await this.#rest(this.#random.below(200));
       const up = this.#cluster.names.filter((node) => this.#cluster.isUp(node));
@@ -144,12 +194,16 @@ export class Clients {
   }
 }
 
-/** The first key that is a counter. */
-const firstCounter = 99;
+/** Only ever incremented by 1, so that its sum counts the increments exactly. */
+const unitCounter = 99;
+/** Receives any of the `steps`, compare-and-set and the profile's TTL. */
+const steppedCounter = 98;
+const counterKeys = [unitCounter, steppedCounter];
+const steps = [-1_000, -7, -1, 0, 1, 2, 30, 1_000];
 
 /** All keys that clients use. */
 export function keysOf({ keys, counters }: Profile): readonly Uint8Array[] {
-  const numbers = counters === 0 ? keys : [...keys, firstCounter];
+  const numbers = [...keys, ...counterKeys.slice(0, counters)];
   return numbers.map((number) => encodeText(String(number)));
 }
 

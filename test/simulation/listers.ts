@@ -1,4 +1,4 @@
-import { encodeText, formatHex } from '../../src/base/bytes.ts';
+import { compareBytes, encodeText, formatHex } from '../../src/base/bytes.ts';
 import {
   everything,
   isWithin,
@@ -59,6 +59,8 @@ export class Listers {
         const last = page.at(-1);
         this.#judge(client, page, rest, isReverse);
         for (const { key, record, expireTimeMs } of page) {
+          // Other workloads check their own keys.
+          if (!this.#keys.some((own) => compareBytes(own, key) === 0)) continue;
           const call = { ...get, key: formatHex(key), endMs: time.nowMs };
           found.set(call.key, {
             ...call,

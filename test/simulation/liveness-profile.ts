@@ -21,7 +21,7 @@ export function livenessProfileOf(seed: number, wanted: Partial<Profile> = {}): 
   const random = new SeededRandom(seed * 2 + 7);
   const nodes =
     wanted.nodes ?? random.pick(wanted.hasZones ? zonedSizes : [3, 3, 3, 3, 3, 3, 4, 4, 5, 6]);
-  const base = profileOf(seed, { nodes });
+  const base = profileOf(seed, { nodes, bulkKeys: 0 });
   const extraKinds: readonly FaultKind[] = random.pick([[], [], ['ring'], ['corrupt-metadata']]);
   return {
     ...base,
@@ -32,7 +32,10 @@ export function livenessProfileOf(seed: number, wanted: Partial<Profile> = {}): 
     durationMs: random.pick([1_500, 3_000]),
     restMsMax: 300,
     conditional: 0.6,
-    counters: 1,
+    counters: base.counters === 2 ? 2 : 1,
+    lockers: 0,
+    // A ring with zones rejects 0.1.0.
+    olderReleases: base.olderReleases.filter((version) => !wanted.hasZones || version !== '0.1.0'),
     slowFlushes: 0,
     faultKinds: [...base.faultKinds, ...extraKinds],
     roundTripMs: random.pick([2, 2, 10, 60, 150, 300]),

@@ -21,6 +21,7 @@ import { keyOnToken } from './key-on-token.ts';
 import { type LivenessProfile, livenessProfileOf } from './liveness-profile.ts';
 import { intermittentFaults, permanentFaults, pickUnhealthy } from './permanent-faults.ts';
 import { FailedRequest, Prober } from './prober.ts';
+import { Releases } from './releases.ts';
 import { clusterOf, type RunOptions, type RunOutcome } from './run-seed.ts';
 import { statusProblems } from './status-checks.ts';
 import { TraceHash } from './trace-hash.ts';
@@ -39,6 +40,7 @@ class LivenessRun {
   readonly #options: RunOptions;
   readonly #profile: LivenessProfile;
   readonly #random: SeededRandom;
+  readonly #releases: Releases;
   readonly #cluster: SimulatedCluster;
   readonly #faults: Faults;
   readonly #clients: Clients;
@@ -49,7 +51,10 @@ class LivenessRun {
     this.#options = options;
     this.#profile = livenessProfileOf(options.seed, options.profile);
     this.#random = new SeededRandom(options.seed);
-    this.#cluster = clusterOf(options.seed, this.#profile, this.#random);
+    // With a 0.1.0 node, an interrupted GC round blocks creates until all nodes are back.
+    const versions = this.#profile.olderReleases.filter((version) => version !== '0.1.0');
+    this.#releases = new Releases(options.seed, versions);
+    this.#cluster = clusterOf(options.seed, this.#profile, this.#random, this.#releases);
     this.#faults = new Faults(this.#cluster, keysOf(this.#profile));
     this.#clients = new Clients(this.#cluster, this.#random, this.#profile);
     this.#prober = new Prober(this.#cluster.time);
@@ -67,6 +72,10 @@ class LivenessRun {
     const { load } = await this.#injectFaults(
       planned.filter((_, index) => keptFaults?.includes(index) ?? true),
     );
+    // No GC round starts while a node is dead, so the others may now roll back to any release.
+    if ([...unhealthy.values()].includes('dead')) {
+      this.#releases.versions = this.#profile.olderReleases;
+    }
     this.#faults.endExcept([...unhealthy.keys()]);
     for (const [node, fault] of unhealthy) permanentFaults[fault](cluster, node);
     for (const node of healthy()) {

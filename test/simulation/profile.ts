@@ -2,6 +2,7 @@ import { type RepairMode, repairModes } from '../../src/model/repair-mode.ts';
 import type { HintLimits } from '../../src/server/hinted-handoff/hint-store.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 import type { FaultKind } from './faults.ts';
+import type { OlderVersion } from './releases.ts';
 import { zonedSizes } from './zone-faults.ts';
 
 /**
@@ -30,8 +31,16 @@ export interface Profile {
   readonly expiring: number;
   /** The fraction of calls that are conditional writes or increments. */
   readonly conditional: number;
-  /** How many keys are counters. */
-  readonly counters: number;
+  /** How many keys are counters. The first only adds 1; the second has other steps and CAS. */
+  readonly counters: 0 | 1 | 2;
+  /** The TTL of the second counter. */
+  readonly counterTtlMs: number | undefined;
+  /** How many typed clients contend for a lock. */
+  readonly lockers: number;
+  /** How many keys are preloaded, so that streams fill their batches. */
+  readonly bulkKeys: number;
+  /** The releases that nodes may announce instead of the current one. */
+  readonly olderReleases: readonly OlderVersion[];
   /** How many clients list, and how many watch. */
   readonly listers: number;
   readonly watchers: number;
@@ -61,11 +70,17 @@ export function profileOf(seed: number, wanted: Partial<Profile> = {}): Profile 
   const chance = (share: number) => random.fraction() < share;
   const nodes =
     wanted.nodes ?? random.pick(wanted.hasZones ? zonedSizes : [1, 2, 3, 3, 3, 4, 4, 4, 5, 6, 8]);
-  const isLosingDisk = nodes >= 3 && chance(0.06);
+  const workloads = new SeededRandom(seed * 2 + 11);
+  // Preloading changes the faults, so a caller that chooses them must also ask for it.
+  const mayPreload = nodes >= 3 && wanted.faults === undefined && wanted.faultKinds === undefined;
+  const drawnKeys = workloads.fraction() < 0.05 ? workloads.pick([2_500, 4_500]) : 0;
+  const bulkKeys = wanted.bulkKeys ?? (mayPreload ? drawnKeys : 0);
+  const isRebuildingBulk = bulkKeys > 0 && (nodes === 3 || workloads.fraction() < 0.4);
+  const isLosingDisk = nodes >= 3 && (chance(0.06) || isRebuildingBulk);
   const kinds = faultKindsOf(random, nodes, isLosingDisk);
   const votes = new SeededRandom(seed * 2 + 3);
   const watches = new SeededRandom(seed * 2 + 5);
-  return {
+  const profile: Profile = {
     nodes,
     replicationFactor: chance(0.9) ? 3 : random.pick([2, 4, 5]),
     mode: random.pick(repairModes),
@@ -92,10 +107,35 @@ export function profileOf(seed: number, wanted: Partial<Profile> = {}): Profile 
     faultMsMax: random.pick([300, 1_500, 4_000]),
     lingerMs: random.pick([0, 0, 2_000, 5_000]),
     conditional: votes.pick([0, 0.3, 0.3, 0.6, 0.8]),
-    counters: votes.pick([0, 0, 1]),
+    counters: votes.pick([0, 0, 0, 1, 2, 2]),
+    counterTtlMs: workloads.pick([0, 0, 20, 300, 2_500]) || undefined,
+    lockers: workloads.fraction() < 0.15 ? workloads.pick([3, 4]) : 0,
+    bulkKeys,
+    olderReleases: olderReleasesOf(workloads, wanted),
     watchers: watches.pick([0, 0, 1, 2, 4]),
     listers: watches.pick([0, 0, 1, 2, 4]),
-    ...wanted,
+  };
+  return { ...profile, ...(bulkKeys > 0 && streamingOf(workloads, profile)), ...wanted };
+}
+
+function olderReleasesOf(random: SeededRandom, { hasZones }: Partial<Profile>): OlderVersion[] {
+  if (random.fraction() >= 0.25) return [];
+  // A ring with zones rejects 0.1.0.
+  return hasZones ? ['0.2.0'] : random.pick([['0.1.0'], ['0.2.0'], ['0.1.0', '0.2.0']]);
+}
+
+/** Settings under which preloaded keys are likely to be streamed. */
+function streamingOf(random: SeededRandom, { faultKinds, clients }: Profile): Partial<Profile> {
+  const streaming: FaultKind = faultKinds.includes('lose-disk') ? 'lose-disk' : 'ring';
+  return {
+    faults: 6,
+    faultKinds: [...faultKinds, ...faultKinds.map(() => streaming)],
+    // Any request shrinks the batches, so only an idle cluster reaches their limit.
+    clients: random.pick([0, clients]),
+    lockers: 0,
+    // These clients would read every preloaded key again and again.
+    listers: 0,
+    watchers: 0,
   };
 }
 

@@ -6,10 +6,13 @@ import { problemsOf } from '../checkers/check-history.ts';
 import type { Call } from '../checkers/history.ts';
 import { SimulatedCluster, textOf } from '../support/simulated-cluster.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
+import { BulkKeys } from './bulk-keys.ts';
 import { Clients, keysOf } from './clients.ts';
 import { type Fault, Faults, isDiskFault, planFaults } from './faults.ts';
 import { Listers } from './listers.ts';
+import { Lockers, type LockersOptions } from './lockers.ts';
 import { type Profile, profileOf } from './profile.ts';
+import { Releases } from './releases.ts';
 import { TraceHash } from './trace-hash.ts';
 import { UnreliableNews } from './unreliable-news.ts';
 import { Watchers } from './watchers.ts';
@@ -55,13 +58,17 @@ export async function runSeed({ seed, ...options }: RunOptions): Promise<RunOutc
     cluster.host(node).drift = (random.fraction() * 2 - 1) * profile.clockDriftMax;
   }
   await cluster.time.advance(3_000);
+  const bulkKeys = await BulkKeys.load(cluster, profile.bulkKeys);
   const planned = planFaults(seed, cluster.names, profile);
   faults.schedule(planned.filter((_, index) => options.keptFaults?.includes(index) ?? true));
   const clients = new Clients(cluster, random, profile);
   const listers = new Listers(cluster, seed, profile, clients.recorder.calls);
   const watchers = new Watchers(cluster, seed, profile, clients.recorder.calls);
+  const lockers = new Lockers(cluster, seed, lockersOf(profile, planned));
   await cluster.time.settle(clients.run(), 120_000);
+  lockers.stop();
   const problems = await quieten(cluster, faults, keys, profile);
+  problems.push(...(await lockers.problems()));
   for (const level of ['QUORUM', 'ALL'] as const) {
     await cluster.time.settle(clients.readAll(level), 600_000);
   }
@@ -76,13 +83,28 @@ export async function runSeed({ seed, ...options }: RunOptions): Promise<RunOutc
     ...problemsOf(calls, { isDiskLost }),
   );
   // Inspect replicas only after a clean recovery; otherwise one may be down or corrupt.
-  if (isSound) problems.push(...clients.recorder.losses({ isDiskLost }));
+  if (isSound) problems.push(...clients.recorder.losses({ isDiskLost }), ...bulkKeys.problems());
   for (const call of calls) trace.add(`${call.endMs}${call.outcome}${call.version}`);
   return { problems, operations: calls.length, hash: trace.hash, faults: planned, calls };
 }
 
+/** Keeps locks within the clock assumptions of docs/recipes.md. */
+function lockersOf({ lockers, clockDriftMax }: Profile, faults: readonly Fault[]): LockersOptions {
+  const stepped = new Set(faults.flatMap(({ kind, node }) => (kind === 'clock' ? node : [])));
+  return {
+    // Steps on several nodes can add up to a step of the cluster's time.
+    clients: stepped.size > 1 ? 0 : lockers,
+    ttlMs: stepped.size > 0 || clockDriftMax > 0 ? 10_000 : 2_000,
+  };
+}
+
 /** The cluster of a seed, with no node started yet. */
-export function clusterOf(seed: number, profile: Profile, random: SeededRandom): SimulatedCluster {
+export function clusterOf(
+  seed: number,
+  profile: Profile,
+  random: SeededRandom,
+  releases = new Releases(seed, profile.olderReleases),
+): SimulatedCluster {
   return new SimulatedCluster({
     nodes: profile.nodes,
     ...(profile.hasZones && { zones: drawZones(seed, profile) }),
@@ -92,6 +114,7 @@ export function clusterOf(seed: number, profile: Profile, random: SeededRandom):
     partitioner: seed % 2 === 0 ? hashPartitioner : byteOrderedPartitioner,
     seed: seed ^ 0x5eed,
     isDurable: true,
+    releaseOf: () => releases.draw(),
     hintLimits: profile.hintLimits,
     flushMs: () => 1 + latencyMs(random, profile.flushMsMax - 1, profile.slowFlushes, 300),
     ...(profile.isNewsUnreliable && {

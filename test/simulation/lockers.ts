@@ -1,0 +1,165 @@
+import { QuorateError } from '../../src/base/quorate-error.ts';
+import type { QuorateClient } from '../../src/client/quorate-client.ts';
+import type { HeldLock } from '../../src/client/recipes/lease.ts';
+import { connectClient } from '../support/simulated-client.ts';
+import type { SimulatedCluster } from '../support/simulated-cluster.ts';
+import { SeededRandom } from '../support/simulated-time.ts';
+
+export interface LockersOptions {
+  /** With 0, nothing runs. The check of the queue order needs 3. */
+  readonly clients: number;
+  /** The lease TTL. The minimum of 2 s is safe only while clocks stay within 500 ms of each other. */
+  readonly ttlMs: number;
+}
+
+interface Holder {
+  readonly name: string;
+  readonly lock: HeldLock;
+}
+
+const contendedLock = 'contended';
+/** Unused until the faults have ended, so that its queue holds no abandoned tickets. */
+const queuedLock = 'queued';
+/** Bounds each check after the faults: a lost release holds the lock for its TTL. */
+const boundMs = 120_000;
+/** A free lock is reserved for 1.5 s, of which a slow read can count 500 ms too early. */
+const reservedMsMin = 1_000;
+
+/**
+ * Typed clients that contend for one lock from construction until {@link stop}. No two may hold it
+ * at once, and each fencing token must exceed the previous one. Requests may fail meanwhile.
+ *
+ * Do not combine this workload with steps of most nodes' clocks, which can expire a lease early.
+ */
+export class Lockers {
+  readonly #cluster: SimulatedCluster;
+  readonly #random: SeededRandom;
+  readonly #ttlMs: number;
+  readonly #problems: string[] = [];
+  readonly #holders = new Set<Holder>();
+  readonly #stop = new AbortController();
+  /** Each resolves with its client once that has stopped contending. */
+  readonly #runs: readonly Promise<QuorateClient>[];
+  #lastToken = '';
+
+  constructor(cluster: SimulatedCluster, seed: number, { clients, ttlMs }: LockersOptions) {
+    this.#cluster = cluster;
+    this.#random = new SeededRandom(seed * 2 + 12);
+    this.#ttlMs = ttlMs;
+    this.#runs = Array.from({ length: clients }, (_, index) => this.#contend(`locker ${index}`));
+  }
+
+  /** Ends the contention. Waiters give up, and the holder finishes its work. */
+  stop(): void {
+    this.#stop.abort();
+  }
+
+  /**
+   * Stops, checks that every client can take the lock and that waiters are served in order, and
+   * closes the clients. Call it once, after the faults have ended. It advances time.
+   */
+  async problems(): Promise<readonly string[]> {
+    this.stop();
+    if (this.#runs.length === 0) return [];
+    const { time } = this.#cluster;
+    let step = 'stop contending';
+    try {
+      const clients = await time.settle(Promise.all(this.#runs), boundMs);
+      step = 'all get the lock after the faults';
+      const turns = clients.map((client, index) => this.#takeTurn(client, `locker ${index}`));
+      await time.settle(Promise.all(turns), boundMs);
+      step = 'queue for a held lock';
+      await time.settle(this.#checkQueue(clients), boundMs);
+      step = 'close';
+      await time.settle(Promise.all(clients.map((client) => client.close())), boundMs);
+    } catch (error: unknown) {
+      this.#problems.push(`the lock clients did not ${step}: ${error}`);
+    }
+    return this.#problems;
+  }
+
+  async #contend(name: string): Promise<QuorateClient> {
+    const { time } = this.#cluster;
+    const { signal } = this.#stop;
+    const client = await this.#connect();
+    while (!signal.aborted) {
+      // The longest work outlasts the shortest TTL, so that it depends on renewals.
+      const workMs = this.#random.below(this.#random.pick([20, 20, 200, 4_000]));
+      try {
+        await client.lock(contendedLock, { ttlMs: this.#ttlMs, signal }, (lock) =>
+          this.#hold({ name, lock }, workMs),
+        );
+      } catch (error: unknown) {
+        if (!isExplainedByFaults(error)) this.#problems.push(`${name} failed with ${error}`);
+      }
+      await time.sleep(1 + this.#random.below(200));
+    }
+    return client;
+  }
+
+  async #connect(): Promise<QuorateClient> {
+    for (;;) {
+      const client = await connectClient(this.#cluster).catch(() => undefined);
+      if (client !== undefined) return client;
+      await this.#cluster.time.sleep(500);
+    }
+  }
+
+  /** A holder whose signal has aborted knows that it lost the lock, so it no longer counts. */
+  async #hold(holder: Holder, workMs: number): Promise<void> {
+    const { time } = this.#cluster;
+    const { token } = holder.lock;
+    const grant = `${holder.name} got the lock with token ${token} at ${time.nowMs} ms`;
+    for (const { name, lock } of this.#holders) {
+      if (!lock.signal.aborted) this.#problems.push(`${grant}, while ${name} held ${lock.token}`);
+    }
+    if (token <= this.#lastToken) this.#problems.push(`${grant}, after token ${this.#lastToken}`);
+    this.#lastToken = token;
+    this.#holders.add(holder);
+    await time.sleep(workMs);
+    this.#holders.delete(holder);
+  }
+
+  #takeTurn(client: QuorateClient, name: string): Promise<void> {
+    return client.lock(contendedLock, { ttlMs: 10_000 }, (lock) => this.#hold({ name, lock }, 10));
+  }
+
+  /** The first client holds a lock while the others take tickets, one after the other. */
+  async #checkQueue([holder, ...waiters]: readonly QuorateClient[]): Promise<void> {
+    if (holder === undefined) return;
+    const { time } = this.#cluster;
+    const waiting = new Set<number>();
+    const turns: Promise<unknown>[] = [];
+    let releasedMs = 0;
+    const serve = (position: number) => {
+      const [first] = waiting;
+      waiting.delete(position);
+      // A waiter that leaves a free lock unclaimed for too long may be skipped.
+      if (first === position || time.nowMs - releasedMs >= reservedMsMin) return;
+      this.#problems.push(`waiter ${position} got the lock before the ticket of waiter ${first}`);
+    };
+    await holder.lock(queuedLock, async () => {
+      for (const [position, waiter] of waiters.entries()) {
+        waiting.add(position);
+        const turn = waiter.lock(queuedLock, () => serve(position));
+        turns.push(turn.catch((error) => this.#problems.push(`waiter ${position}: ${error}`)));
+        while ((await ticketCount(holder)) <= position) await time.sleep(20);
+      }
+      releasedMs = time.nowMs;
+    });
+    await Promise.all(turns);
+  }
+}
+
+function isExplainedByFaults(error: unknown): boolean {
+  if (!(error instanceof QuorateError)) return false;
+  return error.retryable || error.mayHaveApplied || error.code === 'CANCELLED';
+}
+
+/** The number of stored tickets; 0 if the read fails. */
+async function ticketCount(client: QuorateClient): Promise<number> {
+  const queue = await client
+    .get<{ tickets: unknown[] }>(`lock:${queuedLock}#quorate-waiters`)
+    .catch(() => undefined);
+  return queue?.tickets.length ?? 0;
+}
