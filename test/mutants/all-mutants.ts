@@ -9,6 +9,7 @@ import {
 } from './mutants.ts';
 import { ringMutants } from './ring-mutants.ts';
 import { watchMutants, watchScenarioPlants } from './watch-mutants.ts';
+import { workloadMutants } from './workload-mutants.ts';
 
 /** Mutants that the simulator must detect. */
 export const simulatorMutants: readonly Mutant[] = [
@@ -17,6 +18,7 @@ export const simulatorMutants: readonly Mutant[] = [
   ...watchMutants,
   ...listMutants,
   ...livenessMutants,
+  ...workloadMutants,
 ];
 
 /** Mutants that a named test must detect. */

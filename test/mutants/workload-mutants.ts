@@ -1,0 +1,62 @@
+import type { Profile } from '../simulation/profile.ts';
+import type { Mutant } from './mutants.ts';
+
+const incrementBatch = 'src/server/coordinator/cas/increment-batch.js';
+
+const counting: Partial<Profile> = { counters: 2, conditional: 0.8, olderReleases: [] };
+const locking: Partial<Profile> = { lockers: 3, clients: 2, durationMs: 6_000 };
+
+/** Bugs that only the counter and lock workloads can expose. */
+export const workloadMutants: readonly Mutant[] = [
+  {
+    name: 'derives the sums of a batch as if every step were 1',
+    edits: [
+      { file: incrementBatch, find: 'total - laterSum', replace: 'total - BigInt(laterCount)' },
+    ],
+    profile: counting,
+  },
+  {
+    name: 'gives a retried member of a batch the final sum',
+    edits: [
+      {
+        file: incrementBatch,
+        find: 'isOfBatch ? resultFor(share, result) : result',
+        replace: 'result',
+      },
+    ],
+    profile: counting,
+  },
+  {
+    name: 'renews the TTL of a counter with every increment',
+    edits: [
+      {
+        file: 'src/server/coordinator/cas/change.js',
+        find: 'found.kind), found.expireTimeMs)',
+        replace: 'found.kind), expireTimeMs)',
+      },
+    ],
+    profile: { ...counting, counterTtlMs: 2_500 },
+  },
+  {
+    name: 'lets a lock holder trust its lease for longer than the TTL',
+    edits: [
+      {
+        file: 'src/client/recipes/lease.js',
+        find: 'this.#ttlMs * 0.9 - clockSkewMsMax',
+        replace: 'this.#ttlMs * 4',
+      },
+    ],
+    profile: locking,
+  },
+  {
+    name: 'lets lock waiters ignore the tickets of other clients',
+    edits: [
+      {
+        file: 'src/client/recipes/lock-contender.js',
+        find: 'queue.reservedMs(first) > 0',
+        replace: 'false',
+      },
+    ],
+    profile: locking,
+  },
+];
