@@ -1,13 +1,14 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { SimulatedCluster } from '../support/simulated-cluster.ts';
+import { unsyncedFates } from '../support/simulated-file.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 
 const seeds = 60;
 
 /** The distinct cluster ids stored on the nodes' disks. */
 function identities(cluster: SimulatedCluster): ReadonlySet<string> {
-  const ids = cluster.names.map((node) => cluster.disk(node).stateFile.read().provenance.clusterId);
+  const ids = cluster.names.map((node) => cluster.disk(node).clusterId);
   return new Set(ids.filter((id) => id !== ''));
 }
 
@@ -26,7 +27,7 @@ describe('a new cluster', () => {
       }
       for (let kills = 0; kills < 4; kills++) {
         const victim = cluster.names[Math.floor(random.fraction() * 4)] ?? '';
-        cluster.kill(victim, random.fraction() < 0.5);
+        cluster.kill(victim, random.pick(unsyncedFates));
         if (identities(cluster).size === 1) foundedEarly++;
         if (random.fraction() < 0.3) cluster.wipe(victim);
         await rest();

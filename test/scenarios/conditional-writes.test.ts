@@ -5,6 +5,7 @@ import { parseAttempt } from '../../src/model/attempt.ts';
 import type { ConditionalChange, ConditionalResult } from '../../src/model/request.ts';
 import { type Version, versionAfter } from '../../src/model/version.ts';
 import { SimulatedCluster, textOf, textValue } from '../support/simulated-cluster.ts';
+import { checkpointMs } from '../support/simulated-disk.ts';
 
 const key = 7;
 
@@ -163,6 +164,7 @@ describe('a conditional write', () => {
   it('survives a restart of one replica while the other has a corrupt record', async () => {
     const cluster = await SimulatedCluster.start({ isDurable: true, nodes: 2 });
     const { version } = await cluster.put('replica0', key, 'one');
+    await cluster.time.advance(checkpointMs);
     assert.equal(told(await cluster.writeIf('replica0', key, replace(version, 'two'))), 'two');
     for (const node of cluster.names) cluster.kill(node);
     cluster.disk('replica0').flipRecord(Uint8Array.of(key), 1);

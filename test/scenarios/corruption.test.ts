@@ -8,6 +8,7 @@ import {
   type SimulatedClusterOptions,
   textValue,
 } from '../support/simulated-cluster.ts';
+import { checkpointMs } from '../support/simulated-disk.ts';
 
 /** Tokens 0 to 63 are replicated on nodes 0, 1 and 2 of the four. */
 const holders = ['replica0', 'replica1', 'replica2'] as const;
@@ -52,6 +53,7 @@ describe('corrupt records', () => {
     const { cluster, alarms } = await start({ scrubPassMs: 120_000 });
     const keys = Array.from({ length: 400 }, (_, index) => keyOf(index));
     await cluster.time.settle(Promise.all(keys.map((key) => put(cluster, key, `value of ${key}`))));
+    await cluster.time.advance(checkpointMs);
     const flipped = keys.filter((_, index) => index % 2 === 0);
     for (const key of flipped) {
       const text = `value of ${key}`;
@@ -111,6 +113,7 @@ describe('corrupt records', () => {
     const { cluster, alarms } = await start();
     const key = Uint8Array.of(7);
     await cluster.put('replica3', 7, 'old', 'ALL');
+    await cluster.time.advance(checkpointMs);
     cluster.disk('replica0').flipRecord(key, 1);
     assert.throws(() => cluster.held('replica0', 7), { code: 'RECORD_DAMAGED' });
     await cluster.put('replica3', 7, 'new');
@@ -134,10 +137,10 @@ describe('corrupt records', () => {
     await time.advance(5);
     network.cut('replica3', 'replica1');
     network.cut('replica3', 'replica2');
-    await time.advance(50);
+    await time.advance(checkpointMs);
     cluster.disk('replica0').flipRecord(Uint8Array.of(7), 1);
     assert.throws(() => cluster.held('replica0', 7), { code: 'RECORD_DAMAGED' });
-    await time.advance(3_000);
+    await time.advance(3_000 - checkpointMs);
     cluster.kill('replica2');
     await time.settle(cluster.boot('replica2'));
     network.heal();
@@ -153,6 +156,7 @@ describe('corrupt records', () => {
   it('stay corrupt if there is no other replica', async () => {
     const { cluster } = await start({ replicationFactor: 1 });
     await cluster.put('replica3', 7, 'only', 'ONE');
+    await cluster.time.advance(checkpointMs);
     cluster.disk('replica0').flipRecord(Uint8Array.of(7), 1);
     assert.throws(() => cluster.held('replica0', 7), { code: 'RECORD_DAMAGED' });
     await cluster.time.advance(120_000);
@@ -202,6 +206,7 @@ describe('corrupt keys', () => {
       const keys = Array.from({ length: 20 }, (_, index) => keyOf(index));
       const writes = keys.map((key) => put(cluster, key, `value of ${key}`));
       await cluster.time.settle(Promise.all(writes));
+      await cluster.time.advance(checkpointMs);
       for (const key of keys.slice(0, 10)) cluster.disk('replica0').flipKey(key, at);
       const { storage } = cluster.engine('replica0');
       const missing = () => keys.filter((key) => storage.get(key) === undefined).length;

@@ -4,7 +4,8 @@ import { QuorateError } from '../../src/base/quorate-error.ts';
 import type { Call } from '../checkers/history.ts';
 import { CallRecorder } from '../support/call-recorder.ts';
 import { SimulatedCluster } from '../support/simulated-cluster.ts';
-import type { SimulatedDisk } from '../support/simulated-disk.ts';
+import { checkpointMs } from '../support/simulated-disk.ts';
+import type { FileKind } from '../support/simulated-file-system.ts';
 
 const victim = 'replica0';
 const operations = 100;
@@ -58,25 +59,14 @@ class Script {
   }
 }
 
-const files = {
-  tables: {
-    flushes: (disk: SimulatedDisk) => disk.tables.flushes,
-    fail: (disk: SimulatedDisk, nth: number) => disk.tables.failFlush(nth),
-  },
-  state: {
-    flushes: (disk: SimulatedDisk) => disk.stateFile.writes,
-    fail: (disk: SimulatedDisk, nth: number) => disk.stateFile.failWrite(nth),
-  },
-} as const;
-
 /** Counts the victim's flushes in a fault-free run of the script. */
-async function flushesOf(file: keyof typeof files): Promise<number> {
+async function flushesOf(file: FileKind): Promise<number> {
   const script = await Script.begin();
-  const disk = script.cluster.disk(victim);
-  const before = files[file].flushes(disk);
+  const { counts } = script.cluster.disk(victim).fileSystem;
+  const before = counts[file];
   await script.run();
   assert.equal(script.acknowledged, operations);
-  return files[file].flushes(disk) - before;
+  return counts[file] - before;
 }
 
 describe('a disk that fails', () => {
@@ -87,7 +77,7 @@ describe('a disk that fails', () => {
       for (let nth = 1; nth <= flushes; nth++) {
         const script = await Script.begin();
         const { cluster } = script;
-        files[file].fail(cluster.disk(victim), nth);
+        cluster.disk(victim).fileSystem.fail(file, nth);
         let stepsDown = 0;
         await script.run(() => {
           if (cluster.isUp(victim)) return;
@@ -104,33 +94,35 @@ describe('a disk that fails', () => {
 });
 
 describe('a temporarily full disk', () => {
-  it('fails no write whenever it fills, and its node serves reads and later catches up', async (t) => {
-    const flushes = await flushesOf('tables');
-    for (let nth = 1; nth <= flushes; nth++) {
+  it('fails no write whenever it fills, and its node serves reads and later catches up', async () => {
+    for (let nth = 1; nth <= operations; nth++) {
       const script = await Script.begin();
       const { cluster } = script;
-      const disk = cluster.disk(victim);
-      disk.tables.fillAt(nth);
-      await script.run();
-      assert.equal(script.acknowledged, operations, `full from flush ${nth} on`);
-      assert.ok(disk.tables.isFull);
+      const { fileSystem } = cluster.disk(victim);
+      let steps = 0;
+      await script.run(() => {
+        if (++steps === nth) fileSystem.spaceLevel = 'exhausted';
+      });
+      assert.equal(script.acknowledged, operations, `full from operation ${nth} on`);
+      await cluster.time.advance(checkpointMs);
+      // The node learns that the reserve is used up when a commit fails.
+      await cluster.delete(victim, otherKey);
       await cluster.time.advance(1_500);
       for (const key of keys) await cluster.read(victim, key);
       assert.equal(await takesWrites(cluster), false);
-      disk.tables.isFull = false;
+      fileSystem.spaceLevel = 'ample';
+      await cluster.time.advance(3_000);
       await script.check();
       assert.equal(await takesWrites(cluster), true);
     }
-    t.diagnostic(`full from each of ${flushes} flushes on`);
   });
 
   it('causes DISK_FULL if too few replicas have space, while reads continue', async () => {
     const { cluster } = await Script.begin();
     await cluster.put('replica3', 1, 'before');
-    for (const node of ['replica0', 'replica1']) cluster.disk(node).tables.isFull = true;
-    const first = await cluster.put('replica3', 1, 'refused').catch(QuorateError.from);
-    assert.ok(first instanceof QuorateError && first.mayHaveApplied);
-    await cluster.time.advance(1_000);
+    for (const node of ['replica0', 'replica1'])
+      cluster.disk(node).fileSystem.spaceLevel = 'exhausted';
+    await cluster.time.advance(checkpointMs + 1_000);
     for (const node of cluster.names) {
       const second = await cluster.put(node, 1, 'refused').catch(QuorateError.from);
       assert.ok(second instanceof QuorateError);
@@ -138,8 +130,8 @@ describe('a temporarily full disk', () => {
       const read = await cluster.get(node, 2);
       assert.equal(read, undefined);
     }
-    for (const node of ['replica0', 'replica1']) cluster.disk(node).tables.isFull = false;
-    await cluster.time.advance(2_000);
+    for (const node of ['replica0', 'replica1']) cluster.disk(node).fileSystem.spaceLevel = 'ample';
+    await cluster.time.advance(4_000);
     await cluster.put('replica3', 1, 'after');
     for (const node of cluster.names) assert.equal(await cluster.get(node, 1), 'after');
   });
@@ -154,15 +146,18 @@ async function takesWrites(cluster: SimulatedCluster): Promise<boolean> {
 describe('a coordinator whose own disk is full', () => {
   it('recovers the missed write once space is available, without client traffic', async () => {
     const { cluster } = await Script.begin();
-    const { tables } = cluster.disk(victim);
+    const { fileSystem } = cluster.disk(victim);
     const { time, network } = cluster;
     await cluster.put('replica1', 1, 'before', 'ALL');
+    // On a nearly full disk, commits bypass the journal and so fail as soon as the space is gone.
+    fileSystem.spaceLevel = 'nearly-full';
+    await time.advance(checkpointMs);
     // Space is available again by the write's deadline, so the coordinator can store a hint.
     network.isolate('replica2');
-    tables.isFull = true;
+    fileSystem.spaceLevel = 'exhausted';
     await cluster.put(victim, 1, 'while it was full', 'ONE');
     await time.advance(500);
-    tables.isFull = false;
+    fileSystem.spaceLevel = 'ample';
     await time.advance(2_000);
     assert.equal(cluster.held(victim, 1), 'before');
     assert.equal(cluster.hints(victim, victim), 1);

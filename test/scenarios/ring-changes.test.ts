@@ -14,6 +14,7 @@ import {
   type SimulatedClusterOptions,
   textValue,
 } from '../support/simulated-cluster.ts';
+import { checkpointMs } from '../support/simulated-disk.ts';
 
 /** Rotates ownership by two nodes, so most replicas of each token change. */
 const turned = evenOwners(['replica3', 'replica4', 'replica0', 'replica1', 'replica2']);
@@ -200,6 +201,9 @@ describe('a ring change', () => {
     async function turnedBack() {
       const cluster = await filled();
       const { network, time } = cluster;
+      // Commits then bypass the journal, so the record can be corrupted as soon as it is streamed.
+      cluster.disk('replica3').fileSystem.spaceLevel = 'nearly-full';
+      await time.advance(checkpointMs);
       await cluster.put('replica0', 7, 'old');
       await begin(cluster);
       // The cut keeps the tokens joint.

@@ -212,7 +212,7 @@ describe('below the GC threshold', () => {
     await cluster.put('replica3', 7, 'x', 'ALL');
     await cluster.put('replica3', 6, 'stays', 'ALL');
     cluster.kill('replica0');
-    const copy = cluster.disk('replica0').contents();
+    const copy = cluster.disk('replica0').copyTables();
     await cluster.time.settle(cluster.boot('replica0'));
     await cluster.time.advance(2_000);
     await cluster.delete('replica3', 7);
@@ -255,7 +255,7 @@ describe('below the GC threshold', () => {
     const cluster = await start({ onOutdated: (node) => outdated.push(node) });
     await cluster.put('replica3', 7, 'x', 'ALL');
     cluster.kill('replica0');
-    const copy = cluster.disk('replica0').contents();
+    const copy = cluster.disk('replica0').copyTables();
     await cluster.time.settle(cluster.boot('replica0'));
     await cluster.time.advance(2_000);
     await cluster.delete('replica3', 7);

@@ -2,6 +2,8 @@ import { evenOwners, type Ring } from '../../src/model/ring.ts';
 import { abortChange, isRollback } from '../../src/server/ring/ring-change.ts';
 import { planJoin } from '../../src/server/ring/ring-plan.ts';
 import type { SimulatedCluster } from '../support/simulated-cluster.ts';
+import { type UnsyncedFate, unsyncedFates } from '../support/simulated-file.ts';
+import type { SpaceLevel } from '../support/simulated-file-system.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 import type { Profile } from './profile.ts';
 import { isLastInZone, isolateZone, planZoneFaults, relabel, zoneMembers } from './zone-faults.ts';
@@ -20,6 +22,8 @@ export type FaultKind =
   | 'clock'
   | 'io-error'
   | 'full'
+  | 'low-space'
+  | 'stall'
   | 'damage'
   | 'corrupt-metadata'
   | 'kill-zone'
@@ -124,16 +128,15 @@ export class Faults {
     this.#cuts.clear();
     this.#cluster.network.heal();
     for (const node of this.#cluster.names) {
+      const { fileSystem } = this.#cluster.disk(node);
+      // Stalls are bounded even on a node that is never repaired.
+      fileSystem.resume();
       if (this.#abandoned?.includes(node)) continue;
       const host = this.#cluster.host(node);
       host.resume();
       host.skewMs = 0;
       host.drift = 0;
-      const { tables, stateFile } = this.#cluster.disk(node);
-      tables.isFull = false;
-      // Cancel injected I/O errors that have not fired yet.
-      tables.failFlush(0);
-      stateFile.failWrite(0);
+      fileSystem.heal();
       this.boot(node);
     }
   }
@@ -161,16 +164,16 @@ export class Faults {
     const boot = () => this.boot(node);
     switch (kind) {
       case 'kill':
-        this.#kill(node, detail < 0.5);
+        this.#kill(node, fateOf(detail));
         return boot;
       case 'kill-all':
-        return this.#killAll(() => this.#cluster.names, detail < 0.5);
+        return this.#killAll(() => this.#cluster.names, fateOf(detail));
       case 'kill-zone':
-        return this.#killAll(() => zoneMembers(this.#cluster, node), detail < 0.5);
+        return this.#killAll(() => zoneMembers(this.#cluster, node), fateOf(detail));
       case 'isolate-zone':
         return this.#cut(() => isolateZone(this.#cluster, node));
       case 'lose-disk':
-        this.#kill(node, false);
+        this.#kill(node, 'lost');
         this.#cluster.wipe(node);
         return boot;
       case 'corrupt-metadata':
@@ -202,10 +205,11 @@ export class Faults {
       case 'io-error':
         return this.#failDisk(node, detail);
       case 'full':
-        this.#cluster.disk(node).tables.isFull = true;
-        return () => {
-          this.#cluster.disk(node).tables.isFull = false;
-        };
+        return this.#fillDisk(node, 'exhausted');
+      case 'low-space':
+        return this.#fillDisk(node, detail < 0.3 ? 'nearly-full' : 'reserve-only');
+      case 'stall':
+        return this.#stallDisk(node);
       case 'damage':
         this.#damage(node, detail);
         return () => undefined;
@@ -268,12 +272,12 @@ export class Faults {
     };
   }
 
-  #kill(node: string, isFlushingKept: boolean): void {
-    if (!this.#cluster.host(node).isDead) this.#cluster.kill(node, isFlushingKept);
+  #kill(node: string, fate: UnsyncedFate): void {
+    if (!this.#cluster.host(node).isDead) this.#cluster.kill(node, fate);
   }
 
-  #killAll(nodes: () => readonly string[], isFlushingKept: boolean): () => void {
-    for (const node of nodes()) this.#kill(node, isFlushingKept);
+  #killAll(nodes: () => readonly string[], fate: UnsyncedFate): () => void {
+    for (const node of nodes()) this.#kill(node, fate);
     return () => {
       for (const node of nodes()) this.boot(node);
     };
@@ -293,26 +297,42 @@ export class Faults {
   }
 
   #failDisk(node: string, detail: number): () => void {
-    const disk = this.#cluster.disk(node);
-    const nth = 1 + Math.floor(detail * 8);
-    if (detail < 0.7) disk.tables.failFlush(nth);
-    else disk.stateFile.failWrite(nth);
+    const { fileSystem } = this.#cluster.disk(node);
+    fileSystem.fail(detail < 0.7 ? 'tables' : 'state', 1 + Math.floor(detail * 8));
     return () => this.boot(node);
+  }
+
+  #fillDisk(node: string, level: SpaceLevel): () => void {
+    const { fileSystem } = this.#cluster.disk(node);
+    fileSystem.spaceLevel = level;
+    return () => {
+      fileSystem.spaceLevel = 'ample';
+    };
+  }
+
+  #stallDisk(node: string): () => void {
+    const { fileSystem } = this.#cluster.disk(node);
+    fileSystem.stall();
+    return () => fileSystem.resume();
   }
 
   /** If the node then refuses to start, its operator rebuilds it. */
   #corruptMetadata(node: string, detail: number): void {
-    this.#kill(node, false);
+    this.#kill(node, 'lost');
     const disk = this.#cluster.disk(node);
-    if (!disk.tables.isFull && disk.flipMetadata(new SeededRandom(detail * 2 ** 32))) disk.wipe();
+    if (disk.flipMetadata(new SeededRandom(detail * 2 ** 32))) disk.rebuild();
   }
 
   #damage(node: string, detail: number): void {
     const disk = this.#cluster.disk(node);
     const key = this.#keys[Math.floor(detail * this.#keys.length)];
-    const { tables, isFull } = disk.tables;
-    if (key === undefined || isFull || tables.state !== 'open') return;
-    if (tables.get('data', key) === undefined) return;
-    disk.flipRecord(key, 1);
+    if (key === undefined) return;
+    if (disk.hasRecord(key)) disk.flipRecord(key, 1);
+    // Under load, the journal usually holds a newer record that hides the one in the database.
+    disk.flipNextRecord(key);
   }
+}
+
+function fateOf(detail: number): UnsyncedFate {
+  return unsyncedFates[Math.floor(detail * unsyncedFates.length)] ?? 'lost';
 }

@@ -22,7 +22,10 @@ export const permanentFaults = {
   },
   'in a crash loop': crashRepeatedly,
   'out of disk space': (cluster, node) => {
-    cluster.disk(node).tables.isFull = true;
+    cluster.disk(node).fileSystem.spaceLevel = 'exhausted';
+  },
+  'down to its disk reserve': (cluster, node) => {
+    cluster.disk(node).fileSystem.spaceLevel = 'reserve-only';
   },
   'on a wrong clock': (cluster, node) => {
     cluster.host(node).skewMs = cluster.random.pick([-3_600_000, -2_000, 2_000, 3_600_000]);

@@ -141,7 +141,7 @@ function streamingOf(random: SeededRandom, { faultKinds, clients }: Profile): Pa
 
 function faultKindsOf(random: SeededRandom, nodes: number, isLosingDisk: boolean): FaultKind[] {
   const all: readonly FaultKind[] = [
-    ...(['kill', 'kill-all', 'stop', 'pause', 'io-error', 'full'] as const),
+    ...(['kill', 'kill-all', 'stop', 'pause', 'io-error', 'full', 'low-space', 'stall'] as const),
     // A single node has no peers to compare clocks with, so its clock is correct by definition.
     ...(nodes > 1 ? (['isolate', 'cut', 'reset', 'slow', 'clock'] as const) : []),
     // Two bad copies can lose a key, so corruption hits one node and is never combined with disk

@@ -2,6 +2,7 @@ import type { RepairMode } from '../../src/model/repair-mode.ts';
 import type { Call } from '../checkers/history.ts';
 import { CallRecorder } from './call-recorder.ts';
 import { SimulatedCluster } from './simulated-cluster.ts';
+import { unsyncedFates } from './simulated-file.ts';
 
 /**
  * Options for a simulated QUORUM workload under power cuts. It checks that no operation sees older
@@ -98,7 +99,7 @@ class History implements PowerCutOutcome {
       await this.#sleep(random.below(300));
       const victims = random.below(2) === 0 ? names : [random.pick(names)];
       if (random.below(3) === 0) await this.#stopInOrder(random.pick(victims));
-      for (const name of victims) this.#cluster.kill(name, random.below(2) === 0);
+      for (const name of victims) this.#cluster.kill(name, random.pick(unsyncedFates));
       for (const name of victims) {
         await this.#sleep(random.below(50));
         // A clock that steps backwards must not cause a version to be reused.

@@ -11,7 +11,6 @@ export class PowerCutTables {
   readonly #clock: Clock;
   readonly #flushMs: () => number;
   #faultIn = 0;
-  #fullIn = 0;
   #flushing: readonly TableChange[] | undefined;
   #tables: MemoryTables;
   /** While true, every flush fails with NO_SPACE, including the free-space probe. */
@@ -29,11 +28,6 @@ export class PowerCutTables {
   /** The tables since the last cut. */
   get tables(): MemoryTables {
     return this.#tables;
-  }
-
-  /** Fills the disk at the n-th flush from now; 1 is the next. */
-  fillAt(nth: number): void {
-    this.#fullIn = nth;
   }
 
   /** Fails the n-th flush from now with EIO; 1 is the next. */
@@ -72,8 +66,6 @@ export class PowerCutTables {
     if (!isPowered()) return never();
     this.flushes += 1;
     this.#faultIn -= 1;
-    this.#fullIn -= 1;
-    if (this.#fullIn === 0) this.isFull = true;
     const isFaulty = this.#faultIn === 0;
     this.#flushing = changes;
     await new Promise<void>((resolve) => this.#clock.schedule(this.#flushMs(), resolve));

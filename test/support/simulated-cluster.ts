@@ -25,7 +25,9 @@ import type { NodeContext } from '../../src/server/protocol/node-context.ts';
 import { beginChange } from '../../src/server/ring/ring-change.ts';
 import { withNode } from '../../src/server/ring/ring-nodes.ts';
 import { planLeave, type RingPlan } from '../../src/server/ring/ring-plan.ts';
-import { type FlushMs, SimulatedDisk } from './simulated-disk.ts';
+import { SimulatedDisk, simulatedClusterName } from './simulated-disk.ts';
+import type { UnsyncedFate } from './simulated-file.ts';
+import type { FlushMs } from './simulated-file-system.ts';
 import { SimulatedNetwork } from './simulated-network.ts';
 import { SeededRandom, SimulatedHost, SimulatedTime } from './simulated-time.ts';
 
@@ -120,10 +122,11 @@ export class SimulatedCluster {
     // Crash immediately, like a real process: nothing may be acknowledged after a failure.
     const onFailure = () => this.kill(node);
     const directory = this.#options.isDurable
-      ? this.#directory(node)
-      : new MemoryDirectory(this.#clusterId);
+      ? this.#directory(node).open(context)
+      : Promise.resolve(new MemoryDirectory(this.#clusterId).open(host));
     const options = { limits, firstRing: this.#firstRing, onFailure };
-    return openDisk(context, directory.open(host), options).then(async (disk) => {
+    return directory.then(async (opened) => {
+      const disk = await openDisk(context, opened, options);
       // A joining node receives the ring before it starts.
       if (!disk.ring.current.nodes.includes(node)) await disk.ring.adopt(this.ring);
       if (!host.isDead) return this.#run(context, host, disk);
@@ -161,7 +164,7 @@ export class SimulatedCluster {
         disk: { ...disk, ...this.#options.diskOf?.(node, host) },
       },
       {
-        clusterName: 'simulated',
+        clusterName: simulatedClusterName,
         ...(release && { release }),
         incarnation: this.random.uint64(),
         mode: this.#options.mode ?? 'BOTH',
@@ -178,16 +181,11 @@ export class SimulatedCluster {
     return engine.start().then(() => engine.open());
   }
 
-  /**
-   * Kills a node's process, or cuts its power: it loses all that it had in memory, and what was
-   * not flushed.
-   *
-   * @param isFlushingKept whether what is being flushed has reached the disk.
-   */
-  kill(node: string, isFlushingKept = false): void {
+  /** Kills a node's process or cuts its power. By default, all data that was not fsynced is lost. */
+  kill(node: string, fate: UnsyncedFate = 'lost'): void {
     this.host(node).kill();
     this.network.detach(node);
-    this.#disks.get(node)?.cut(isFlushingKept);
+    this.#disks.get(node)?.fileSystem.crash(fate);
   }
 
   /** Stops a node gracefully. The caller must advance time. */
@@ -435,9 +433,7 @@ export class SimulatedCluster {
 
   #directory(node: string): SimulatedDisk {
     const { flushMs = () => 1 } = this.#options;
-    const disk =
-      this.#disks.get(node) ??
-      new SimulatedDisk(new SimulatedHost(this.time), flushMs, this.#clusterId);
+    const disk = this.#disks.get(node) ?? new SimulatedDisk(this.random, flushMs, this.#clusterId);
     this.#disks.set(node, disk);
     return disk;
   }

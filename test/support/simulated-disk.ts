@@ -1,106 +1,170 @@
-import { encodeText } from '../../src/base/bytes.ts';
-import type { Clock } from '../../src/runtime/clock.ts';
-import type { OpenDirectory } from '../../src/server/node/disk.ts';
-import { metaKeys } from '../../src/server/storage/directory/directory-identity.ts';
+import { join } from 'node:path';
+import { compareBytes, formatHex } from '../../src/base/bytes.ts';
+import type { NodeContext } from '../../src/server/protocol/node-context.ts';
+import { DataDirectory } from '../../src/server/storage/directory/data-directory.ts';
+import type { FileSystem } from '../../src/server/storage/directory/file-system.ts';
+import {
+  dataFileName,
+  journalFileName,
+  stateFileName,
+  writeCreationMarker,
+} from '../../src/server/storage/directory/files.ts';
+import { DiskStateFile } from '../../src/server/storage/state/disk-state-file.ts';
 import {
   initialNodeState,
-  type NodeState,
+  nodeStateFormat,
   noProvenance,
 } from '../../src/server/storage/state/node-state.ts';
-import {
-  lostRing,
-  noStoredRing,
-  type StoredRing,
-} from '../../src/server/storage/state/stored-ring.ts';
 import { findCorruptRow, metaRows } from '../../src/server/storage/tables/meta-rows.ts';
-import { type TableChange, tableNames } from '../../src/server/storage/tables/tables.ts';
-import { PowerCutStateFile } from './power-cut-state-file.ts';
-import { PowerCutTables } from './power-cut-tables.ts';
+import type { Tables } from '../../src/server/storage/tables/tables.ts';
+import type { SimulatedFile } from './simulated-file.ts';
+import { type FlushMs, SimulatedFileSystem } from './simulated-file-system.ts';
 import type { SeededRandom } from './simulated-time.ts';
 
-/** How long the next flush of a file takes. */
-export type FlushMs = (file: 'tables' | 'state') => number;
+export const simulatedClusterName = 'simulated';
+/** The data directory of every simulated node. */
+export const dataPath = '/data';
+/** A running node has moved a write from its journal to its database after this long. */
+export const checkpointMs = 1_100;
 
-/** The tables and state file of a simulated node. Flushed data survives kills and power cuts. */
+/** Copies of files, by name. */
+export type FolderCopy = ReadonlyMap<string, SimulatedFile>;
+
+/** The file system of a starting process, and the flags that its operator passes. */
+export interface DiskStart {
+  readonly files: FileSystem;
+  readonly rebuild: boolean;
+  readonly restore: boolean;
+}
+
+type StartingNode = Pick<NodeContext, 'clock' | 'node' | 'random'>;
+
+/** The disk of a simulated node, with the operator's procedures and ways to corrupt it. */
 export class SimulatedDisk {
-  readonly #clock: Clock;
+  readonly #random: SeededRandom;
   readonly #flushMs: FlushMs;
-  #power: PowerCutTables;
-  #stateFile: PowerCutStateFile<NodeState>;
-  #ringFile: PowerCutStateFile<StoredRing>;
-  #generation = 1;
+  #fileSystem: SimulatedFileSystem;
+  #preassignedId: string;
+  #flag: 'rebuild' | 'restore' | undefined;
 
-  /**
-   * @param clock does not die with the node.
-   * @param flushMs how long each flush takes.
-   * @param clusterId the cluster that its first data belongs to; a later disk has to join.
-   */
-  constructor(clock: Clock, flushMs: FlushMs, clusterId = '') {
-    this.#clock = clock;
+  /** @param clusterId preassigned to the first data; data that replaces it has to join. */
+  constructor(random: SeededRandom, flushMs: FlushMs, clusterId = '') {
+    this.#random = random;
     this.#flushMs = flushMs;
-    this.#power = new PowerCutTables(clock, () => flushMs('tables'));
-    this.#stateFile = this.#newStateFile(clusterId);
-    this.#ringFile = this.#newRingFile(noStoredRing);
+    this.#preassignedId = clusterId;
+    this.#fileSystem = new SimulatedFileSystem(random, flushMs);
   }
 
-  get tables(): PowerCutTables {
-    return this.#power;
+  /** Replaced by {@link wipe}. */
+  get fileSystem(): SimulatedFileSystem {
+    return this.#fileSystem;
   }
 
-  get stateFile(): PowerCutStateFile<NodeState> {
-    return this.#stateFile;
+  /** The cluster ID in the state file; empty if there is none. */
+  get clusterId(): string {
+    const files = this.#fileSystem.inspect();
+    const salvaged = DiskStateFile.salvage(files, nodeStateFormat, join(dataPath, stateFileName));
+    return salvaged?.state.provenance.clusterId ?? '';
   }
 
   /** Opens the data directory for a starting node. */
-  open(): OpenDirectory {
-    const { tables } = this.#power;
-    const isRebuilt = this.#generation > 1;
-    return {
-      dataId: String(this.#generation).padStart(32, '0'),
-      tables,
-      stateFile: this.#stateFile,
-      ringFile: this.#ringFile,
-      get isRebuilding() {
-        return isRebuilt && tables.get('meta', rebuiltKey) === undefined;
-      },
-      finishRebuild: () =>
-        tables.write([
-          { table: 'meta', key: rebuiltKey, value: new Uint8Array() },
-          { table: 'meta', key: metaKeys.rebuildProgress, value: undefined },
-        ]),
-      close: async () => {
-        await tables.close();
-        // If the node was killed while stopping, the disk may belong to its next process.
-        if (this.#power.tables === tables) this.#power.cut();
-      },
-    };
+  open({ clock, node, random }: StartingNode): Promise<DataDirectory> {
+    return this.start({ clock, node }, ({ files, ...flags }) => {
+      const options = { clusterName: simulatedClusterName, node, ...flags };
+      return DataDirectory.open({ clock, random, files }, dataPath, options);
+    });
   }
 
   /**
-   * Ends what is under way, as a kill or a power cut does.
-   *
-   * @param isFlushingKept whether what is being flushed has reached the disk.
+   * Runs the start-up code of a new process. A pending `--rebuild` or `--restore` is passed until
+   * one start succeeds. Never settles if the process crashes first.
    */
-  cut(isFlushingKept = false): void {
-    this.#power.cut(isFlushingKept);
-    this.#stateFile.cut(isFlushingKept);
-    this.#ringFile.cut(isFlushingKept);
+  async start<Opened>(
+    { clock, node }: Omit<StartingNode, 'random'>,
+    open: (start: DiskStart) => Promise<Opened>,
+  ): Promise<Opened> {
+    const files = this.#fileSystem.mount(clock);
+    const { volume } = this.#fileSystem;
+    if (this.#preassignedId !== '') this.#preassignCluster(files, node);
+    const flags = { rebuild: this.#flag === 'rebuild', restore: this.#flag === 'restore' };
+    const opened = open({ files, ...flags });
+    await Promise.allSettled([opened]);
+    if (volume !== this.#fileSystem.volume) return new Promise(() => undefined);
+    const result = await opened;
+    this.#flag = undefined;
+    return result;
   }
 
-  /** Replaces the disk with an empty one that has a new id. */
+  /** Makes the next start pass `--rebuild`, which moves the existing files aside. */
+  rebuild(): void {
+    this.#preassignedId = '';
+    this.#flag = 'rebuild';
+  }
+
+  /** Replaces the disk with an empty one, on which the next start rebuilds. */
   wipe(): void {
-    this.#power = new PowerCutTables(this.#clock, () => this.#flushMs('tables'));
-    this.#stateFile = this.#newStateFile('');
-    this.#ringFile = this.#newRingFile(lostRing(undefined));
-    this.#generation++;
+    this.#fileSystem = new SimulatedFileSystem(this.#random, this.#flushMs);
+    this.rebuild();
   }
 
-  /** Flips bits in a record, at an offset from its end: 1 is the last byte of its value. */
+  /** Replaces the disk with one that holds a snapshot, on which the next start passes `--restore`. */
+  restore(snapshot: FolderCopy): void {
+    this.wipe();
+    this.putBack(snapshot);
+    this.#flag = 'restore';
+  }
+
+  /** Copies the files of a folder, such as a snapshot. */
+  copyFolder(path: string): FolderCopy {
+    const { volume } = this.#fileSystem;
+    const copies = new Map<string, SimulatedFile>();
+    for (const name of volume.list(path)) {
+      const file = volume.find(join(path, name));
+      if (file !== undefined) copies.set(name, file.afterCrash('kept', this.#random));
+    }
+    return copies;
+  }
+
+  /** Copies the database and its journal, without the state files. */
+  copyTables(): FolderCopy {
+    const names: readonly string[] = [dataFileName, journalFileName];
+    return new Map([...this.copyFolder(dataPath)].filter(([name]) => names.includes(name)));
+  }
+
+  /** Copies files into the data directory of a stopped node. */
+  putBack(files: FolderCopy): void {
+    const { volume } = this.#fileSystem;
+    volume.makeFolder(dataPath);
+    for (const [name, file] of files) {
+      volume.link(join(dataPath, name), file.afterCrash('kept', this.#random));
+    }
+    volume.flushFolder(dataPath);
+  }
+
+  /** Whether a checkpoint has written a record of this key to the database. */
+  hasRecord(key: Uint8Array): boolean {
+    return this.#rows?.view('data', key) !== undefined;
+  }
+
+  /**
+   * Flips bits in a record, at an offset from its end: 1 is the last byte of its value. A newer
+   * record in the journal hides the corruption; see {@link checkpointMs}.
+   */
   flipRecord(key: Uint8Array, fromEnd: number): void {
     const bytes = this.#record(key);
     const at = bytes.length - fromEnd;
     bytes[at] = (bytes[at] ?? 0) ^ 0x40;
-    this.#power.tables.writeNow([{ table: 'data', key, value: bytes }]);
+    this.#rows?.writeNow([{ table: 'data', key, value: bytes }]);
+  }
+
+  /** Corrupts the next record of this key that is written to the database. */
+  flipNextRecord(key: Uint8Array): void {
+    this.#fileSystem.onCommit = (changes) => {
+      const isWritten = changes.some((it) => it.table === 'data' && !compareBytes(it.key, key));
+      if (!isWritten || !this.hasRecord(key)) return;
+      this.#fileSystem.onCommit = undefined;
+      this.flipRecord(key, 1);
+    };
   }
 
   /** Flips bits in a byte of a key. @returns the key that the record is under now. */
@@ -108,7 +172,7 @@ export class SimulatedDisk {
     const value = this.#record(key);
     const flipped = Uint8Array.from(key);
     flipped[at] = (flipped[at] ?? 0) ^ 0x40;
-    this.#power.tables.writeNow([
+    this.#rows?.writeNow([
       { table: 'data', key, value: undefined },
       { table: 'data', key: flipped, value },
     ]);
@@ -117,9 +181,9 @@ export class SimulatedDisk {
 
   /** Flips one bit in the key or value of a `meta` row. @returns whether a node would refuse to start. */
   flipMetadata(random: SeededRandom): boolean {
-    const { tables } = this.#power;
-    const rows = metaRows(tables);
-    if (rows.length === 0) return false;
+    const tables = this.#rows;
+    const rows = tables === undefined ? [] : metaRows(tables);
+    if (tables === undefined || rows.length === 0) return false;
     const row = random.pick(rows);
     const bytes = Buffer.concat([row.key, row.value]);
     const at = random.below(bytes.length);
@@ -135,35 +199,24 @@ export class SimulatedDisk {
     return findCorruptRow(metaRows(tables)) !== undefined;
   }
 
-  /** Rolls the whole disk back to earlier contents. */
-  putBack(contents: readonly TableChange[]): void {
-    this.#power = new PowerCutTables(this.#clock, () => this.#flushMs('tables'));
-    this.#power.tables.writeNow(contents);
+  /** A start that finds a creation marker creates the directory with the marker's state. */
+  #preassignCluster(files: FileSystem, node: string): void {
+    const provenance = { ...noProvenance, clusterId: this.#preassignedId };
+    const state = formatHex(nodeStateFormat.encode({ ...initialNodeState, provenance }));
+    const inherited = { state, ring: '', origin: undefined };
+    const owner = { cluster: simulatedClusterName, node };
+    files.makeFolder(dataPath);
+    writeCreationMarker(files, dataPath, { ...owner, isRebuilding: false, inherited });
+    this.#preassignedId = '';
   }
 
-  /** Everything that is durable. */
-  contents(): readonly TableChange[] {
-    return tableNames.flatMap((table) =>
-      this.#power.tables
-        .range(table, { start: new Uint8Array(), limit: 1_000_000, bytesMax: 1_000_000_000 })
-        .map((entry) => ({ table, ...entry })),
-    );
-  }
-
-  #newStateFile(clusterId: string): PowerCutStateFile<NodeState> {
-    const state = { ...initialNodeState, provenance: { ...noProvenance, clusterId } };
-    return new PowerCutStateFile<NodeState>(this.#clock, () => this.#flushMs('state'), state);
-  }
-
-  #newRingFile(ring: StoredRing): PowerCutStateFile<StoredRing> {
-    return new PowerCutStateFile(this.#clock, () => this.#flushMs('state'), ring);
+  get #rows(): Tables | undefined {
+    return this.#fileSystem.volume.find(join(dataPath, dataFileName))?.database?.rows;
   }
 
   #record(key: Uint8Array): Uint8Array {
-    const bytes = this.#power.tables.get('data', key);
-    if (bytes === undefined) throw new Error('no such record');
+    const bytes = this.#rows?.get('data', key);
+    if (bytes === undefined) throw new Error('the database has no such record');
     return bytes;
   }
 }
-
-const rebuiltKey = encodeText('rebuilt');
