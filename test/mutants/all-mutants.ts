@@ -8,6 +8,7 @@ import {
   scenarioPlants,
 } from './mutants.ts';
 import { ringMutants } from './ring-mutants.ts';
+import { storageMutants, storageScenarioMutants } from './storage-mutants.ts';
 import { watchMutants, watchScenarioPlants } from './watch-mutants.ts';
 import { workloadMutants } from './workload-mutants.ts';
 
@@ -18,6 +19,7 @@ export const simulatorMutants: readonly Mutant[] = [
   ...watchMutants,
   ...listMutants,
   ...livenessMutants,
+  ...storageMutants,
   ...workloadMutants,
 ];
 
@@ -28,4 +30,5 @@ export const scenarioMutants: readonly ScenarioPlant[] = [
   ...ringMutants,
   ...listScenarioPlants,
   ...livenessScenarioMutants,
+  ...storageScenarioMutants,
 ];

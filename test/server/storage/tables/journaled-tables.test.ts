@@ -156,6 +156,23 @@ describe('JournaledTables', () => {
     );
   });
 
+  it('waits for space instead of overwriting frames during a slow checkpoint', async () => {
+    const time = new SimulatedTime();
+    const clock = new SimulatedHost(time);
+    const file = new PowerCutJournalFile(clock, Journal.blank(owner, 64 * 1024));
+    const disk = new PowerCutTables(clock, () => 10_000);
+    const tables = open(clock, file, disk.tables);
+    let acknowledged = 0;
+    for (let index = 0; index < 40; index++) {
+      const key = encodeText(`${index}`);
+      void tables.write([{ table: 'data', key, value: key }]).then(() => acknowledged++);
+      await time.advance(5);
+    }
+    disk.cut();
+    assert.equal(acknowledged, 15);
+    assert.equal(open(clock, file, disk.tables).count('data'), acknowledged);
+  });
+
   for (const [cause, commits, changesPerCommit] of [
     ['half of the journal is used', 70, 1],
     ['8,192 changes are waiting', 3, 3_000],

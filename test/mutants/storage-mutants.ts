@@ -1,0 +1,107 @@
+import type { Profile } from '../simulation/profile.ts';
+import type { Mutant, ScenarioPlant } from './mutants.ts';
+
+const journal = 'src/server/storage/tables/journal.js';
+const journaledTables = 'src/server/storage/tables/journaled-tables.js';
+const replay = 'changes.push(...frame.changes);';
+const checksumTest = 'if (recordChecksum(owner, frame, 4) !== frame.readUInt32LE(0))';
+const checkpointWrite =
+  'await this.#base.write([...changes, ...others, ...checkpointChanges(newest)]);';
+
+/** A single node has no replica to make up for what its storage loses. */
+const alone: Partial<Profile> = {
+  nodes: 1,
+  keys: [7, 8, 70],
+  isMixed: false,
+  clients: 6,
+  durationMs: 6_000,
+  restMsMax: 100,
+  writes: 0.5,
+  conditional: 0,
+  counters: 0,
+  expiring: 0,
+  listers: 0,
+  watchers: 0,
+  flushMsMax: 25,
+  faults: 6,
+  faultKinds: ['kill'],
+  faultMsMax: 300,
+};
+
+/** Bugs in the journal, the memtable and checkpoints. They also prove that seeds reach those paths. */
+export const storageMutants: readonly Mutant[] = [
+  {
+    name: 'acknowledges a write before its journal frame is durable',
+    edits: [{ file: journal, find: 'await this.#file.write(', replace: 'void this.#file.write(' }],
+    profile: alone,
+  },
+  {
+    name: 'does not replay its journal',
+    edits: [{ file: journal, find: replay, replace: '' }],
+    profile: alone,
+  },
+  {
+    name: 'replays only the first lap of its journal',
+    edits: [{ file: journal, find: replay, replace: `if (frame.page < pages) ${replay}` }],
+    profile: { ...alone, flushMsMax: 1, restMsMax: 20 },
+  },
+  {
+    name: 'discards its whole journal if the last frame is torn',
+    edits: [
+      {
+        file: journal,
+        find: checksumTest,
+        replace: `${checksumTest} return { page, pages: 1, skipped: 0, isTorn: true }; if (false)`,
+      },
+      {
+        file: journal,
+        find: replay,
+        replace: `if (frame.isTorn) changes.length = 0; else ${replay}`,
+      },
+    ],
+    profile: { ...alone, restMsMax: 20 },
+  },
+  {
+    name: 'empties its memtable before the checkpoint commits',
+    edits: [
+      {
+        file: journaledTables,
+        find: checkpointWrite,
+        replace: `for (const memtable of this.#memtables.values()) memtable.dropFrozen(); ${checkpointWrite}`,
+      },
+    ],
+    profile: alone,
+  },
+  {
+    name: 'lets the memtable overwrite a commit that bypasses the journal',
+    edits: [
+      { file: journaledTables, find: '...changes, ...others,', replace: '...others, ...changes,' },
+    ],
+    profile: { ...alone, faultKinds: ['low-space'], faultMsMax: 1_500 },
+  },
+];
+
+export const storageScenarioMutants: readonly ScenarioPlant[] = [
+  {
+    name: 'releases journal frames before the checkpoint commits',
+    edits: [
+      {
+        file: journaledTables,
+        find: checkpointWrite,
+        replace: `this.#journal.release(newest); ${checkpointWrite}`,
+      },
+    ],
+    test: ['test/server/storage/tables/journaled-tables.test.js', 'during a slow checkpoint'],
+  },
+  {
+    name: 'does not make the removal of its creation marker durable',
+    edits: [
+      {
+        file: 'src/server/storage/directory/files.js',
+        find: 'files.remove(join(directory, creatingFileName));',
+        replace: 'return files.remove(join(directory, creatingFileName));',
+      },
+    ],
+    test: ['test/scenarios/interrupted-starts.test.js', 'a first start'],
+  },
+];
