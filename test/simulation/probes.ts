@@ -57,6 +57,9 @@ export const probes: Readonly<Record<string, Probe>> = {
     const gainMax = 3 + 4 * failedIds.length;
     const isRight = gains.size === 3 && [...gains].every((gain) => gain >= 1 && gain <= gainMax);
     assert.ok(isRight, `three increments of ${value} gave ${sums.map((sum) => sum.value)}`);
+    // The first increment runs alone, so the second usually has the intermediate version of a batch.
+    const ifVersion = sums.toSorted((left, right) => left.value - right.value)[1]?.version ?? '';
+    assert.ok(!(await client.put(key, '0', { ifVersion })).applied, 'replaced version of a sum');
   },
 
   async ttl({ client, time, key, id, failedIds }) {
