@@ -59,7 +59,7 @@ export const storageMutants: readonly Mutant[] = [
         replace: `if (frame.isTorn) changes.length = 0; else ${replay}`,
       },
     ],
-    profile: { ...alone, restMsMax: 20 },
+    profile: { ...alone, faultKinds: ['stall'] },
   },
   {
     name: 'empties its memtable before the checkpoint commits',

@@ -209,7 +209,7 @@ export class Faults {
       case 'low-space':
         return this.#fillDisk(node, detail < 0.3 ? 'nearly-full' : 'reserve-only');
       case 'stall':
-        return this.#stallDisk(node);
+        return this.#stallDisk(node, detail < 0.5);
       case 'damage':
         this.#damage(node, detail);
         return () => undefined;
@@ -310,10 +310,17 @@ export class Faults {
     };
   }
 
-  #stallDisk(node: string): () => void {
+  /** A stall leaves a write in flight, so a power loss at its end is likely to tear the journal. */
+  #stallDisk(node: string, endsInPowerLoss: boolean): () => void {
     const { fileSystem } = this.#cluster.disk(node);
     fileSystem.stall();
-    return () => fileSystem.resume();
+    return () => {
+      if (endsInPowerLoss && !this.#isOver && this.#cluster.isUp(node)) {
+        this.#kill(node, 'torn');
+        this.boot(node);
+      }
+      fileSystem.resume();
+    };
   }
 
   /** If the node then refuses to start, its operator rebuilds it. */
