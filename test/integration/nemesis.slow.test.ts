@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
 import { faultKinds } from '../nemesis/faults.ts';
+import { allProcedures } from '../nemesis/procedures.ts';
 import { formatReport, type Report } from '../nemesis/report.ts';
 import { allRingSteps } from '../nemesis/ring-operator.ts';
 import { type NemesisOptions, runNemesis } from '../nemesis/run-nemesis.ts';
@@ -16,6 +17,7 @@ const shortForm = {
   zookeeper: false,
   log: () => undefined,
 } satisfies Partial<NemesisOptions>;
+const quickProcedures = ['import', 'import as new', 'export', 'snapshot'] as const;
 /** The 99.9% and 100% success targets, relaxed for a shared machine. */
 const successPercentMin = 98;
 const operatedPercentMin = isLong ? 100 : 99.5;
@@ -23,13 +25,15 @@ const operatedPercentMin = isLong ? 100 : 99.5;
 function check(report: Report, t: TestContext): void {
   for (const line of formatReport(report).trim().split('\n')) t.diagnostic(line);
   assert.deepEqual(report.violations, []);
+  assert.deepEqual(report.procedureFailures, []);
+  assert.ok(report.races > 0, 'nodes raced to create keys');
   assert.deepEqual([report.unread, report.owed, report.differing], [[], [], []]);
   const { calls, successPercent } = report.whileOperated;
   assert.ok(calls > 0 && successPercent >= operatedPercentMin, 'operators disturb nobody');
 }
 
 describe('real nodes and real faults, one node at a time', () => {
-  it('violate no guarantee and fail few calls, including during a rolling restart', async (t) => {
+  it('violate no guarantee and fail few calls, including during restarts and backups', async (t) => {
     const report = await runNemesis({
       ...shortForm,
       isDurable: true,
@@ -37,8 +41,15 @@ describe('real nodes and real faults, one node at a time', () => {
       faultMs: [1_200, 2_200],
       durationMs: 11_000,
       rolling: true,
+      // A rebuild alone takes over 30 s.
+      procedures: {
+        kinds: isLong ? allProcedures : quickProcedures,
+        restMs: [300, 800],
+        roundsMin: 1,
+      },
     });
     check(report, t);
+    assert.ok(Object.values(report.procedures).every((count) => count > 0));
     assert.ok(report.whileFaulty.successPercent >= successPercentMin, 'enough calls succeed');
   });
 

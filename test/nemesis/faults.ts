@@ -23,12 +23,16 @@ export type FaultKind =
 /** A fault with its random parameters chosen. */
 export interface Fault {
   readonly kind: FaultKind;
+  /** The affected node, if the fault affects one. */
+  readonly victim: string;
   /** Describes the target and parameters for the log. */
   readonly words: string;
   readonly begin: () => Promise<void> | void;
   readonly end: () => Promise<void> | void;
 }
 
+/** These act on proxies, and only the founders can be reached through one. */
+const networkKinds: readonly FaultKind[] = ['isolate', 'one-way cut', 'delay'];
 const delayMsMin = 50;
 const delayMsMax = 300;
 const skewMsMin = 100;
@@ -36,10 +40,11 @@ const skewMsMax = 3_000;
 
 /** Chooses a random target and parameters for a fault. */
 export function drawFault(kind: FaultKind, cluster: NemesisCluster, random: SeededRandom): Fault {
-  const victim = random.pick(cluster.names);
+  const victim = random.pick(networkKinds.includes(kind) ? cluster.founders : cluster.names);
   const { nodes, network } = cluster;
   const fault = (words: string, begin: Fault['begin'], end: Fault['end']): Fault => ({
     kind,
+    victim,
     words,
     begin,
     end,

@@ -1,10 +1,13 @@
 /** The command line of `npm run nemesis`; see {@link help}. */
 import { parseArgs } from 'node:util';
 import { type FaultKind, faultKinds } from './faults.ts';
+import { allProcedures } from './procedures.ts';
 import { formatReport, problemsOf } from './report.ts';
 import { allRingSteps } from './ring-operator.ts';
 import { runNemesis } from './run-nemesis.ts';
 
+/** A run of this length has time for every procedure. */
+const everyProcedureMinutes = 15;
 const help = `npm run nemesis -- [options]: real nodes, real faults, and a check of all that clients saw
 
   --minutes N    how long faults go on; 5
@@ -14,11 +17,13 @@ const help = `npm run nemesis -- [options]: real nodes, real faults, and a check
   --zookeeper    membership in a ZooKeeper, which is killed too
   --rolling      restart all nodes in turn before the faults
   --ring         change the ring in all ways before the faults: nodes join, leave and are replaced
+  --faults-only  no imports, exports, snapshots, rebuilds or ring changes during the faults
   --in-memory    nodes without disks, three of them killed at once: must find violations
   --json         the report as JSON on stdout
 
 It ends with 1 if a promise was broken, a call was lost while only operators were at work, or less than 99.9 %
-of the calls at QUORUM succeeded while a node was faulty.
+of the calls at QUORUM succeeded while a node was faulty. It also ends with 1 if a procedure failed or, in a
+run of at least ${everyProcedureMinutes} minutes, never completed.
 `;
 
 const successPercentMin = 99.9;
@@ -31,6 +36,7 @@ const { values } = parseArgs({
     zookeeper: { type: 'boolean', default: false },
     rolling: { type: 'boolean', default: false },
     ring: { type: 'boolean', default: false },
+    'faults-only': { type: 'boolean', default: false },
     'in-memory': { type: 'boolean', default: false },
     json: { type: 'boolean', default: false },
     help: { type: 'boolean', default: false },
@@ -56,12 +62,18 @@ async function run(): Promise<void> {
     zookeeper: values.zookeeper,
     rolling: values.rolling,
     ringSteps: values.ring ? allRingSteps : [],
+    procedures: {
+      kinds: isDurable && !values['faults-only'] ? allProcedures : [],
+      restMs: [2_000, 8_000],
+      roundsMin: 0,
+    },
     isDurable,
     faults: isDurable ? usual : ['kill three'],
     log: (line) => process.stderr.write(`${line}\n`),
   });
   process.stdout.write(values.json ? `${JSON.stringify(report)}\n` : formatReport(report));
-  const problems = problemsOf(report, successPercentMin);
+  const needsEveryProcedure = number('minutes') >= everyProcedureMinutes;
+  const problems = problemsOf(report, { successPercentMin, needsEveryProcedure });
   for (const problem of problems) process.stderr.write(`nemesis: ${problem}\n`);
   process.exitCode = problems.length === 0 ? 0 : 1;
 }

@@ -1,12 +1,14 @@
-import { rmSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import { formatHex } from '../../src/base/bytes.ts';
 import type { LocalZookeeper } from '../../src/cli/cluster/local-zookeeper.ts';
+import type { NodeClient } from '../../src/client/transport/node-client.ts';
 import type { ClusterAnswer } from '../../src/client/transport/responses.ts';
 import { peerPortOffset } from '../../src/model/node-address.ts';
 import { keyFromWire, spellingToWire } from '../../src/wire/key-proto.ts';
 import { freePorts, ProcessCluster } from '../support/processes.ts';
 import { startZookeeper } from '../support/zookeeper.ts';
 import type { FaultKind } from './faults.ts';
+import { Outages } from './outages.ts';
 import { PeerNetwork } from './peer-network.ts';
 
 /** Four node processes. If faults are enabled, each peer connection goes through a proxy. */
@@ -20,13 +22,18 @@ export interface NemesisClusterOptions {
 const nodesCount = 4;
 /** Generous, because a starting node competes with the load for CPU. */
 const metMsMax = 60_000;
+const metRoundMs = 2_000;
 
 export class NemesisCluster {
   readonly nodes: ProcessCluster;
   readonly network: PeerNetwork;
   readonly zookeeper: LocalZookeeper | undefined;
+  readonly outages = new Outages();
   /** The nodes that are expected to be in the cluster. */
   #names: readonly string[];
+  readonly #clients = new Map<string, NodeClient>();
+  #turns = 0;
+  #ringEpoch = 0;
 
   private constructor(
     nodes: ProcessCluster,
@@ -52,7 +59,7 @@ export class NemesisCluster {
       {
         mode: 'BOTH',
         isDurable: options.isDurable,
-        args: zookeeper === undefined ? [] : ['--zookeeper', `${zookeeper.address}/nemesis`],
+        args: membershipFlags(zookeeper),
         ...(options.faults.length > 0 && { peerPort: (from, to) => network.port(from, to) }),
       },
       ports,
@@ -71,29 +78,89 @@ export class NemesisCluster {
     return this.#names;
   }
 
+  /** The remaining nodes of the replicas file. */
+  get founders(): readonly string[] {
+    return this.names.filter((name) => this.nodes.names.includes(name));
+  }
+
+  /** Returns the nodes in turn, skipping the one that is broken or rebuilding. */
+  nextHealthy(): string {
+    const healthy = this.names.filter((name) => name !== this.outages.victim);
+    return healthy[this.#turns++ % healthy.length] ?? '';
+  }
+
+  /** A shared client of one node. */
+  client(name: string): NodeClient {
+    const client = this.#clients.get(name) ?? this.nodes.client(name);
+    this.#clients.set(name, client);
+    return client;
+  }
+
+  /** Describes the cluster through a healthy node. The ring epoch never goes backwards. */
+  async describe(): Promise<ClusterAnswer> {
+    const endMs = performance.now() + metMsMax;
+    while (performance.now() < endMs) {
+      const view = await this.outages.retry(() =>
+        this.client(this.nextHealthy()).describeCluster(),
+      );
+      if (view.ringEpoch < this.#ringEpoch) continue;
+      this.#ringEpoch = view.ringEpoch;
+      return view;
+    }
+    throw new Error(`no node reports ring epoch ${this.#ringEpoch} any more`);
+  }
+
+  /** Makes {@link describe} ignore nodes that have not learned of this epoch yet. */
+  noteRingEpoch(epoch: number): void {
+    this.#ringEpoch = Math.max(this.#ringEpoch, epoch);
+  }
+
   /** Starts an extra node that owns no tokens yet. Peers reach it without a proxy. */
   async join(name: string): Promise<void> {
-    await this.nodes.join(name, this.names[0] ?? '');
+    await this.network.addLinksFrom(name);
+    await this.nodes.join(name, this.nextHealthy(), ...membershipFlags(this.zookeeper));
     this.#names = [...this.names, name];
     await this.untilWhole();
   }
 
-  /** Stops a node that has left the ring. */
-  async retire(name: string): Promise<void> {
-    await this.nodes.stopNode(name);
+  /** Stops expecting a node in the cluster, so that no later fault or procedure chooses it. */
+  dismiss(name: string): void {
     this.#names = this.names.filter((other) => other !== name);
   }
 
   /** Kills a node permanently and deletes its data. */
   async lose(name: string): Promise<void> {
+    this.dismiss(name);
+    await this.#wipe(name);
+  }
+
+  /** Kills a node, deletes its data and starts it with `--rebuild`. */
+  async startRebuild(name: string): Promise<void> {
+    await this.#wipe(name);
+    const seed = this.founders.includes(name)
+      ? []
+      : ['--join', this.nodes.address(this.nextHealthy())];
+    await this.nodes.restart(name, '--rebuild', ...seed);
+    await this.untilWhole();
+  }
+
+  async #wipe(name: string): Promise<void> {
     await this.nodes.kill(name);
-    rmSync(this.nodes.directory(name), { recursive: true, force: true });
-    this.#names = this.names.filter((other) => other !== name);
+    await rm(this.nodes.directory(name), { recursive: true, force: true });
   }
 
   /** Settles when every node sees every other. */
   async untilWhole(): Promise<void> {
-    await this.nodes.untilMet(this.names, metMsMax);
+    const endMs = performance.now() + metMsMax;
+    // The wait is split into rounds because a node may leave the ring meanwhile.
+    for (;;) {
+      try {
+        return await this.nodes.untilMet(this.names, metRoundMs);
+      } catch (cause: unknown) {
+        if (performance.now() < endMs) continue;
+        throw new Error(`the nodes have not met within ${metMsMax} ms`, { cause });
+      }
+    }
   }
 
   /** Describes the remaining repair backlog: hints and dirty tokens. */
@@ -142,4 +209,8 @@ export class NemesisCluster {
     this.network.close();
     await this.zookeeper?.stop();
   }
+}
+
+function membershipFlags(zookeeper: LocalZookeeper | undefined): readonly string[] {
+  return zookeeper === undefined ? [] : ['--zookeeper', `${zookeeper.address}/nemesis`];
 }

@@ -9,23 +9,30 @@ import { ProxiedLink } from '../../src/testing/proxied-link.ts';
 export type Direction = 'both' | 'out' | 'in';
 
 export class PeerNetwork {
-  readonly #links: ReadonlyMap<string, ReadonlyMap<string, ProxiedLink>>;
+  readonly #clock = new SystemClock();
+  readonly #targets: ReadonlyMap<string, number>;
+  readonly #links = new Map<string, ReadonlyMap<string, ProxiedLink>>();
   readonly #ports = new Map<ProxiedLink, number>();
 
   /** @param ports the peer port of each node. */
   constructor(ports: ReadonlyMap<string, number>) {
-    const clock = new SystemClock();
-    const linksFrom = (from: string) =>
-      [...ports]
-        .filter(([to]) => to !== from)
-        .map(([to, port]) => [to, new ProxiedLink(clock, port)] as const);
-    this.#links = new Map([...ports.keys()].map((from) => [from, new Map(linksFrom(from))]));
+    this.#targets = ports;
   }
 
   async listen(): Promise<void> {
-    for (const links of this.#links.values()) {
-      for (const link of links.values()) this.#ports.set(link, await link.listen());
-    }
+    for (const from of this.#targets.keys()) await this.addLinksFrom(from);
+  }
+
+  /**
+   * Proxies a node's connections to the initial nodes. Connections to a node that joins later
+   * cannot be proxied, because that node announces its own address.
+   */
+  async addLinksFrom(from: string): Promise<void> {
+    const links = [...this.#targets]
+      .filter(([to]) => to !== from)
+      .map(([to, port]) => [to, new ProxiedLink(this.#clock, port)] as const);
+    this.#links.set(from, new Map(links));
+    for (const [, link] of links) this.#ports.set(link, await link.listen());
   }
 
   /** The port by which one node reaches another; `undefined` for itself. */

@@ -27,17 +27,31 @@ export interface Phase {
 /** The reason for a phase. No call may fail during an `operator` phase. */
 export type Cause = 'fault' | 'operator' | 'start';
 
+/** Runs an action and records its time span. `subject` describes its target in the log. */
+export type RecordPhase = <Result>(
+  kind: string,
+  cause: Cause,
+  run: () => Promise<Result>,
+  subject?: string,
+) => Promise<Result>;
+
 export interface Report {
   readonly seed: number;
   readonly seconds: number;
   readonly membership: 'static' | 'zookeeper';
   /** The number of injected faults of each kind. */
   readonly faults: Readonly<Record<string, number>>;
+  /** How often each scheduled procedure completed. */
+  readonly procedures: Readonly<Record<string, number>>;
+  /** Procedures that failed, stalled or gave a wrong result. */
+  readonly procedureFailures: readonly string[];
+  /** Races to create a key in which at least two nodes gave a definite answer. */
+  readonly races: number;
   /** Calls at QUORUM by kind of phase; `healthy` covers the rest of the time. */
   readonly rows: Readonly<Record<string, Row>>;
   /** Calls at QUORUM during a fault, including those in flight when it started. */
   readonly whileFaulty: Row;
-  /** Calls at QUORUM during rolling restarts and ring changes. */
+  /** Calls at QUORUM during rolling restarts and procedures, while no node is faulty. */
   readonly whileOperated: Row;
   readonly atOtherLevels: Row;
   /** Counts of unsuccessful calls at QUORUM, by error. */
@@ -55,15 +69,21 @@ export interface Report {
 const openMsOfUncertain = 2_000;
 const sentencesShown = 20;
 
-/** Groups calls by phase. A call that overlaps two phases counts toward the first. */
+/**
+ * Groups calls by phase. Of several overlapping phases, a call counts toward a fault if there is
+ * one, and otherwise toward the phase that ended first.
+ */
 export function rowsOf(calls: readonly TimedCall[], phases: readonly Phase[]) {
   const atQuorum = calls.filter(({ level }) => level === 'QUORUM');
   const byKind = new Map<string, TimedCall[]>([['healthy', []]]);
   for (const { kind } of phases) byKind.set(kind, []);
   const byCause: Record<Cause, TimedCall[]> = { fault: [], operator: [], start: [] };
+  const ranked = phases.toSorted(
+    (left, right) => Number(right.cause === 'fault') - Number(left.cause === 'fault'),
+  );
   for (const call of atQuorum) {
     const endMs = call.endMs ?? call.startMs + openMsOfUncertain;
-    const phase = phases.find((one) => one.startMs <= endMs && call.dueMs <= one.endMs);
+    const phase = ranked.find((one) => one.startMs <= endMs && call.dueMs <= one.endMs);
     byKind.get(phase?.kind ?? 'healthy')?.push(call);
     if (phase !== undefined) byCause[phase.cause].push(call);
   }
@@ -105,8 +125,16 @@ function rounded(ms: number): number {
   return Math.round(ms * 10) / 10;
 }
 
+/** What a run must achieve besides keeping the guarantees. */
+export interface Targets {
+  readonly successPercentMin: number;
+  /** Whether the run was long enough for every scheduled procedure. */
+  readonly needsEveryProcedure: boolean;
+}
+
 /** One message for each reason that the run failed. */
-export function problemsOf(report: Report, successPercentMin: number): readonly string[] {
+export function problemsOf(report: Report, targets: Targets): readonly string[] {
+  const { successPercentMin, needsEveryProcedure } = targets;
   const { whileFaulty, whileOperated, violations, owed, differing, unread } = report;
   const problems: string[] = [];
   const say = (isWrong: boolean, sentence: string) => {
@@ -119,6 +147,11 @@ export function problemsOf(report: Report, successPercentMin: number): readonly 
   );
   const lost = whileOperated.uncertain + whileOperated.failed;
   say(lost > 0, `${lost} calls were lost although nothing was faulty, only operators at work`);
+  problems.push(...report.procedureFailures);
+  for (const [procedure, count] of Object.entries(report.procedures)) {
+    say(needsEveryProcedure && count === 0, `the procedure "${procedure}" never completed`);
+  }
+  say(report.races === 0, 'no race to create a key was answered by two nodes');
   say(unread.length > 0, `${unread.length} keys cannot be read at the end`);
   say(owed.length > 0, `${owed.length} nodes are owed something at the end`);
   say(
@@ -154,15 +187,18 @@ export function formatReport(report: Report): string {
       line('all calls', report.all),
     ],
   );
+  const procedures = Object.entries(report.procedures).map(([kind, count]) => `${kind} x${count}`);
   return [
     `seed ${report.seed}, ${report.seconds.toFixed(0)} s, ${report.membership} membership`,
     table,
+    `procedures completed: ${procedures.join(', ') || 'none scheduled'}`,
+    `races to create a key ${report.races}, failed procedures ${report.procedureFailures.length}`,
     `violations ${violations.length}, owed at the end ${owed.length}, keys that differ ${differing.length}`,
     ...Object.entries(report.losses)
       .sort(([, left], [, right]) => right - left)
       .slice(0, sentencesShown)
       .map(([why, count]) => `${String(count).padStart(6)}  ${why}`),
-    ...[...violations, ...owed, ...differing]
+    ...[...report.procedureFailures, ...violations, ...owed, ...differing]
       .slice(0, sentencesShown)
       .map((sentence) => `  ${sentence}`),
     '',

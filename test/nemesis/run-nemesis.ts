@@ -1,18 +1,22 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { problemsOf } from '../checkers/check-history.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
+import { BackupOperator } from './backup-operator.ts';
 import type { Caller } from './caller.ts';
 import { Coordinators } from './coordinators.ts';
+import { CreationRaces } from './creation-races.ts';
 import { drawFault, type Fault, kindsInRounds, type Range, restFor } from './faults.ts';
 import { Load } from './load.ts';
 import { NemesisCluster, type NemesisClusterOptions } from './nemesis-cluster.ts';
 import { PlainCaller } from './plain-caller.ts';
+import { Procedures, type ProceduresOptions } from './procedures.ts';
 import { type Cause, type Phase, type Report, rowsOf } from './report.ts';
 import { RingOperator, type RingStep } from './ring-operator.ts';
 import { TypedCaller } from './typed-caller.ts';
 
 /**
- * Runs real nodes under steady load, injects one fault at a time, and checks the client history.
+ * Runs real nodes under steady load, injects one fault at a time while operator procedures run, and
+ * checks the client history.
  *
  * The seed determines the faults and requests, but not process scheduling.
  */
@@ -34,6 +38,8 @@ export interface NemesisOptions extends NemesisClusterOptions {
   readonly rolling: boolean;
   /** Ring changes to make after the rolling restart. */
   readonly ringSteps?: readonly RingStep[];
+  /** Procedures that overlap with the faults; none by default. */
+  readonly procedures?: ProceduresOptions;
   /** Receives progress messages. */
   readonly log: (line: string) => void;
 }
@@ -44,6 +50,8 @@ const timeoutMs = 2_000;
 const typedClients = 4;
 /** Hints are replayed when their target returns; dirty tokens may need several repair rounds. */
 const settledMsMax = 60_000;
+const callsPerRace = 100;
+const noProcedures: ProceduresOptions = { kinds: [], restMs: [0, 0], roundsMin: 0 };
 
 /** Starts a cluster, runs it, checks it and stops it. */
 export async function runNemesis(options: NemesisOptions): Promise<Report> {
@@ -72,6 +80,10 @@ class NemesisRun {
   readonly #random: SeededRandom;
   readonly #caller: Caller;
   readonly #load: Load;
+  readonly #races: CreationRaces;
+  readonly #ring: RingOperator;
+  readonly #backups: BackupOperator;
+  readonly #procedures: Procedures;
   readonly #phases: Phase[] = [];
   readonly #startMs = performance.now();
 
@@ -82,19 +94,39 @@ class NemesisRun {
     this.#caller = caller;
     const { rate, warmUpMs } = options;
     this.#load = new Load(new SeededRandom(options.seed + 1), caller, { rate, warmUpMs });
+    this.#races = new CreationRaces(cluster, new SeededRandom(options.seed + 3), {
+      rate: rate / callsPerRace,
+      timeoutMs,
+    });
+    // Procedures draw from their own sequence, so that they do not change the order of the faults.
+    const random = new SeededRandom(options.seed + 4);
+    const phase = this.#phase.bind(this);
+    this.#ring = new RingOperator(cluster, random, phase);
+    this.#backups = new BackupOperator(cluster, phase, [this.#load.calls, this.#races.calls]);
+    const log = this.#log.bind(this);
+    this.#procedures = new Procedures(
+      { cluster, random, phase, log, ring: this.#ring, backups: this.#backups },
+      options.procedures ?? noProcedures,
+    );
   }
 
   async run(): Promise<Report> {
     try {
       this.#load.start();
       await this.#phase('warm-up', 'start', () => sleep(this.#options.warmUpMs));
+      this.#races.start();
       if (this.#options.rolling) await this.#restartInTurn();
       await this.#changeRing();
+      this.#cluster.outages.areExpected = true;
+      this.#procedures.start();
       await this.#befall();
-      await this.#load.stop();
+      await this.#procedures.finish();
+      await Promise.all([this.#load.stop(), this.#races.stop()]);
       return await this.#conclude();
     } finally {
-      await this.#load.stop();
+      // A procedure that is still running could start a node after the cluster has stopped.
+      await this.#procedures.cancel();
+      await Promise.all([this.#load.stop(), this.#races.stop()]);
       await this.#caller.stop();
     }
   }
@@ -113,9 +145,8 @@ class NemesisRun {
 
   async #changeRing(): Promise<void> {
     const { quietMs, ringSteps = [] } = this.#options;
-    const operator = new RingOperator(this.#cluster, this.#random, this.#phase.bind(this));
     for (const step of ringSteps) {
-      await operator.take(step);
+      await this.#ring.take(step);
       await restFor(this.#random, quietMs);
     }
   }
@@ -124,8 +155,11 @@ class NemesisRun {
     const endMs = performance.now() + this.#options.durationMs;
     const kinds = kindsInRounds(this.#options.faults, this.#random);
     while (performance.now() < endMs) {
-      const fault = drawFault(kinds.next().value, this.#cluster, this.#random);
-      await this.#phase(fault.kind, 'fault', () => this.#suffer(fault), fault.words);
+      await this.#cluster.outages.exclusively((setVictim) => {
+        const fault = drawFault(kinds.next().value, this.#cluster, this.#random);
+        setVictim(fault.victim);
+        return this.#phase(fault.kind, 'fault', () => this.#suffer(fault), fault.words);
+      });
       await restFor(this.#random, this.#options.quietMs);
     }
   }
@@ -137,11 +171,19 @@ class NemesisRun {
     await this.#cluster.untilWhole();
   }
 
-  async #phase(kind: string, cause: Cause, run: () => Promise<void>, whom = ''): Promise<void> {
+  async #phase<Result>(
+    kind: string,
+    cause: Cause,
+    run: () => Promise<Result>,
+    subject = '',
+  ): Promise<Result> {
     const startMs = performance.now();
-    this.#log(whom === '' ? kind : `${kind} of ${whom}`);
-    await run();
-    this.#phases.push({ kind, cause, startMs, endMs: performance.now() });
+    this.#log(subject === '' ? kind : `${kind} of ${subject}`);
+    try {
+      return await run();
+    } finally {
+      this.#phases.push({ kind, cause, startMs, endMs: performance.now() });
+    }
   }
 
   /** Runs the final checks, after faults and load have stopped. */
@@ -150,7 +192,8 @@ class NemesisRun {
     await this.#cluster.untilWhole();
     const calls = [...this.#load.calls];
     const owed = await untilEmpty(() => this.#cluster.owed());
-    const unread = await this.#load.readAll();
+    const unread = [...(await this.#load.readAll()), ...(await this.#races.readAll())];
+    const lostImports = await this.#backups.lostImports();
     const differing = await untilEmpty(() => this.#cluster.differences());
     const faults: Record<string, number> = {};
     for (const { kind, cause } of this.#phases) {
@@ -161,11 +204,18 @@ class NemesisRun {
       seconds: (performance.now() - this.#startMs) / 1_000,
       membership: zookeeper ? 'zookeeper' : 'static',
       faults,
+      procedures: this.#procedures.completed,
+      procedureFailures: this.#procedures.failures,
+      races: this.#races.contested,
       ...rowsOf(calls, this.#phases),
       owed,
       differing,
       unread,
-      violations: problemsOf(this.#load.calls),
+      violations: [
+        ...problemsOf(this.#load.calls),
+        ...problemsOf(this.#races.calls),
+        ...lostImports,
+      ],
     };
   }
 

@@ -424,9 +424,11 @@ export class ProcessCluster {
     const [port = 0] = await freePorts(1);
     this.#ports.set(name, port);
     const place = `--data-dir=${this.directory(name)}`;
+    // Without a file of its own, the node would reach its peers through the ports of `through`.
+    const file = this.#options.peerPort === undefined ? [] : [this.#fileOf(name)];
     const node = new CliProcess(
-      ['replica', name, String(port), `--join=${this.address(through)}`, place, ...flags],
-      {},
+      ['replica', name, String(port), ...file, `--join=${this.address(through)}`, place, ...flags],
+      { env: { QUORATE_TEST_CLOCK_OFFSET_FILE: this.#clockFile(name) } },
     );
     this.#nodes.set(name, node);
     await node.until(`${name} is ready`, () => node.isReady, readyMsMax);
