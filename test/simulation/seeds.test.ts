@@ -24,8 +24,9 @@ describe('a cluster of real engines in virtual time', () => {
   });
 
   it('can be replayed with a subset of its faults', async () => {
-    const all = await runSeed({ seed: 447 });
-    const none = await runSeed({ seed: 447, keptFaults: [] });
+    const profile = { nodes: 3, faults: 4, faultKinds: ['kill'], durationMs: 1_500 } as const;
+    const all = await runSeed({ seed: 447, profile });
+    const none = await runSeed({ seed: 447, profile, keptFaults: [] });
     assert.ok(all.faults.length > 0);
     assert.notEqual(none.hash, all.hash);
     assert.deepEqual(none.problems, []);
