@@ -1,3 +1,4 @@
+import { reached } from '../../base/rare-paths.ts';
 import type { Token } from '../../model/partitioner.ts';
 import type { RingKeeper } from '../../model/ring.ts';
 import { TokenSet } from '../../model/token-set.ts';
@@ -138,6 +139,7 @@ export class GcRecovery {
   }
 
   async #decide(vote: GcVote): Promise<void> {
+    reached('gc: recovery decides a round');
     const { gcVotes, replicas, ring } = this.#context;
     if (this.#undecided(vote).length === 0) return gcVotes.delete(vote.round);
     if (vote.tokens.some(this.#isInRound)) return;

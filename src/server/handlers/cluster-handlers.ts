@@ -17,9 +17,11 @@ import {
 } from '../../../generated/quorate/v1/cluster.ts';
 import { keyAfter } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
+import { reached } from '../../base/rare-paths.ts';
 import type { NodeAddress } from '../../model/node-address.ts';
 import type { RepairMode } from '../../model/repair-mode.ts';
 import { zoneTolerance } from '../../model/zone-tolerance.ts';
+import { RepeatedWarnings } from '../../runtime/repeated-warnings.ts';
 import { entryToWire, firstMessageOf } from '../../wire/entry-proto.ts';
 import { enumWords } from '../../wire/enum-words.ts';
 import { roundMs } from '../../wire/explanation-proto.ts';
@@ -83,6 +85,7 @@ export function clusterHandlers(
   components: ClusterComponents,
   options: ClusterOptions,
 ): Handlers<'ClusterService'> {
+  const importing = { ...components, warnings: new RepeatedWarnings(components) };
   return {
     describeCluster: () => describe(components, options),
     locateKey: (request) => locate(components, request),
@@ -90,7 +93,7 @@ export function clusterHandlers(
     listHints: () => listHints(components),
     dropHints: (request) => dropHints(components, request),
     exportEntries: (request) => exportEntries(components, request),
-    importEntries: (request, context) => importEntries(components, request, context),
+    importEntries: (request, context) => importEntries(importing, request, context),
     snapshot: (request) => snapshot(components, request),
     ...ringHandlers(components, options),
   };
@@ -264,6 +267,7 @@ async function dropHints(
     throw QuorateError.invalid('node', message);
   }
   const dropped = backlog.dropHints(node);
+  if (dropped > 0) reached('hints: dropped by an operator');
   logger.warn('hints dropped by an operator', { target: node, dropped });
   await backlog.settled();
   return { dropped: BigInt(dropped) };

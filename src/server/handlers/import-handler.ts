@@ -12,6 +12,7 @@ import {
 } from '../../../generated/quorate/v1/cluster.ts';
 import { bytesToMapKey, compareBytes, keyAfter } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
+import { reached } from '../../base/rare-paths.ts';
 import type { CallContext, ReadRequest } from '../../model/request.ts';
 import type { RingView } from '../../model/ring.ts';
 import { formatVersion, laterClock, thresholdVersion } from '../../model/version.ts';
@@ -22,6 +23,7 @@ import {
   type VersionedValue,
 } from '../../model/versioned-value.ts';
 import type { Clock } from '../../runtime/clock.ts';
+import type { RepeatedWarnings } from '../../runtime/repeated-warnings.ts';
 import { entryFromWire } from '../../wire/entry-proto.ts';
 import { formatKey } from '../config/key-spelling.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';
@@ -35,6 +37,7 @@ export interface ImportComponents {
   readonly hybridClock: Pick<HybridClock, 'timeAt'>;
   readonly coordinator: Pick<Coordinator, 'get' | 'probeEmptyRange' | 'write' | 'writeIf'>;
   readonly ring: RingView;
+  readonly warnings?: Pick<RepeatedWarnings, 'warn'>;
 }
 
 interface Batch extends ImportComponents {
@@ -45,6 +48,9 @@ interface Batch extends ImportComponents {
 interface PlannedRecord extends KeyedRecord {
   readonly decision: ImportDecision | 'ahead';
 }
+
+const lowTokensWarning =
+  'importing records that are newer than the version baseline: fencing tokens may be lower than those of the exporting cluster; to restore a backup, create the new cluster after stopping the old one';
 
 /** Stores records under their own versions, or their values as new writes. */
 export async function importEntries(
@@ -62,6 +68,12 @@ export async function importEntries(
   }
   const planned = await plan(batch, records);
   rejectConflicts(planned);
+  const { versionBaseline } = batch.ring.current;
+  if (
+    planned.some(({ decision, record }) => decision === 'write' && madeAt(record) > versionBaseline)
+  ) {
+    batch.warnings?.warn(lowTokensWarning, {});
+  }
   return collect(
     batch,
     planned.map((record) => restore(batch, record)),
@@ -131,6 +143,7 @@ async function restore(batch: Batch, { key, record, decision }: PlannedRecord): 
     const { version, value } = asPlainRecord(record);
     const request = { version, value, ...quorumRequest(batch, key), isExplained: true };
     const { explanation } = await batch.coordinator.write(request);
+    reached('import: record is stored');
     return explanation?.isSuperseded === true ? Outcome.KEPT : Outcome.STORED;
   } catch (error: unknown) {
     const { reason } = QuorateError.from(error).details;
@@ -154,6 +167,7 @@ async function writeAsNew(batch: Batch, { key, record: { value } }: KeyedRecord)
   const isWritten = dryRun
     ? (await coordinator.get(request)).record?.value === undefined
     : (await coordinator.writeIf({ change, ...request })).isApplied;
+  if (isWritten) reached('import: record is stored as new');
   return isWritten ? Outcome.STORED : Outcome.KEPT;
 }
 

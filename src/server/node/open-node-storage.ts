@@ -1,4 +1,5 @@
 import { QuorateError } from '../../base/quorate-error.ts';
+import { reached } from '../../base/rare-paths.ts';
 import type { NodeAddress } from '../../model/node-address.ts';
 import type { Ring } from '../../model/ring.ts';
 import { ringOfOrigin } from '../../model/ring-origin.ts';
@@ -93,8 +94,10 @@ export async function openNodeStorage(
   await opened.bindToRing(firstRing.origin);
   const disk = await openDisk(components, opened, { limits, firstRing, onFailure });
   if (joined !== undefined) await adoptCluster(disk, joined);
-  if (restore && opened.isRebuilding && disk.ownData.clusterId === '')
+  if (restore && opened.isRebuilding && disk.ownData.clusterId === '') {
+    reached('restore: node has no snapshot');
     await disk.restoreMarker.set();
+  }
   const known = [...options.replicas, ...disk.ring.current.addresses];
   if (known.some(({ name }) => name === node)) return disk;
   await disk.close(false);

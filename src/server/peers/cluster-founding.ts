@@ -23,8 +23,7 @@ import { clockAtMs } from '../../model/version.ts';
 import type { Hello } from './codecs/frames.ts';
 
 /** The part of a reachable peer's handshake that these rules use. */
-interface FoundingPeer
-  extends Pick<Hello, 'clusterId' | 'epoch' | 'clockMs' | 'versionBaseline'> {
+interface FoundingPeer extends Pick<Hello, 'clusterId' | 'epoch' | 'clockMs' | 'versionBaseline'> {
   readonly data: { readonly isRebuilding: boolean };
 }
 

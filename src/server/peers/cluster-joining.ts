@@ -1,3 +1,4 @@
+import { reached } from '../../base/rare-paths.ts';
 import { firstEpoch, type RingKeeper } from '../../model/ring.ts';
 import type { Timer } from '../../runtime/clock.ts';
 import { drawId, shortId } from '../../runtime/random.ts';
@@ -148,6 +149,7 @@ export class ClusterJoining {
       this.#generateAtMs ??= nowMs + (register === undefined ? 0 : registerMsMax);
       return nowMs >= this.#generateAtMs ? this.#newIdentity() : undefined;
     }
+    if (step.kind === 'needs-seed') reached('founding: node needs a seed');
     this.#generateAtMs = undefined;
     if (this.#waitedMs >= warnAfterMs) this.#warn(this.#obstacleOf(step));
     return undefined;

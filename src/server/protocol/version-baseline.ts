@@ -11,6 +11,7 @@
  * fixed before the first request (see `cluster-founding.ts`), and imports never move it. No new put
  * falls between a version and its successor, because hybrid clocks start above the baseline.
  */
+import { reached } from '../../base/rare-paths.ts';
 import type { Attempt } from '../../model/attempt.ts';
 import type { ConditionalChange } from '../../model/request.ts';
 import { baselineNode, compareVersions, laterClock, type Version } from '../../model/version.ts';
@@ -20,6 +21,7 @@ import type { VersionedValue } from '../../model/versioned-value.ts';
 export function raiseRecord(record: VersionedValue, baseline: bigint): VersionedValue {
   const { version, value, origin } = record;
   if (origin === undefined || !startsBelow(version, baseline)) return record;
+  reached('cas: chain starts at the baseline');
   // A GC threshold below the baseline does not supersede the record, so it must not reject it.
   const restsOn = origin.restsOn === undefined ? undefined : laterClock(origin.restsOn, baseline);
   return { version: firstVersion(baseline), value, origin: { ...origin, restsOn } };

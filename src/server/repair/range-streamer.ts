@@ -1,5 +1,6 @@
 import { keyAfter } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
+import { reached } from '../../base/rare-paths.ts';
 import { isSameEnd, type KeyRange } from '../../model/key-range.ts';
 import type { PackedRecord } from '../../model/packed-records.ts';
 import type { TokenSet } from '../../model/token-set.ts';
@@ -264,6 +265,7 @@ export class RangeStreamer {
     };
     const reply = await askReplica(this.#context, source, request, 'urgent');
     if (reply.outcome !== 'slice') return undefined;
+    if (reply.records.entries.length === limit) reached('stream: batch is full');
     return reply.damaged.length === 0 || onProgress !== undefined ? reply : undefined;
   }
 
@@ -335,6 +337,7 @@ export class RangeStreamer {
         if (this.#isCorrupt(proposal.key)) continue;
         const own = storage.proposalOf(proposal.key);
         if (!isSucceededBy(own, proposal, byVersion)) continue;
+        reached('stream: proposal is copied');
         await storage.propose(proposal.key, proposal);
         // The source may have served this proposal as committed, so the local record may be stale.
         storage.doubt(proposal.key);

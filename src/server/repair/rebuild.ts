@@ -1,6 +1,7 @@
 import { assert } from '../../base/assert.ts';
 import { requestLifeMsMax } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
+import { reached } from '../../base/rare-paths.ts';
 import { intersectingCount } from '../../model/consistency-level.ts';
 import type { Ring, RingKeeper } from '../../model/ring.ts';
 import { noTokens, type TokenSet } from '../../model/token-set.ts';
@@ -110,6 +111,7 @@ export class Rebuild {
     this.#tokens = new Map(
       sources.filter(([source, tokens]) => !isDispensable(ring, node, source, tokens)),
     );
+    if (this.#tokens.size < sources.length) reached('rebuild: skips a lost source');
     this.#sources = new Map(
       [...this.#tokens.keys()].map((source) => [source, known?.sources.get(source) ?? notStarted]),
     );
@@ -146,6 +148,7 @@ export class Rebuild {
         if (ring.isUncertain) await this.#tryConfirmRing();
         if (!this.#arePeersMarkedDirty) await this.#markPeersDirty();
         const isDue = clock.monotonicMs() >= beginMs || links.isFirstDirectory;
+        if (links.isFirstDirectory) reached('rebuild: starts without waiting');
         if (isDue && !ring.isUncertain && this.#isClockTrusted() && (await this.#copyAll())) return;
       } catch (error: unknown) {
         logger.warn('rebuild step failed; retrying', { reason: QuorateError.from(error).message });

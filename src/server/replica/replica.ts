@@ -1,4 +1,5 @@
 import { assert } from '../../base/assert.ts';
+import { reached } from '../../base/rare-paths.ts';
 import type { KeyedRecord } from '../../model/versioned-value.ts';
 import type { AdvisoryLeaseRequest } from '../protocol/paxos-messages.ts';
 import {
@@ -89,9 +90,12 @@ export class Replica {
   }
 
   #replyTo(request: ReplicaRequest): RouteResult {
-    if (isRingVote(request)) return this.#context.ring.vote(request);
+    if (isRingVote(request)) return this.#context.ring.vote(request).catch(() => failed);
     if (isLeaseRequest(request)) return this.#leases.answer(request);
-    if (isFencedOff(this.#context.ring.current, request)) return refused('stale-ring');
+    if (isFencedOff(this.#context.ring.current, request)) {
+      reached('ring: stale request is fenced off');
+      return refused('stale-ring');
+    }
     const moved = this.#waitForMove(request);
     if (moved !== undefined) return moved.then(() => this.#handleOne(request));
     return this.#router.route(request);
@@ -161,6 +165,9 @@ export class Replica {
     return this.#writes.storeStreamed(records, isTrusted);
   }
 }
+
+/** The storage layer reports the disk failure itself. */
+const failed: ReplicaReply = { outcome: 'unknown', reason: 'failed' };
 
 function isTooOld(result: RouteResult): boolean {
   if (result === undefined || result instanceof Promise || result.outcome !== 'refused')

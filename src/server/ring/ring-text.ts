@@ -49,6 +49,15 @@ interface StoredPlace {
 
 /** Encodes a ring as a {@link StoredRing}. */
 export function formatRing(ring: Ring): string {
+  const text = formatted.get(ring) ?? encodeRing(ring);
+  formatted.set(ring, text);
+  return text;
+}
+
+/** A node sends each new ring on two streams per peer. */
+const formatted = new WeakMap<Ring, string>();
+
+function encodeRing(ring: Ring): string {
   return JSON.stringify({
     epoch: ring.epoch,
     partitioner: ring.partitioner.name,

@@ -1,3 +1,4 @@
+import { reached } from '../../base/rare-paths.ts';
 import { firstEpoch, type Ring, type RingKeeper } from '../../model/ring.ts';
 import type { LinkSet } from '../peers/link-set.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
@@ -39,14 +40,17 @@ export class BaselineRollback {
     const { logger, ring, ringChanges } = this.#context;
     const next = this.#nextRing(ring.current);
     if (next === undefined || this.#running !== undefined) return;
+    reached('founding: baseline follows a rollback');
     if (next.versionBaseline === 0n) {
-      logger.warn('removing the version baseline, because a node runs version 0.1.0');
+      logger.warn(
+        'a node runs an older release, so versions and fencing tokens issued after the restored backup may be issued again',
+      );
     }
     // A failure means that no majority is connected; the next link that comes up retries.
     this.#running = ringChanges
       .decide((current) => this.#nextRing(current))
       .catch((error: unknown) => {
-        logger.warn('updating the version baseline failed', { reason: String(error) });
+        logger.warn('removing the version baseline failed', { reason: String(error) });
       })
       .finally(() => {
         this.#running = undefined;

@@ -1,5 +1,6 @@
 import { assert } from '../../base/assert.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
+import { reached } from '../../base/rare-paths.ts';
 import { requiredAcks } from '../../model/consistency-level.ts';
 import type { Token } from '../../model/partitioner.ts';
 import type { RingKeeper } from '../../model/ring.ts';
@@ -219,6 +220,7 @@ export class Bootstrap {
   /** Deletes all local data of some tokens. */
   async #clear(tokens: TokenSet): Promise<void> {
     if (tokens.isEmpty) return;
+    reached('ring: bootstrap clears stale data');
     const { storage } = this.#context;
     const { partitioner } = this.#context.ring.current;
     const isCleared = (key: Uint8Array) => tokens.has(partitioner.tokenOf(key));
@@ -325,6 +327,7 @@ export class Bootstrap {
     outcomes.forget(promised);
     await promises.raiseAll(promised);
     const done = tokens.filter(isSame);
+    if (done.some((token) => this.isWhole(token))) reached('ring: remaining replica streams');
     const hasLostSource = (token: Token) =>
       ring.placeOf(token).replicas.some((source) => without.includes(source));
     await backlog.mark(node, TokenSet.of(done.filter(hasLostSource)));

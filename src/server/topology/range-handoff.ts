@@ -1,5 +1,6 @@
 import { assert } from '../../base/assert.ts';
 import { keyAfter } from '../../base/bytes.ts';
+import { reached } from '../../base/rare-paths.ts';
 import type { KeyRange } from '../../model/key-range.ts';
 import type { Token } from '../../model/partitioner.ts';
 import { TokenSet } from '../../model/token-set.ts';
@@ -20,7 +21,7 @@ export interface RangeHandoffContext extends NodeContext {
   readonly replicas: ReplicaDirectory;
   readonly storage: Storage;
   readonly bootstrapStates: BootstrapStates;
-  readonly floors: Pick<GcThresholdStore, 'gcThresholdOf'>;
+  readonly floors: Pick<GcThresholdStore, 'flushBarrier' | 'gcThresholdOf'>;
   /** Ended on shutdown. */
   readonly pause: Pause;
 }
@@ -59,14 +60,17 @@ export class RangeHandoff {
 
   /** Hands off and deletes as much as currently possible. The caller retries while data remains. */
   async delete(): Promise<void> {
-    const { logger, node, pause, storage, bootstrapStates } = this.#context;
+    const { floors, logger, node, pause, storage, bootstrapStates } = this.#context;
     const ring = this.#context.ring.current;
     const tokens = this.#tokens();
     if (tokens.length === 0) return;
     const released = TokenSet.of(tokens);
     const isReleased = (key: Uint8Array) => released.has(ring.partitioner.tokenOf(key));
+    const isSettled = areTokensSettled(ring);
+    // A write that was admitted before the token moved is invisible until it is durable.
+    if (isSettled) await floors.flushBarrier();
     await removeProposals(storage, isReleased);
-    if (!areTokensSettled(ring)) return;
+    if (!isSettled) return;
     await abandonCorruptKeys(storage, isReleased);
     const comparisons = this.#comparisons(released);
     let deleted = 0;
@@ -143,6 +147,7 @@ export class RangeHandoff {
       if (key === undefined || compareVersions(version, own) >= 0) return true;
       const record = storage.get(key);
       if (record === undefined) return true;
+      reached('ring: handoff sends a record');
       const spread = { operation: 'spread', key, record } as const;
       const response = await askReplica(this.#context, node, spread);
       // A record rejected as below the GC threshold is obsolete, and no replica may store it again.

@@ -1,5 +1,6 @@
 import { assert } from '../../base/assert.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
+import { reached } from '../../base/rare-paths.ts';
 import { requiredAcks } from '../../model/consistency-level.ts';
 import type { Token } from '../../model/partitioner.ts';
 import type { Ring, RingKeeper } from '../../model/ring.ts';
@@ -112,26 +113,35 @@ export class RingChanges {
   }
 
   async #run(): Promise<void> {
-    const { logger, ring } = this.#context;
     while (this.#isNeeded) {
       await this.#pause.rest(pollIntervalMs);
-      const { current } = ring;
-      if (this.#needsNoOpEpoch(current)) await this.#proposer.propose(nextEpoch(current, {}));
-      if (current.change === undefined || this.#pause.isEnded || !this.#isDriver()) continue;
-      const copied = await this.#copied(current);
-      const next = (await this.#canRemoveLeaver(current))
-        ? endChange(current)
-        : advanceChange(current, jointMax, (token) => copied.has(token));
-      if (next === undefined || ring.current !== current) continue;
-      assert(next.epoch === current.epoch + 1, 'a step advances the ring by one epoch');
-      if (await this.#proposer.propose(next)) {
-        logger.info('the ring has changed', {
-          epoch: next.epoch,
-          joint: next.jointTokens.tokens().length,
-          isOver: next.change === undefined,
-        });
-      }
+      await this.#step().catch((error: unknown) => {
+        // The storage layer reports a failed write of the ring, which ends the process.
+        if (!(error instanceof QuorateError)) throw error;
+      });
     }
+  }
+
+  async #step(): Promise<void> {
+    const { logger, ring } = this.#context;
+    const { current } = ring;
+    if (this.#needsNoOpEpoch(current)) {
+      reached('ring: no-op epoch restores a vote');
+      await this.#proposer.propose(nextEpoch(current, {}));
+    }
+    if (current.change === undefined || this.#pause.isEnded || !this.#isDriver()) return;
+    const copied = await this.#copied(current);
+    const next = (await this.#canRemoveLeaver(current))
+      ? endChange(current)
+      : advanceChange(current, jointMax, (token) => copied.has(token));
+    if (next === undefined || ring.current !== current) return;
+    assert(next.epoch === current.epoch + 1, 'a step advances the ring by one epoch');
+    if (!(await this.#proposer.propose(next))) return;
+    logger.info('the ring has changed', {
+      epoch: next.epoch,
+      joint: next.jointTokens.tokens().length,
+      isOver: next.change === undefined,
+    });
   }
 
   /** Whether this node needs a no-op epoch to regain its vote, and its peers can form a quorum. */

@@ -1,3 +1,4 @@
+import { reached } from '../../base/rare-paths.ts';
 import { requiredAcks } from '../../model/consistency-level.ts';
 import type { Ring, RingKeeper } from '../../model/ring.ts';
 import { laterClock } from '../../model/version.ts';
@@ -68,6 +69,7 @@ export class RingProposer {
     if (proposer.promiseOutcome() !== 'reached') return false;
     // A previously accepted ring may already be chosen, so it takes precedence.
     const chosen = proposer.inherited?.ring ?? next;
+    if (chosen !== next) reached('ring: proposer inherits a ring');
     const accept = { operation: 'accept-ring', epoch, vote: { ballot, ring: chosen } } as const;
     proposer.propose();
     await this.#broadcast(

@@ -1,5 +1,6 @@
 import { assert } from '../../../base/assert.ts';
 import type { QuorateErrorCode, QuorateErrorDetails } from '../../../base/quorate-error.ts';
+import { reached } from '../../../base/rare-paths.ts';
 import type {
   ConditionalRequest,
   ConditionalResult,
@@ -293,6 +294,7 @@ export class ConditionalOperation {
       if (made === undefined) return this.#retry();
       this.#own = { ...own, origin: { ...own.origin, madeAt: made } };
     }
+    reached('cas: repeats an earlier attempt');
     this.#propose(this.#own ?? own);
   }
 
@@ -373,6 +375,7 @@ export class ConditionalOperation {
 
   /** Another request's proposal is committed and becomes the base. */
   #onOtherCommitted(base: Base): void {
+    reached('cas: completes the proposal of another request');
     // No other record can be chosen for that version.
     if (compareVersions(this.#own?.version, base.version) === 0) this.#own = undefined;
     if (this.#own !== undefined) return this.#retry();
@@ -477,6 +480,7 @@ export class ConditionalOperation {
   #failForgotten(): void {
     const message =
       'cannot determine whether the write was applied: the replicas no longer have its history';
+    reached('cas: outcome of an attempt is forgotten');
     // Omit the attempt, because a retry cannot learn more.
     this.#fail('WRITE_TIMEOUT', { attempt: '' }, message);
   }

@@ -8,8 +8,10 @@
  * If the outcome is uncertain, each member receives the batch's attempt plus its own share. A retry resolves the whole
  * batch: the member gets its sum if the batch took effect, and runs alone once the batch can no longer take effect.
  */
+
 import { assert } from '../../../base/assert.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
+import { reached } from '../../../base/rare-paths.ts';
 import {
   type Attempt,
   type BatchShare,
@@ -52,8 +54,10 @@ export class IncrementBatch {
       request.change.ttlMs === first.change.ttlMs &&
       lostMs >= 0 &&
       lostMs <= request.timeoutMs / 2;
-    if (fits) this.#members.push(write);
-    return fits;
+    if (!fits) return false;
+    reached('cas: increment joins a batch');
+    this.#members.push(write);
+    return true;
   }
 
   /**
@@ -97,6 +101,7 @@ export class IncrementBatch {
 export function resumeMember(write: PendingWrite): PendingWrite {
   const { request, resolve, reject } = write;
   if (request.attempt?.share === undefined) return write;
+  reached('cas: batch member is retried');
   const { share, requestId: batchId } = request.attempt;
   return {
     ...write,

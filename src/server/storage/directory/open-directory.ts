@@ -121,6 +121,8 @@ async function openExisting(
   const { clock, files } = components;
   const denied = firstDenied(files, path);
   if (denied !== undefined) throw refusal.denied(path, denied);
+  // The previous run may have died before its removal of the creation marker was durable.
+  files.flushFolder(path);
   if (files.size(join(path, dataFileName)) === 0) {
     throw refusal.lostIdentity(path, `${dataFileName} is missing or empty`);
   }

@@ -1,6 +1,7 @@
 import { isAbsolute, join } from 'node:path';
 import { keyAfter } from '../../../base/bytes.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
+import { reached } from '../../../base/rare-paths.ts';
 import { everything } from '../../../model/key-range.ts';
 import { tokenCount } from '../../../model/partitioner.ts';
 import { Ring } from '../../../model/ring.ts';
@@ -135,6 +136,7 @@ export async function restoreSnapshot(
   files.flushFolder(directory);
   const restored = { ...identity, dataId };
   await writeIdentity(components, join(directory, dataFileName), restored);
+  reached('restore: snapshot is converted');
   return restored;
 }
 

@@ -1,3 +1,4 @@
+import { reached } from '../../../base/rare-paths.ts';
 import type { Clock, Timer } from '../../../runtime/clock.ts';
 import type { FileAccess } from './file-access.ts';
 
@@ -76,6 +77,7 @@ export class DiskReserve implements SpaceAlarm {
     } catch {
       // Another process took the space first, or the disk is failing. The next commit reports either case.
     }
+    if (this.#isRaised && !wasRaised) reached('storage: reserve alarm is raised');
     if (this.#isRaised !== wasRaised) for (const listener of this.#listeners) listener();
   }
 

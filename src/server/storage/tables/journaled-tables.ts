@@ -1,6 +1,7 @@
 import { assert } from '../../../base/assert.ts';
 import { asBuffer, mapKeyToBytes } from '../../../base/bytes.ts';
 import type { Latencies } from '../../../base/latencies.ts';
+import { reached } from '../../../base/rare-paths.ts';
 import type { KeyRange } from '../../../model/key-range.ts';
 import type { Clock, Timer } from '../../../runtime/clock.ts';
 import type { DiskReserve } from './disk-reserve.ts';
@@ -71,6 +72,7 @@ export class JournaledTables implements Tables {
       commit: (group) => this.#commit(group),
       probe: async () => this.#checkBase(),
     });
+    if (changes.length > 0) reached('storage: journal is replayed');
     this.#applyToMemtable(changes);
     base.onState((state, error) => {
       this.#baseError = error;
@@ -174,8 +176,10 @@ export class JournaledTables implements Tables {
   async #commit(changes: readonly TableChange[]): Promise<void> {
     this.#checkBase();
     // A journaled write that does not fit in the tables would block every later checkpoint, deletes included.
-    if (changesBytes(changes) > journaledBytesMax || this.reserve?.isNearlyFull)
+    if (changesBytes(changes) > journaledBytesMax || this.reserve?.isNearlyFull) {
+      reached('storage: commit bypasses the journal');
       return this.#checkpoint(changes);
+    }
     if (!this.#journal.fits(changes)) await this.#checkpoint([]);
     await this.#journal.append(changes);
     this.#applyToMemtable(changes);

@@ -1,0 +1,50 @@
+/**
+ * Names the paths of the server that only particular faults or timings reach. The simulator counts
+ * them, and its test suite fails if one is never reached: random tests prove nothing about such a path.
+ * FoundationDB calls these code probes.
+ */
+export const rarePaths = [
+  'cas: increment joins a batch',
+  'cas: batch member is retried',
+  'cas: completes the proposal of another request',
+  'cas: repeats an earlier attempt',
+  'cas: outcome of an attempt is forgotten',
+  'cas: chain starts at the baseline',
+  'founding: baseline follows a rollback',
+  'founding: node needs a seed',
+  'gc: recovery decides a round',
+  'hints: dropped by an operator',
+  'import: record is stored',
+  'import: record is stored as new',
+  'rebuild: skips a lost source',
+  'rebuild: starts without waiting',
+  'restore: node has no snapshot',
+  'restore: snapshot is converted',
+  'ring: bootstrap clears stale data',
+  'ring: handoff sends a record',
+  'ring: no-op epoch restores a vote',
+  'ring: proposer inherits a ring',
+  'ring: remaining replica streams',
+  'ring: stale request is fenced off',
+  'storage: commit bypasses the journal',
+  'storage: journal is replayed',
+  'storage: reserve alarm is raised',
+  'stream: batch is full',
+  'stream: proposal is copied',
+] as const;
+
+export type RarePath = (typeof rarePaths)[number];
+
+const counts = new Map<RarePath, number>();
+
+/** Counts one passage through a rare path. */
+export function reached(path: RarePath): void {
+  counts.set(path, (counts.get(path) ?? 0) + 1);
+}
+
+/** Returns the counts of this thread since the previous call. */
+export function takeReachedPaths(): ReadonlyMap<RarePath, number> {
+  const taken = new Map(counts);
+  counts.clear();
+  return taken;
+}
