@@ -7,6 +7,8 @@
  *   --mode M   safety (default): no response is ever wrong
  *              liveness: a healthy majority serves every operation while the other nodes stay broken
  *              aged: no call fails in 30 days with default settings
+ *              procedures: imports, backups, restores, rebuilds and ring changes under load and faults
+ *   --paths    lists how often the seeds took each rare path of the server
  *   --zones    with safety or liveness: the nodes run in three zones, and whole zones fail
  *   --jobs N   how many at a time; one a core by default
  *   --once     no second run of each seed
@@ -16,6 +18,7 @@
  */
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import { prepare } from './prepare.js';
@@ -23,10 +26,11 @@ import { fail, root } from './process.js';
 
 const { values } = readArgs();
 const { mode } = values;
-if (!['safety', 'liveness', 'aged'].includes(mode)) {
-  fail(`--mode is "${mode}": use safety, liveness or aged.`, 2);
+if (!['safety', 'liveness', 'aged', 'procedures'].includes(mode)) {
+  fail(`--mode is "${mode}": use safety, liveness, aged or procedures.`, 2);
 }
-if (values.zones && mode === 'aged') fail('--zones needs --mode safety or liveness.', 2);
+if (values.zones && !['safety', 'liveness'].includes(mode))
+  fail('--zones needs --mode safety or liveness.', 2);
 const from = wholeNumber('from', values.from);
 const seeds = wholeNumber('seeds', values.seeds ?? (mode === 'aged' ? '20' : '1000'));
 const jobs = wholeNumber('jobs', values.jobs ?? String(availableParallelism()));
@@ -40,6 +44,10 @@ if (!(await prepare())) process.exit(1);
 const startMs = performance.now();
 const totals = { seeds: 0, operations: 0, failed: 0 };
 const busyMs = [];
+const { rarePaths } = await import(
+  pathToFileURL(join(root, 'dist', 'src', 'base', 'rare-paths.js'))
+);
+const pathCounts = Object.fromEntries(rarePaths.map((path) => [path, 0]));
 let next = from;
 await Promise.all(Array.from({ length: Math.min(jobs, seeds) }, (_, job) => runJob(job)));
 tell();
@@ -54,6 +62,7 @@ function readArgs() {
         jobs: { type: 'string' },
         faults: { type: 'string' },
         zones: { type: 'boolean', default: false },
+        paths: { type: 'boolean', default: false },
         once: { type: 'boolean', default: false },
         json: { type: 'boolean', default: false },
       },
@@ -97,7 +106,8 @@ function runJob(job) {
   });
 }
 
-function add({ seed, operations, problems, faults, keptFaults: kept }) {
+function add({ seed, operations, problems, paths, faults, keptFaults: kept }) {
+  for (const [path, count] of Object.entries(paths)) pathCounts[path] += count;
   totals.seeds++;
   totals.operations += operations;
   showProgress();
@@ -129,12 +139,16 @@ function tell() {
     seedsPerSecond: Math.round((totals.seeds * 1_000) / firstRunsMs),
     operationsPerSecond: Math.round((totals.operations * 1_000) / firstRunsMs),
     jobs,
+    ...(values.paths && { paths: pathCounts }),
   };
   if (values.json) {
     process.stdout.write(`${JSON.stringify(figures)}\n`);
     return;
   }
   if (process.stderr.isTTY) process.stderr.write('\r\x1b[K');
+  for (const [path, count] of Object.entries(figures.paths ?? {})) {
+    process.stdout.write(`${String(count).padStart(9)}  ${path}\n`);
+  }
   const { operations, failed, seconds } = figures;
   process.stdout.write(
     `${totals.seeds} seed${totals.seeds === 1 ? '' : 's'}, ${operations} operations, ${failed} failed, in ${seconds} s; ` +

@@ -7,6 +7,7 @@ import {
   type ScenarioPlant,
   scenarioPlants,
 } from './mutants.ts';
+import { procedureMutants } from './procedure-mutants.ts';
 import { ringMutants } from './ring-mutants.ts';
 import { storageMutants, storageScenarioMutants } from './storage-mutants.ts';
 import { watchMutants, watchScenarioPlants } from './watch-mutants.ts';
@@ -19,6 +20,7 @@ export const simulatorMutants: readonly Mutant[] = [
   ...watchMutants,
   ...listMutants,
   ...livenessMutants,
+  ...procedureMutants,
   ...storageMutants,
   ...workloadMutants,
 ];

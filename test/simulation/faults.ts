@@ -144,7 +144,8 @@ export class Faults {
   /** Starts a node if it is down, retrying until startup succeeds. */
   boot(node: string): void {
     const { time } = this.#cluster;
-    if (!this.#cluster.host(node).isDead || this.#abandoned?.includes(node)) return;
+    const isGone = this.#abandoned?.includes(node) || !this.#cluster.names.includes(node);
+    if (isGone || !this.#cluster.host(node).isDead) return;
     const { skewMs, drift } = this.#cluster.host(node);
     const booted = this.#cluster.boot(node, this.#isOver ? 0 : skewMs);
     const host = this.#cluster.host(node);

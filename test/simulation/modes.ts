@@ -1,8 +1,14 @@
 import { runAgedSeed } from './aged.ts';
 import { runLivenessSeed } from './liveness.ts';
+import { runProceduresSeed } from './procedures.ts';
 import { runSeed } from './run-seed.ts';
 
 /** The simulator's modes, by the name that `--mode` takes. */
-export const modes = { safety: runSeed, liveness: runLivenessSeed, aged: runAgedSeed } as const;
+export const modes = {
+  safety: runSeed,
+  liveness: runLivenessSeed,
+  aged: runAgedSeed,
+  procedures: runProceduresSeed,
+} as const;
 
 export type Mode = keyof typeof modes;

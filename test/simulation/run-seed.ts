@@ -1,11 +1,15 @@
 import { formatHex } from '../../src/base/bytes.ts';
 import { byteOrderedPartitioner, hashPartitioner } from '../../src/model/partitioner.ts';
 import { keepsHints } from '../../src/model/repair-mode.ts';
-import { formatVersion } from '../../src/model/version.ts';
+import { clockAtMs, formatVersion } from '../../src/model/version.ts';
 import { problemsOf } from '../checkers/check-history.ts';
 import type { Call } from '../checkers/history.ts';
-import { SimulatedCluster, textOf } from '../support/simulated-cluster.ts';
-import { SeededRandom } from '../support/simulated-time.ts';
+import {
+  SimulatedCluster,
+  type SimulatedClusterOptions,
+  textOf,
+} from '../support/simulated-cluster.ts';
+import { realtimeStartMs, SeededRandom } from '../support/simulated-time.ts';
 import { BulkKeys } from './bulk-keys.ts';
 import { Clients, keysOf } from './clients.ts';
 import { type Fault, Faults, isDiskFault, planFaults } from './faults.ts';
@@ -105,7 +109,21 @@ export function clusterOf(
   random: SeededRandom,
   releases = new Releases(seed, profile.olderReleases),
 ): SimulatedCluster {
+  // A cluster that 0.1.0 created has no baseline, and that release cannot join one that has.
+  const hasBaseline = seed % 4 !== 3 && !profile.olderReleases.includes('0.1.0');
   return new SimulatedCluster({
+    ...clusterOptionsOf(seed, profile, random),
+    releaseOf: () => releases.draw(),
+    ...(hasBaseline && { versionBaseline: clockAtMs(realtimeStartMs) }),
+  });
+}
+
+export function clusterOptionsOf(
+  seed: number,
+  profile: Profile,
+  random: SeededRandom,
+): SimulatedClusterOptions {
+  return {
     nodes: profile.nodes,
     ...(profile.hasZones && { zones: drawZones(seed, profile) }),
     replicationFactor: Math.min(profile.replicationFactor, profile.nodes),
@@ -114,16 +132,15 @@ export function clusterOf(
     partitioner: seed % 2 === 0 ? hashPartitioner : byteOrderedPartitioner,
     seed: seed ^ 0x5eed,
     isDurable: true,
-    releaseOf: () => releases.draw(),
     hintLimits: profile.hintLimits,
     flushMs: () => 1 + latencyMs(random, profile.flushMsMax - 1, profile.slowFlushes, 300),
     ...(profile.isNewsUnreliable && {
       membershipOf: (ring, clock) => new UnreliableNews(ring, { clock, random }),
     }),
-  });
+  };
 }
 
-function latencyMs(
+export function latencyMs(
   random: SeededRandom,
   usualMsMax: number,
   slowShare: number,
@@ -133,7 +150,7 @@ function latencyMs(
 }
 
 /** Ends the faults and waits for the repair backlog to drain. @returns any violations. */
-async function quieten(
+export async function quieten(
   cluster: SimulatedCluster,
   faults: Faults,
   keys: readonly Uint8Array[],
@@ -177,7 +194,7 @@ function isWhole(cluster: SimulatedCluster, node: string): boolean {
 }
 
 /** One message for each key whose replicas differ. */
-function differences(cluster: SimulatedCluster, keys: readonly Uint8Array[]): string[] {
+export function differences(cluster: SimulatedCluster, keys: readonly Uint8Array[]): string[] {
   return keys.flatMap((key) => {
     const held = cluster.replicasOf(key).map((node) => heldBy(cluster, node, key));
     return new Set(held).size > 1

@@ -1,4 +1,5 @@
 import { parentPort } from 'node:worker_threads';
+import { takeReachedPaths } from '../../src/base/rare-paths.ts';
 import { describeFault } from './faults.ts';
 import { type Mode, modes } from './modes.ts';
 import type { Profile } from './profile.ts';
@@ -25,6 +26,8 @@ export interface SeedReport {
   /** How long the first run took, in milliseconds of real time. */
   readonly tookMs: number;
   readonly problems: readonly string[];
+  /** How often the first run took each rare path. */
+  readonly paths: Readonly<Record<string, number>>;
   /** The faults needed to reproduce the failure; empty if the run passed or was not shrunk. */
   readonly faults: readonly string[];
   readonly keptFaults: readonly number[];
@@ -39,7 +42,9 @@ async function report({
   const { seed } = options;
   const runSeed = modes[mode];
   const startMs = performance.now();
+  takeReachedPaths();
   const first = await runSeed(options);
+  const paths = Object.fromEntries(takeReachedPaths());
   const tookMs = performance.now() - startMs;
   const problems = [...first.problems];
   if (isTwice) {
@@ -51,7 +56,7 @@ async function report({
   const needed = first.faults.filter((_, index) => kept.includes(index));
   const { operations } = first;
   const faults = needed.map(describeFault);
-  return { seed, operations, tookMs, problems, faults, keptFaults: kept };
+  return { seed, operations, tookMs, problems, paths, faults, keptFaults: kept };
 }
 
 parentPort?.on('message', (task: SeedTask) => {
@@ -59,7 +64,7 @@ parentPort?.on('message', (task: SeedTask) => {
     (made) => parentPort?.postMessage(made),
     (error: unknown) => {
       const problems = [`the run broke off: ${error instanceof Error ? error.stack : error}`];
-      const nothing = { operations: 0, tookMs: 0, faults: [], keptFaults: [] };
+      const nothing = { operations: 0, tookMs: 0, paths: {}, faults: [], keptFaults: [] };
       parentPort?.postMessage({ ...nothing, seed: task.seed, problems } satisfies SeedReport);
     },
   );

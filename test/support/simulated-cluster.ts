@@ -34,6 +34,8 @@ import { SeededRandom, SimulatedHost, SimulatedTime } from './simulated-time.ts'
 /** A cluster of real engines in virtual time on a virtual network: no process, no socket. */
 export interface SimulatedClusterOptions {
   readonly nodes?: number;
+  /** The version baseline of a cluster with a preassigned ID; none by default. */
+  readonly versionBaseline?: bigint;
   /** The zones of replica0, replica1 and so on, including nodes that join later. */
   readonly zones?: readonly string[];
   readonly mode?: RepairMode;
@@ -64,6 +66,12 @@ export interface SimulatedClusterOptions {
   readonly acceptsLoss?: (node: string) => boolean;
 }
 
+/** The storage of a starting node, and the steps that make its engine ready. */
+export interface OpenedNode {
+  readonly disk: Disk;
+  readonly enter: (engine: Engine) => Promise<void>;
+}
+
 interface Running {
   readonly host: SimulatedHost;
   /** `undefined` while its disk is being opened. */
@@ -88,6 +96,7 @@ export class SimulatedCluster {
     this.#names = Array.from({ length: options.nodes ?? 4 }, (_, index) => `replica${index}`);
     this.#firstRing = new Ring({
       epoch: 1,
+      versionBaseline: options.versionBaseline ?? 0n,
       partitioner: options.partitioner ?? byteOrderedPartitioner,
       replicationFactor: options.replicationFactor ?? 3,
       owners: evenOwners(this.names),
@@ -117,21 +126,49 @@ export class SimulatedCluster {
     const host = new SimulatedHost(this.time);
     host.skewMs = skewMs;
     const context = this.#context(node, host);
-    const limits = { ...defaultHintLimits, ...this.#options.hintLimits };
     this.#running.set(node, { host, engine: undefined });
     // Crash immediately, like a real process: nothing may be acknowledged after a failure.
-    const onFailure = () => this.kill(node);
+    return this.open(context, () => this.kill(node)).then(({ disk, enter }) =>
+      host.isDead ? new Promise(() => undefined) : enter(this.#attach(context, host, disk)),
+    );
+  }
+
+  /** Opens a node's storage with the cluster's initial ring, without a seed node. */
+  protected async open(
+    context: Omit<NodeContext, 'ring'>,
+    onFailure: () => void,
+  ): Promise<OpenedNode> {
+    const { clock, node } = context;
+    const limits = { ...defaultHintLimits, ...this.#options.hintLimits };
     const directory = this.#options.isDurable
-      ? this.#directory(node).open(context)
-      : Promise.resolve(new MemoryDirectory(this.#clusterId).open(host));
-    const options = { limits, firstRing: this.#firstRing, onFailure };
-    return directory.then(async (opened) => {
-      const disk = await openDisk(context, opened, options);
-      // A joining node receives the ring before it starts.
-      if (!disk.ring.current.nodes.includes(node)) await disk.ring.adopt(this.ring);
-      if (!host.isDead) return this.#run(context, host, disk);
-      return new Promise(() => undefined);
+      ? await this.disk(node).open(context)
+      : new MemoryDirectory(this.#clusterId).open(clock);
+    const disk = await openDisk(context, directory, {
+      limits,
+      firstRing: this.#firstRing,
+      onFailure,
     });
+    // A joining node receives the ring before it starts.
+    if (!disk.ring.current.nodes.includes(node)) await disk.ring.adopt(this.ring);
+    return { disk, enter: (engine) => engine.start().then(() => engine.open()) };
+  }
+
+  protected loggerOf(_node: string): Logger {
+    return this.#options.logger ?? silentLogger;
+  }
+
+  /** Adds a machine whose node is not running yet. */
+  add(node: string): void {
+    const host = new SimulatedHost(this.time);
+    host.kill();
+    if (!this.#names.includes(node)) this.#names.push(node);
+    this.#running.set(node, { host, engine: undefined });
+  }
+
+  /** Kills a node and removes its machine for good. */
+  retire(node: string): void {
+    if (!this.host(node).isDead) this.kill(node);
+    this.#names.splice(this.#names.indexOf(node), 1);
   }
 
   /** Adds a new node to the ring and starts it. The caller must advance time. */
@@ -152,7 +189,7 @@ export class SimulatedCluster {
     await Promise.all(newcomers.map((node) => this.boot(node)));
   }
 
-  #run(context: Omit<NodeContext, 'ring'>, host: SimulatedHost, disk: Disk): Promise<void> {
+  #attach(context: Omit<NodeContext, 'ring'>, host: SimulatedHost, disk: Disk): Engine {
     const { node } = context;
     const release = this.#options.releaseOf?.(node) ?? this.#options.release;
     const engine = new Engine(
@@ -178,7 +215,7 @@ export class SimulatedCluster {
     );
     this.#running.set(node, { host, engine });
     this.network.attach(node, { host, accept: (channel) => engine.links.accept(channel) });
-    return engine.start().then(() => engine.open());
+    return engine;
   }
 
   /** Kills a node's process or cuts its power. By default, all data that was not fsynced is lost. */
@@ -206,8 +243,9 @@ export class SimulatedCluster {
 
   /** The durable disk of a node. */
   disk(node: string): SimulatedDisk {
-    const disk = this.#disks.get(node);
-    if (disk === undefined) throw new Error(`no disk of ${node}`);
+    const { flushMs = () => 1 } = this.#options;
+    const disk = this.#disks.get(node) ?? new SimulatedDisk(this.random, flushMs, this.#clusterId);
+    this.#disks.set(node, disk);
     return disk;
   }
 
@@ -378,8 +416,8 @@ export class SimulatedCluster {
     return this.engine(by).ringChanges.decide((ring) => {
       const plan = ring.change ? undefined : planOf(ring);
       if (plan === undefined) return undefined;
-      const { id, command, owners, leaver, zones } = plan;
-      return beginChange(ring, { id, command, owners, leaver, zones, isPaused: false, without });
+      const { shares: _, ...target } = plan;
+      return beginChange(ring, { ...target, isPaused: false, without });
     });
   }
 
@@ -423,19 +461,11 @@ export class SimulatedCluster {
   }
 
   #context(node: string, clock: Clock): Omit<NodeContext, 'ring'> {
-    const { logger = silentLogger } = this.#options;
-    return { node, clock, random: this.random, logger };
+    return { node, clock, random: this.random, logger: this.loggerOf(node) };
   }
 
   get #clusterId(): string {
     return this.#options.clusterId ?? clusterIdDefault;
-  }
-
-  #directory(node: string): SimulatedDisk {
-    const { flushMs = () => 1 } = this.#options;
-    const disk = this.#disks.get(node) ?? new SimulatedDisk(this.random, flushMs, this.#clusterId);
-    this.#disks.set(node, disk);
-    return disk;
   }
 
   #get(node: string): Running {
@@ -445,7 +475,7 @@ export class SimulatedCluster {
   }
 }
 
-function addressOf(name: string): NodeAddress {
+export function addressOf(name: string): NodeAddress {
   return { name, host: name, port: 1 };
 }
 

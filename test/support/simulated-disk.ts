@@ -101,6 +101,11 @@ export class SimulatedDisk {
     this.#flag = 'rebuild';
   }
 
+  /** Cancels a pending `--rebuild` or `--restore`, as an operator's mistake would. */
+  omitFlag(): void {
+    this.#flag = undefined;
+  }
+
   /** Replaces the disk with an empty one, on which the next start rebuilds. */
   wipe(): void {
     this.#fileSystem = new SimulatedFileSystem(this.#random, this.#flushMs);

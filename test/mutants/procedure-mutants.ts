@@ -1,0 +1,87 @@
+import type { Mutant } from './mutants.ts';
+
+const procedures = { mode: 'procedures', profile: {} } as const;
+
+/** Bugs in operator procedures. Each `firstSeed` is the first default seed that exposes the bug. */
+export const procedureMutants: readonly Mutant[] = [
+  {
+    ...procedures,
+    name: 'moves the version baseline during an import',
+    edits: [
+      {
+        file: 'src/server/handlers/import-handler.js',
+        find: 'const records = request.entries.map(entryFromWire);',
+        replace: `const records = request.entries.map(entryFromWire);
+          const baseline = batch.hybridClock.next(batch.clock.realtimeMs());
+          await batch.ringChanges.decide((ring) =>
+            ring.versionBaseline >= baseline ? undefined : withBaseline(ring, baseline));`,
+      },
+      {
+        file: 'src/server/handlers/import-handler.js',
+        find: 'import { formatKey }',
+        replace: "import { withBaseline } from '../ring/ring-change.js';\nimport { formatKey }",
+      },
+    ],
+  },
+  {
+    ...procedures,
+    name: 'founds a second cluster when its first node rebuilds',
+    edits: [
+      {
+        file: 'src/server/node/open-node-storage.js',
+        find: 'if (nodes.length !== 1 || through !== undefined)',
+        replace: 'if (true)',
+      },
+      {
+        file: 'src/server/peers/cluster-founding.js',
+        find: 'if (view.hasLaterMember)',
+        replace: 'if (false)',
+      },
+      {
+        file: 'src/server/peers/cluster-founding.js',
+        find: 'if (isAllLost)',
+        replace: 'if (false)',
+      },
+    ],
+  },
+  {
+    ...procedures,
+    name: 'shrinks a preference list without streaming',
+    edits: [
+      {
+        file: 'src/server/ring/ring-change.js',
+        find: 'next.length < replicas.length ? next :',
+        replace: '',
+      },
+    ],
+  },
+  {
+    ...procedures,
+    name: 'serves from an empty directory after a restore',
+    edits: [
+      {
+        file: 'src/server/node/engine-parts.js',
+        find: 'const rebuild = disk.rebuild &&',
+        replace: `if (disk.rebuild && disk.restoreMarker.isSet) void Promise.all([disk.rebuild.finish(), ring.confirm()]);
+          const rebuild = !disk.restoreMarker.isSet && disk.rebuild && `,
+      },
+      {
+        file: 'src/server/node/engine-parts.js',
+        find: 'return { rebuild, corruptionRepair,',
+        replace: 'return { rebuild: rebuild || undefined, corruptionRepair,',
+      },
+    ],
+  },
+  {
+    ...procedures,
+    name: 'has no baseline on a node that is restored without a snapshot',
+    edits: [
+      {
+        file: 'src/server/peers/cluster-joining.js',
+        find: 'await ring.setBaseline(identity.versionBaseline);',
+        replace:
+          'if (!(this.#isRestoring && ownData.origin.isRebuilding)) await ring.setBaseline(identity.versionBaseline);',
+      },
+    ],
+  },
+];

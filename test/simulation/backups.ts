@@ -1,0 +1,165 @@
+import {
+  type Entry,
+  ImportEntriesResponse_Outcome as Outcome,
+} from '../../generated/quorate/v1/cluster.ts';
+import { encodeText } from '../../src/base/bytes.ts';
+import { QuorateError } from '../../src/base/quorate-error.ts';
+import { clockAtMs, formatVersion } from '../../src/model/version.ts';
+import { StorageError } from '../../src/server/storage/tables/storage-error.ts';
+import { entryToWire } from '../../src/wire/entry-proto.ts';
+import { keyFromWire } from '../../src/wire/key-proto.ts';
+import type { CallRecorder } from '../support/call-recorder.ts';
+import { textValue } from '../support/simulated-cluster.ts';
+import type { FolderCopy } from '../support/simulated-disk.ts';
+import { realtimeStartMs, type SeededRandom } from '../support/simulated-time.ts';
+import type { Acknowledged, ColdKeys } from './cold-keys.ts';
+import type { OperatedCluster } from './operated-cluster.ts';
+
+export interface ExportBackup {
+  readonly entries: readonly Entry[];
+  /** The writes that the backup must contain. */
+  readonly acknowledged: Acknowledged;
+}
+
+export interface SnapshotBackup {
+  readonly snapshots: ReadonlyMap<string, FolderCopy>;
+  /** Whether every key had at least two replicas, so that one snapshot may be lost. */
+  readonly isRedundant: boolean;
+  readonly acknowledged: Acknowledged;
+}
+
+interface Workloads {
+  readonly recorder: CallRecorder;
+  readonly coldKeys: ColdKeys;
+}
+
+/** The procedures that work on data: import, export, snapshot and `hints drop`. Faults may fail each. */
+export class Backups {
+  readonly problems: string[] = [];
+  /** The newest complete backup of each kind. */
+  lastExport: ExportBackup | undefined;
+  lastSnapshots: SnapshotBackup | undefined;
+  /** The lowest version that each successfully imported key may have. */
+  readonly imported = new Map<string, string>();
+  readonly #cluster: OperatedCluster;
+  readonly #random: SeededRandom;
+  readonly #workloads: Workloads;
+  #isStopped = false;
+
+  constructor(cluster: OperatedCluster, random: SeededRandom, workloads: Workloads) {
+    this.#cluster = cluster;
+    this.#random = random;
+    this.#workloads = workloads;
+  }
+
+  /** Runs random procedures, one after the other, until {@link stop}. */
+  async run(): Promise<void> {
+    const procedures = [this.#import, this.#import, this.export, this.snapshot, this.#dropHints];
+    while (!this.#isStopped) {
+      await this.#cluster.time.sleep(1 + this.#random.below(4_000));
+      if (this.#isStopped || this.#cluster.joined.length === 0) continue;
+      await this.#random.pick(procedures).call(this).catch(rethrowUnlessFailedRequest);
+    }
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  async export(): Promise<void> {
+    const { acknowledged } = this.#workloads.coldKeys;
+    const entries = await this.#cluster.ask(this.#anyNode(), async (handlers) => {
+      const found: Entry[] = [];
+      const parts = handlers.exportEntries({ keyForm: undefined }, { onCancel: () => undefined });
+      for await (const part of parts) found.push(...part.entries);
+      return found;
+    });
+    const versions = new Map(
+      entries.map((entry) => [Buffer.from(keyFromWire(entry.keyForm)).toString(), entry.version]),
+    );
+    for (const [key, version] of acknowledged) {
+      if ((versions.get(key) ?? '') < version)
+        this.problems.push(`an export misses version ${version} of ${key}`);
+    }
+    this.lastExport = { entries, acknowledged };
+  }
+
+  /** Takes a snapshot of every node in turn. The set counts only if the ring stayed the same. */
+  async snapshot(): Promise<void> {
+    const cluster = this.#cluster;
+    const { acknowledged } = this.#workloads.coldKeys;
+    const { epoch, nodes, replicas } = cluster.ring;
+    const directory = `/snapshot-${cluster.time.nowMs}`;
+    const snapshots = new Map<string, FolderCopy>();
+    for (const node of nodes) {
+      if (!cluster.joined.includes(node) || cluster.engine(node).ring.current.epoch !== epoch)
+        return;
+      await cluster.ask(node, async (handlers) => {
+        for await (const { done } of handlers.snapshot(
+          { directory },
+          { onCancel: () => undefined },
+        )) {
+          if (done) snapshots.set(node, cluster.disk(node).copyFolder(directory));
+        }
+      });
+      if (!cluster.isUp(node) || cluster.engine(node).ring.current.epoch !== epoch) return;
+    }
+    this.lastSnapshots = { snapshots, acknowledged, isRedundant: replicas >= 2 };
+  }
+
+  /** Imports a record that another cluster has just written, while clients race to create other keys. */
+  async #import(): Promise<void> {
+    const { ring, time } = this.#cluster;
+    const key = `imported${time.nowMs}`;
+    const version = { clock: clockAtMs(realtimeStartMs + time.nowMs - 250), node: 'staging0' };
+    const entries = [
+      entryToWire({ key: encodeText(key), record: { version, value: textValue(key) } }, ring),
+    ];
+    const asNew = this.#random.fraction() < 0.3;
+    const request = { entries, asNew, overwrite: false, dryRun: false };
+    const races = Array.from({ length: 6 }, (_, index) => this.#race(`${key}-race${index}`));
+    try {
+      const { outcomes } = await this.#cluster.ask(this.#anyNode(), (handlers) =>
+        handlers.importEntries(request, { timeoutMs: 5_000 }),
+      );
+      if (outcomes[0] === Outcome.STORED)
+        this.imported.set(key, asNew ? '0' : formatVersion(version));
+    } finally {
+      await Promise.all(races);
+    }
+  }
+
+  /** Several coordinators create one new key at nearly the same time. */
+  async #race(name: string): Promise<void> {
+    const { time } = this.#cluster;
+    const key = encodeText(name);
+    await time.sleep(this.#random.below(150));
+    const calls = Array.from({ length: 3 }, async (_, index) => {
+      await time.sleep(this.#random.below(20));
+      if (this.#cluster.joined.length === 0) return;
+      const wanted = { client: `${name} ${index}`, by: this.#anyNode(), key, timeoutMs: 2_000 };
+      const condition = this.#random.fraction() < 0.9 ? 'absent' : undefined;
+      await this.#workloads.recorder.call({ ...wanted, kind: 'put', condition });
+    });
+    await Promise.all(calls);
+  }
+
+  async #dropHints(): Promise<void> {
+    const holder = this.#anyNode();
+    await this.#cluster.ask(holder, async (handlers) => {
+      const context = { timeoutMs: 5_000 };
+      for (const { node, count } of (await handlers.listHints({}, context)).targets) {
+        if (count > 0n) await handlers.dropHints({ node }, context);
+      }
+    });
+  }
+
+  #anyNode(): string {
+    return this.#random.pick(this.#cluster.joined);
+  }
+}
+
+/** Faults explain a failed request, but not an error of any other type. */
+export function rethrowUnlessFailedRequest(error: unknown): void {
+  if (!(error instanceof QuorateError || error instanceof StorageError)) throw error;
+}

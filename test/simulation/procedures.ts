@@ -1,0 +1,299 @@
+/**
+ * The `procedures` mode: an operator grows a cluster, shrinks it again, and changes, backs up and
+ * rebuilds it on the way, under client load and faults. Some seeds then restore a backup into a second
+ * cluster and operate that one too.
+ */
+import assert from 'node:assert/strict';
+import { clockAtMs, formatVersion } from '../../src/model/version.ts';
+import { problemsOf } from '../checkers/check-history.ts';
+import type { Call } from '../checkers/history.ts';
+import { realtimeStartMs, SeededRandom } from '../support/simulated-time.ts';
+import { Backups, rethrowUnlessFailedRequest } from './backups.ts';
+import { Clients } from './clients.ts';
+import { type Acknowledged, ColdKeys } from './cold-keys.ts';
+import { type Fault, Faults, isDiskFault, planFaults } from './faults.ts';
+import { Listers } from './listers.ts';
+import { Lockers } from './lockers.ts';
+import { OperatedCluster } from './operated-cluster.ts';
+import { Operator } from './operator.ts';
+import { type Profile, profileOf } from './profile.ts';
+import { fencingToken, importExport, missingWrites, placeSnapshots } from './restores.ts';
+import {
+  clusterOptionsOf,
+  latencyMs,
+  quieten,
+  type RunOptions,
+  type RunOutcome,
+} from './run-seed.ts';
+import { TraceHash } from './trace-hash.ts';
+
+const lifeMsMax = 60 * 60 * 1_000;
+
+export async function runProceduresSeed(options: RunOptions): Promise<RunOutcome> {
+  const run = new ProceduresRun(options);
+  await run.run().catch((error: unknown) => run.problems.push(String(error)));
+  return run.outcome();
+}
+
+function proceduresProfileOf(seed: number, wanted: Partial<Profile> = {}): Profile {
+  const random = new SeededRandom(seed * 2 + 21);
+  const base = profileOf(seed, { nodes: 3, bulkKeys: 0 });
+  // The operator causes all ring changes and data loss, and the locks need agreeing clocks.
+  const kinds = base.faultKinds.filter((kind) => !isDiskFault(kind) && kind !== 'clock');
+  return {
+    ...base,
+    nodes: random.pick([1, 1, 1, 2, 3, 3, 3, 4, 5]),
+    replicationFactor: random.pick([3, 3, 3, 3, 2, 5]),
+    isMixed: false,
+    clients: random.pick([3, 6]),
+    restMsMax: random.pick([300, 600]),
+    durationMs: 3_000,
+    clockSkewMsMax: Math.min(base.clockSkewMsMax, 100),
+    clockDriftMax: 0,
+    faults: random.pick([0, 1, 2, 4]),
+    faultKinds: kinds.length > 0 ? kinds : ['kill'],
+    lockers: random.pick([0, 0, 0, 3]),
+    listers: random.pick([0, 0, 0, 1]),
+    ...wanted,
+  };
+}
+
+/** A cluster with the objects that act on it. */
+interface Site {
+  readonly cluster: OperatedCluster;
+  readonly faults: Faults;
+  readonly operator: Operator;
+  readonly profile: Profile;
+}
+
+class ProceduresRun {
+  readonly problems: string[] = [];
+  readonly #options: RunOptions;
+  readonly #profile: Profile;
+  readonly #random: SeededRandom;
+  readonly #trace = new TraceHash();
+  readonly #planned: Fault[] = [];
+  readonly #histories: Call[][] = [];
+  readonly #sites: Site[] = [];
+
+  constructor(options: RunOptions) {
+    this.#options = options;
+    this.#profile = proceduresProfileOf(options.seed, options.profile);
+    this.#random = new SeededRandom(options.seed * 2 + 22);
+  }
+
+  async run(): Promise<void> {
+    const random = this.#random;
+    const site = this.#start(this.#newCluster(this.#profile), this.#profile);
+    const peak = random.pick([2, 2, 3, 3, 3, 3, 3, 4, 4, 4, 5, 5, 5, 6, 8]);
+    const backups = await this.#operate(site, [peak, random.pick([1, 1, 2, 3, peak])]);
+    const restore = random.pick(['none', 'none', 'export', 'snapshots', 'snapshots']);
+    if (this.problems.length > 0 || restore === 'none') return;
+    const restored = await (restore === 'export'
+      ? this.#restoreExport(site, backups)
+      : this.#restoreSnapshots(site, backups));
+    await this.#operate(restored, [restored.cluster.names.length]);
+  }
+
+  outcome(): RunOutcome {
+    const calls = this.#histories.flat();
+    for (const call of calls) this.#trace.add(`${call.endMs}${call.outcome}${call.version}`);
+    const problems = [
+      ...this.problems,
+      ...this.#sites.flatMap(({ cluster }) => cluster.refusals.slice(0, 1)),
+    ];
+    const log = this.#sites.flatMap(({ operator }) => operator.log);
+    if (problems.length > 0) problems.push(`the operator's actions:\n    ${log.join('\n    ')}`);
+    return {
+      problems,
+      calls,
+      operations: calls.length,
+      hash: this.#trace.hash,
+      faults: this.#planned,
+    };
+  }
+
+  #newCluster(profile: Profile): OperatedCluster {
+    const { seed } = this.#options;
+    const options = clusterOptionsOf(seed, profile, this.#random);
+    const { replicationFactor } = profile;
+    // The shortest retention makes tombstone GC rounds overlap the procedures.
+    return new OperatedCluster({
+      ...options,
+      replicationFactor,
+      ...(seed % 3 === 0 && { tombstoneAgeMs: 31_000 }),
+    });
+  }
+
+  /** Starts every node, after the last write of any earlier cluster. */
+  #start(cluster: OperatedCluster, profile: Profile): Site {
+    const random = this.#random;
+    const faults = new Faults(cluster, []);
+    cluster.time.skip(1_000 + (this.#sites.at(-1)?.cluster.time.nowMs ?? 0));
+    cluster.network.delayMs = (from, to) =>
+      latencyMs(random, profile.delayMsMax, profile.slowFrames / 4, 1_500) +
+      faults.slownessMs(from, to);
+    cluster.network.onArrival = (from, to) => this.#trace.add(`${cluster.time.nowMs}${from}${to}`);
+    for (const node of cluster.names) {
+      cluster.host(node).skewMs = (random.fraction() * 2 - 1) * profile.clockSkewMsMax;
+      cluster.time.at(cluster.time.nowMs + random.below(2_000), () => faults.boot(node));
+    }
+    const site = { cluster, faults, profile, operator: new Operator(cluster, random, faults) };
+    this.#sites.push(site);
+    this.#injectFaults(site);
+    return site;
+  }
+
+  /** Takes the cluster through the given sizes, then ends the faults and checks the history. */
+  async #operate(site: Site, sizes: readonly number[]): Promise<Backups> {
+    const { cluster, faults, operator, profile } = site;
+    const { time } = cluster;
+    const { seed } = this.#options;
+    await time.settle(operator.untilWhole(), lifeMsMax);
+    const clients = new Clients(cluster, this.#random, profile);
+    const { recorder } = clients;
+    this.#histories.push(recorder.calls);
+    const coldKeys = new ColdKeys(cluster, this.#random, recorder);
+    const backups = new Backups(cluster, this.#random, { recorder, coldKeys });
+    const lockers = new Lockers(cluster, seed, { clients: profile.lockers, ttlMs: 2_000 });
+    const background = Promise.all([coldKeys.run(), backups.run()]);
+    const steps = this.#steps(site, sizes, clients).finally(() => {
+      for (const workload of [coldKeys, backups, lockers]) workload.stop();
+    });
+    await time.settle(Promise.all([steps, background]), lifeMsMax);
+    // Replicas purge tombstones at different times, so this mode compares reads instead of disks.
+    this.problems.push(
+      ...(await quieten(cluster, faults, [], profile)),
+      ...(await lockers.problems()),
+    );
+    await time.settle(Promise.all([clients.readAll('QUORUM'), coldKeys.readAll()]), lifeMsMax);
+    this.problems.push(
+      ...coldKeys.problems,
+      ...backups.problems,
+      ...(await time.settle(missingWrites(cluster, backups.imported))),
+      ...clients.late.map((call) => `no answer within 100 ms of its deadline: ${call}`),
+      ...problemsOf(recorder.calls, { isDiskLost: true }),
+    );
+    return backups;
+  }
+
+  async #steps(site: Site, sizes: readonly number[], clients: Clients): Promise<void> {
+    const { cluster, operator, profile } = site;
+    const random = this.#random;
+    const step = async (procedure: () => Promise<void>) => {
+      this.#injectFaults(site);
+      const listers = new Listers(cluster, random.below(1e6), profile, clients.recorder.calls);
+      await Promise.all([clients.run(), cluster.time.sleep(random.below(1_500)).then(procedure)]);
+      this.problems.push(...listers.problems);
+    };
+    const loseDisk = async () => {
+      operator.loseDisk();
+      await operator.untilWhole();
+    };
+    const others = [
+      () => operator.rearrange(),
+      () => operator.rearrange(),
+      () => operator.replace(),
+      loseDisk,
+    ];
+    for (const size of sizes) {
+      for (let left = Math.abs(size - cluster.names.length); left > 0; left--) {
+        await step(() => (cluster.names.length < size ? operator.grow() : operator.shrink()));
+        if (random.fraction() < 0.15) await step(random.pick(others));
+      }
+      await step(random.pick(others));
+    }
+    await operator.untilWhole();
+  }
+
+  #injectFaults({ cluster, faults, profile }: Site): void {
+    const { keptFaults } = this.#options;
+    const planned = planFaults(this.#random.below(1e9), cluster.names, profile);
+    const first = this.#planned.length;
+    this.#planned.push(
+      ...planned.map((fault) => ({ ...fault, atMs: cluster.time.nowMs + fault.atMs })),
+    );
+    faults.schedule(planned.filter((_, index) => keptFaults?.includes(first + index) ?? true));
+  }
+
+  async #restoreExport(old: Site, backups: Backups): Promise<Site> {
+    const backup = await this.#untilBackedUp(
+      old,
+      () => backups.lastExport,
+      () => backups.export(),
+    );
+    const profile = { ...this.#restoredProfile(), nodes: this.#random.pick([1, 3, 4]) };
+    const site = this.#start(this.#newCluster(profile), profile);
+    await site.cluster.time.settle(importExport(site.cluster, backup), lifeMsMax);
+    await this.#checkRestored(old, site, backup.acknowledged);
+    return site;
+  }
+
+  async #restoreSnapshots(old: Site, backups: Backups): Promise<Site> {
+    const backup = await this.#untilBackedUp(
+      old,
+      () => backups.lastSnapshots,
+      () => backups.snapshot(),
+    );
+    const profile = this.#restoredProfile();
+    const cluster = this.#newCluster(profile);
+    const isMissing = backup.isRedundant && this.#random.fraction() < 0.6;
+    const missing = isMissing ? this.#random.pick([...backup.snapshots.keys()]) : undefined;
+    placeSnapshots(cluster, backup, missing);
+    const site = this.#start(cluster, profile);
+    site.operator.log.push(
+      `restore ${cluster.names.join(', ')}${missing ? ` without a snapshot of ${missing}` : ''}`,
+    );
+    await this.#checkRestored(old, site, backup.acknowledged);
+    return site;
+  }
+
+  /** The newest backup that survived the faults, or else a new one. */
+  async #untilBackedUp<Backup>(
+    { cluster }: Site,
+    last: () => Backup | undefined,
+    take: () => Promise<void>,
+  ): Promise<Backup> {
+    for (let tries = 0; last() === undefined && tries < 10; tries++) {
+      await cluster.time.settle(take().catch(rethrowUnlessFailedRequest), lifeMsMax);
+    }
+    return last() ?? assert.fail('no backup succeeded after the faults had ended');
+  }
+
+  /** The restored keys have values that the new history cannot explain, so clients use other keys. */
+  #restoredProfile(): Profile {
+    return {
+      ...this.#profile,
+      keys: this.#profile.keys.map((key) => key ^ 32),
+      counters: 0,
+      lockers: 0,
+    };
+  }
+
+  /** Clients are waiting at every node while the restored cluster starts. */
+  async #checkRestored(
+    old: Site,
+    { cluster, operator }: Site,
+    acknowledged: Acknowledged,
+  ): Promise<void> {
+    // No fencing token of the old cluster exceeds this version.
+    const highest = formatVersion({
+      clock: clockAtMs(realtimeStartMs + old.cluster.time.nowMs + 500),
+      node: '',
+    });
+    const tokens = Promise.all(
+      cluster.names.map((node) => fencingToken(cluster, node, `lock:${node}`)),
+    );
+    const checks = Promise.all([
+      missingWrites(cluster, acknowledged),
+      tokens,
+      operator.untilWhole(),
+    ]);
+    const [missing, issued] = await cluster.time.settle(checks, lifeMsMax);
+    const low = issued.filter((token) => token !== undefined && token < highest);
+    this.problems.push(
+      ...missing,
+      ...low.map((token) => `fencing token ${token} is below those from before the restore`),
+    );
+  }
+}

@@ -1,0 +1,87 @@
+/** Restores a backup into a new simulated cluster, and checks what the documentation promises of it. */
+import { encodeText } from '../../src/base/bytes.ts';
+import { formatVersion } from '../../src/model/version.ts';
+import { CallRecorder } from '../support/call-recorder.ts';
+import { type ExportBackup, rethrowUnlessFailedRequest, type SnapshotBackup } from './backups.ts';
+import type { Acknowledged } from './cold-keys.ts';
+import type { OperatedCluster } from './operated-cluster.ts';
+
+const retryMs = 50;
+
+/** Gives each node of the backup its snapshot, except `missing`. No node may have started yet. */
+export function placeSnapshots(
+  cluster: OperatedCluster,
+  { snapshots }: SnapshotBackup,
+  missing?: string,
+): void {
+  for (const node of [...cluster.names]) cluster.retire(node);
+  for (const [node, snapshot] of snapshots) {
+    cluster.add(node);
+    cluster.restore(node, node === missing ? undefined : snapshot);
+  }
+}
+
+/** Imports an export, repeating it until it succeeds. */
+export async function importExport(
+  cluster: OperatedCluster,
+  { entries }: ExportBackup,
+): Promise<void> {
+  const request = { entries: [...entries], asNew: false, overwrite: false, dryRun: false };
+  for (let result: unknown; result === undefined; await cluster.time.sleep(retryMs)) {
+    if (cluster.joined.length === 0) continue;
+    result = await cluster
+      .ask(cluster.random.pick(cluster.joined), (handlers) =>
+        handlers.importEntries(request, { timeoutMs: 10_000 }),
+      )
+      .catch(rethrowUnlessFailedRequest);
+  }
+}
+
+/** Reads each key as soon as some node serves it. @returns a message for each write that is missing. */
+export async function missingWrites(
+  cluster: OperatedCluster,
+  acknowledged: Acknowledged,
+): Promise<string[]> {
+  const reads = [...acknowledged].map(async ([key, version]) => {
+    const request = {
+      key: encodeText(key),
+      level: 'QUORUM',
+      timeoutMs: 2_000,
+      isExplained: false,
+    } as const;
+    for (; ; await cluster.time.sleep(retryMs)) {
+      if (cluster.joined.length === 0) continue;
+      const node = cluster.random.pick(cluster.joined);
+      const read = await cluster
+        .ask(node, () => cluster.engine(node).coordinator.get(request))
+        .catch(rethrowUnlessFailedRequest);
+      if (!read) continue;
+      const found = read.record?.value && formatVersion(read.record.version);
+      return (found ?? '') >= version
+        ? []
+        : [`${key} has version ${found} instead of at least ${version}`];
+    }
+  });
+  return (await Promise.all(reads)).flat();
+}
+
+/** Creates a lock key as soon as a node allows it. @returns the fencing token, if no earlier try applied. */
+export async function fencingToken(
+  cluster: OperatedCluster,
+  node: string,
+  key: string,
+): Promise<string | undefined> {
+  const recorder = new CallRecorder(cluster);
+  const wanted = {
+    by: node,
+    key: encodeText(key),
+    kind: 'put',
+    condition: 'absent',
+    timeoutMs: 2_000,
+  } as const;
+  for (; ; await cluster.time.sleep(retryMs)) {
+    if (!cluster.isUp(node)) continue;
+    const { kind, outcome, version } = await recorder.call(wanted);
+    if (outcome === 'ok') return kind === 'put' ? version : undefined;
+  }
+}
