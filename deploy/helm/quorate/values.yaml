@@ -9,7 +9,8 @@ image:
 # Run `quorate ring join` after raising this, and `quorate ring leave` BEFORE lowering it.
 replicas: 3
 
-# These four are fixed at installation. Pods beyond `founders` join the running cluster.
+# These four are fixed at installation. Pods beyond `founders` join the running cluster, and
+# `quorate ring replicas` changes its replication factor.
 founders: 3
 replicationFactor: 3
 clusterName: quorate
