@@ -52,7 +52,7 @@ export const ringMutants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: 'src/server/topology/range-handoff.js',
-        find: 'if (!(isInSync || (await this.#transferToAll(batch))) ||',
+        find: 'if (!(isInSync || (await this.#transferToAll(ring, batch))) ||',
         replace: 'if (',
       },
     ],

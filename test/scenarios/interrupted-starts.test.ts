@@ -7,7 +7,7 @@ import { dataPath, SimulatedDisk } from '../support/simulated-disk.ts';
 import type { UnsyncedFate } from '../support/simulated-file.ts';
 import { SeededRandom, SimulatedHost, SimulatedTime } from '../support/simulated-time.ts';
 
-const powerLosses: readonly UnsyncedFate[] = ['lost', 'kept', 'torn'];
+const powerLosses: readonly UnsyncedFate[] = ['lost', 'kept', 'torn', 'cached'];
 const key = encodeText('key');
 const state = { ...initialNodeState, ceiling: 77n };
 

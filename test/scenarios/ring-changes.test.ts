@@ -201,14 +201,12 @@ describe('a ring change', () => {
     async function turnedBack() {
       const cluster = await filled();
       const { network, time } = cluster;
-      // Commits then bypass the journal, so the record can be corrupted as soon as it is streamed.
-      cluster.disk('replica3').fileSystem.spaceLevel = 'nearly-full';
-      await time.advance(checkpointMs);
       await cluster.put('replica0', 7, 'old');
       await begin(cluster);
       // The cut keeps the tokens joint.
       network.cut('replica1', 'replica4');
       await time.until(() => cluster.held('replica3', 7) === 'old', 10_000, 10);
+      await time.advance(checkpointMs);
       cluster.disk('replica3').flipRecord(Uint8Array.of(7), 1);
       assert.throws(() => cluster.held('replica3', 7), { code: 'RECORD_DAMAGED' });
       const record = recordOf(cluster, 'replica3', 'mine');

@@ -122,6 +122,9 @@ export class OperatedCluster extends SimulatedCluster {
     return { disk: resources.disk, enter: (engine) => this.#enter(engine, resources) };
   }
 
+  /** Only the operator starts new nodes. */
+  override async bootNewcomers(): Promise<void> {}
+
   protected override loggerOf(node: string): Logger {
     const logger = super.loggerOf(node);
     const warn: Logger['warn'] = (event, data) => {

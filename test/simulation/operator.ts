@@ -274,8 +274,6 @@ export class Operator {
         cluster.kill(node, 'cached');
         this.#faults.boot(node);
       }
-      // Like a process supervisor, which restarts a node after a disk error.
-      if (this.#random.fraction() < 0.05) for (const node of cluster.names) this.#faults.boot(node);
       await cluster.time.sleep(pollMs);
     }
     if (cluster.clusterIds.size > 1) throw new Error(`${label}: a second cluster was founded`);

@@ -27,6 +27,7 @@ import {
 } from './run-seed.ts';
 import { TraceHash } from './trace-hash.ts';
 
+const superviseEveryMs = 8_000;
 const lifeMsMax = 60 * 60 * 1_000;
 
 export async function runProceduresSeed(options: RunOptions): Promise<RunOutcome> {
@@ -138,6 +139,12 @@ class ProceduresRun {
       cluster.host(node).skewMs = (random.fraction() * 2 - 1) * profile.clockSkewMsMax;
       cluster.time.at(cluster.time.nowMs + random.below(2_000), () => faults.boot(node));
     }
+    // Like a process supervisor, which restarts a node after a disk error.
+    const supervise = () => {
+      for (const node of cluster.names) faults.boot(node);
+      cluster.time.at(cluster.time.nowMs + superviseEveryMs, supervise);
+    };
+    cluster.time.at(cluster.time.nowMs + superviseEveryMs, supervise);
     const site = { cluster, faults, profile, operator: new Operator(cluster, random, faults) };
     this.#sites.push(site);
     this.#injectFaults(site);

@@ -3,6 +3,7 @@ import { keyAfter } from '../../base/bytes.ts';
 import { reached } from '../../base/rare-paths.ts';
 import type { KeyRange } from '../../model/key-range.ts';
 import type { Token } from '../../model/partitioner.ts';
+import type { Ring } from '../../model/ring.ts';
 import { TokenSet } from '../../model/token-set.ts';
 import { compareVersions } from '../../model/version.ts';
 import { type Pause, throttleAfter } from '../process/pause.ts';
@@ -72,7 +73,7 @@ export class RangeHandoff {
     await removeProposals(storage, isReleased);
     if (!isSettled) return;
     await abandonCorruptKeys(storage, isReleased);
-    const comparisons = this.#comparisons(released);
+    const comparisons = this.#comparisons(ring, released);
     let deleted = 0;
     const times = isDeparting(ring, node) ? 1 : throttleFactor;
     for await (const { keys, range } of keySlices(this.#context, times)) {
@@ -81,7 +82,7 @@ export class RangeHandoff {
       for (let from = 0; from < found.length; from += compareBatchSize) {
         const batch = found.slice(from, from + compareBatchSize);
         if (
-          !(isInSync || (await this.#transferToAll(batch))) ||
+          !(isInSync || (await this.#transferToAll(ring, batch))) ||
           this.#context.ring.current !== ring
         )
           return;
@@ -97,9 +98,8 @@ export class RangeHandoff {
   }
 
   /** One comparison per current replica, covering its share of the tokens. */
-  #comparisons(released: TokenSet): readonly RangeComparison[] {
-    const ring = this.#context.ring.current;
-    const holders = new Set(released.tokens().flatMap((token) => this.#holdersOf(token)));
+  #comparisons(ring: Ring, released: TokenSet): readonly RangeComparison[] {
+    const holders = new Set(released.tokens().flatMap((token) => this.#holdersOf(ring, token)));
     return [...holders].map((source) => {
       const tokens = released.common(ring.tokensHeld(source));
       return new RangeComparison(this.#context, { source, tokens, epoch: ring.epoch });
@@ -107,11 +107,9 @@ export class RangeHandoff {
   }
 
   /** The recipients of a token's data. A leaving node skips those declared lost. */
-  #holdersOf(token: Token): readonly string[] {
-    const { node, ring } = this.#context;
-    const { current } = ring;
-    const gone = isDeparting(current, node) ? current.change?.without : undefined;
-    return current.holdersOf(token).filter((holder) => !gone?.includes(holder));
+  #holdersOf(ring: Ring, token: Token): readonly string[] {
+    const gone = isDeparting(ring, this.#context.node) ? ring.change?.without : undefined;
+    return ring.holdersOf(token).filter((holder) => !gone?.includes(holder));
   }
 
   /** Whether all replicas' digests of a range match, which avoids a key-by-key comparison. */
@@ -119,27 +117,30 @@ export class RangeHandoff {
     return (await Promise.all(comparisons.map((each) => each.holdsSame(range)))).every(Boolean);
   }
 
-  /** Brings every replica up to the local versions of the keys. @returns whether that succeeded. */
-  async #transferToAll(keys: readonly Uint8Array[]): Promise<boolean> {
+  /**
+   * Brings every replica up to the local versions of the keys. @returns whether that succeeded.
+   *
+   * @param ring the ring that released the keys. A later one may have returned them to this node.
+   */
+  async #transferToAll(ring: Ring, keys: readonly Uint8Array[]): Promise<boolean> {
     const { storage } = this.#context;
-    const ring = this.#context.ring.current;
+    if (this.#context.ring.current !== ring) return false;
     const byNode = new Map<string, KeyedVersion[]>();
     for (const key of keys) {
       const version = versionOf(storage, key);
       if (version === undefined) continue;
-      for (const node of this.#holdersOf(ring.partitioner.tokenOf(key))) {
+      for (const node of this.#holdersOf(ring, ring.partitioner.tokenOf(key))) {
         const compared = byNode.get(node) ?? [];
         compared.push({ key, version });
         byNode.set(node, compared);
       }
     }
-    const transfers = [...byNode].map(([node, compared]) => this.#transferTo(node, compared));
+    const transfers = [...byNode].map(([node, compared]) => this.#transferTo(node, ring.epoch, compared));
     return (await Promise.all(transfers)).every(Boolean);
   }
 
-  async #transferTo(node: string, compared: readonly KeyedVersion[]): Promise<boolean> {
-    const { ring, storage } = this.#context;
-    const { epoch } = ring.current;
+  async #transferTo(node: string, epoch: number, compared: readonly KeyedVersion[]): Promise<boolean> {
+    const { storage } = this.#context;
     const reply = await askReplica(this.#context, node, { operation: 'compare', epoch, compared });
     if (reply.outcome !== 'compared') return false;
     const sent = reply.differences.map(async ({ index, version }) => {
