@@ -40,6 +40,7 @@ export function toLong(value: bigint): ClientLong {
 export function fromClientStat(stat: ClientStat): Stat {
   return {
     czxid: fromLong(stat.czxid),
+    createdMs: Number(fromLong(stat.ctime)),
     mzxid: fromLong(stat.mzxid),
     version: stat.version,
     childrenVersion: stat.cversion,

@@ -11,6 +11,8 @@ export interface ServerAddress {
 export interface Stat {
   /** The transaction that created the znode. Recreating the znode changes it. */
   readonly czxid: bigint;
+  /** When the znode was created, in Unix milliseconds by the server's clock. */
+  readonly createdMs: number;
   /** The transaction that last changed its data. */
   readonly mzxid: bigint;
   readonly version: number;

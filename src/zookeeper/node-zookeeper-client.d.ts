@@ -10,6 +10,7 @@ declare module 'node-zookeeper-client' {
 
   export interface ClientStat {
     readonly czxid: ClientLong;
+    readonly ctime: ClientLong;
     readonly mzxid: ClientLong;
     readonly version: number;
     readonly cversion: number;

@@ -128,6 +128,7 @@ export class Operator {
     };
     this.#leaver = leaver;
     const isLost = loss === 'before' && loseMachine();
+    if (isLost && this.#random.fraction() < 0.5) this.loseDisk();
     const resumeWithout = async () => {
       if (canDoWithout(cluster.ring, leaver) && loseMachine()) await this.#resume(leaver);
     };

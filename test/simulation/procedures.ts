@@ -44,7 +44,7 @@ function proceduresProfileOf(seed: number, wanted: Partial<Profile> = {}): Profi
   return {
     ...base,
     nodes: random.pick([1, 1, 1, 2, 3, 3, 3, 4, 5]),
-    replicationFactor: random.pick([3, 3, 3, 3, 2, 5]),
+    replicationFactor: random.pick([3, 3, 3, 2, 5]),
     isMixed: false,
     clients: random.pick([3, 6]),
     restMsMax: random.pick([300, 600]),

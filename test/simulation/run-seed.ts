@@ -194,7 +194,7 @@ function isWhole(cluster: SimulatedCluster, node: string): boolean {
 }
 
 /** One message for each key whose replicas differ. */
-export function differences(cluster: SimulatedCluster, keys: readonly Uint8Array[]): string[] {
+function differences(cluster: SimulatedCluster, keys: readonly Uint8Array[]): string[] {
   return keys.flatMap((key) => {
     const held = cluster.replicasOf(key).map((node) => heldBy(cluster, node, key));
     return new Set(held).size > 1

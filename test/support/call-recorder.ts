@@ -83,7 +83,7 @@ export class CallRecorder {
       ? heard
       : unheard(wanted, text, { requestId, attempt, expireTimeMs });
     // A write whose condition failed is recorded as a get, with nothing written.
-    // A successful increment reports the counter's actual expiry time.
+    // A successful conditional write reports its actual expiry time, which overrides the estimate.
     const isEstimated = answer.kind !== 'get' && !(kind === 'add' && answer.outcome === 'ok');
     const written = isEstimated ? { ...expiryOf(expireTimeMs), ...replacedBy(wanted) } : {};
     const endMs = isHeard ? time.nowMs : undefined;
@@ -144,9 +144,7 @@ export class CallRecorder {
         version: formatVersion(record?.version),
         text: record?.value && textOf(record.value),
       } as const;
-      if (result.isApplied) {
-        return kind === 'add' ? { ...found, ...expiryOf(record?.value?.expireTimeMs) } : found;
-      }
+      if (result.isApplied) return { ...found, ...expiryOf(record?.value?.expireTimeMs) };
       // A failed condition is equivalent to a get during this attempt.
       const { expireTimeMs } = result.current;
       return {

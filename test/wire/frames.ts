@@ -34,7 +34,7 @@ const arbitraryHello: fc.Arbitrary<Hello> = fc
     clockMs: ms,
     data: { id: node, isRebuilding: ms % 2 === 0, replaced: [clusterName, node], marks: marked },
     standing: { servesReads: ms % 3 === 0, takesWrites: ms % 5 === 0 },
-    ...(ms % 3 === 0 && { versionBaseline: incarnation }),
+    ...(ms % 3 === 0 && { versionBaseline: incarnation, isRestored: true as const }),
     ...(ms % 2 === 0 && { release: { version: node, capabilities: [clusterName, node] } }),
   }));
 

@@ -1,4 +1,5 @@
 import { decodeText, encodeText } from '../../base/bytes.ts';
+import { clockAtMs } from '../../model/version.ts';
 import type { Timer } from '../../runtime/clock.ts';
 import { shortId } from '../../runtime/random.ts';
 import { memberPath, membersPath } from '../../zookeeper/paths.ts';
@@ -6,6 +7,7 @@ import type { SessionState } from '../../zookeeper/session-keeper.ts';
 import { decodeMember, type MemberRecord, ringPath } from '../../zookeeper/znode-data.ts';
 import { ZookeeperError } from '../../zookeeper/zookeeper-error.ts';
 import type { ZookeeperSession } from '../../zookeeper/zookeeper-session.ts';
+import { isTooFarAhead } from '../protocol/hybrid-clock.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { ClusterIdentity } from '../protocol/ports.ts';
 import { LeaderElection } from './leader-election.ts';
@@ -124,9 +126,7 @@ export class ZookeeperMembership implements Membership {
     try {
       await session.ensure(membersPath);
       const clusterId = await this.#registerCluster(proposed);
-      const baseline = await session.get(baselinePath);
-      const digits = /^\d+$/.exec((baseline && decodeText(baseline.data)) ?? '');
-      return { clusterId, versionBaseline: BigInt(digits?.[0] ?? 0) };
+      return { clusterId, versionBaseline: baselineIn(await session.get(baselinePath)) };
     } catch (error: unknown) {
       if (error instanceof ZookeeperError) return undefined;
       throw error;
@@ -299,4 +299,15 @@ export class ZookeeperMembership implements Membership {
       }
     }
   }
+}
+
+/**
+ * The baseline that a znode holds; 0 if it is missing. The first node to start proposes it from its
+ * own clock alone, so the server's clock limits it. Every reader derives the same value.
+ */
+function baselineIn(znode: Awaited<ReturnType<ZookeeperSession['get']>>): bigint {
+  const [digits] = /^\d+$/.exec((znode && decodeText(znode.data)) ?? '') ?? [];
+  if (znode === undefined || digits === undefined) return 0n;
+  const { createdMs } = znode.stat;
+  return isTooFarAhead(BigInt(digits), createdMs) ? clockAtMs(createdMs) : BigInt(digits);
 }

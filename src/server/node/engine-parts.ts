@@ -160,6 +160,7 @@ function createClusterParts(
     ownData,
     peerData,
     restoreMarker,
+    hybridClock: clocks.hybridClock,
     clockMonitor: clocks.monitor,
     dialerOf: network.dialerOf,
     membership: network.membership,

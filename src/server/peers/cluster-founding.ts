@@ -19,11 +19,12 @@
  * A crash before a new ID is durable is harmless, because the ID has not been announced. This
  * module makes the decisions; `cluster-joining.ts` collects the inputs and acts on them.
  */
-import { clockAtMs } from '../../model/version.ts';
+import { clockAtMs, laterClock } from '../../model/version.ts';
 import type { Hello } from './codecs/frames.ts';
 
 /** The part of a reachable peer's handshake that these rules use. */
-interface FoundingPeer extends Pick<Hello, 'clusterId' | 'epoch' | 'clockMs' | 'versionBaseline'> {
+interface FoundingPeer
+  extends Pick<Hello, 'clusterId' | 'epoch' | 'clockMs' | 'isRestored' | 'versionBaseline'> {
   readonly data: { readonly isRebuilding: boolean };
 }
 
@@ -62,12 +63,22 @@ export function nextFoundingStep(view: FoundingView): FoundingStep {
 }
 
 /**
- * The version baseline of a cluster that is founded now; 0 if a peer's release would not adopt it.
- * It is the median of the nodes' clocks, so that one wrong clock does not affect every version.
+ * The version baseline of a cluster that is founded or restored now. It is the median of the nodes'
+ * clocks, so that one wrong clock does not affect every version. It also exceeds the restored
+ * baseline and versions, which are ahead of the clocks after those were set back.
+ *
+ * @param newestClock the highest hybrid clock that this node knows.
  */
-export function foundingBaseline(realtimeMs: number, peers: FoundingView['peers']): bigint {
+export function foundingBaseline(
+  realtimeMs: number,
+  peers: FoundingView['peers'],
+  newestClock: bigint,
+): bigint {
   const hellos = [...peers.values()];
-  if (hellos.some(({ versionBaseline }) => versionBaseline === undefined)) return 0n;
   const clocksMs = [realtimeMs, ...hellos.map(({ clockMs }) => clockMs)].sort((a, b) => a - b);
-  return clockAtMs(clocksMs[Math.floor(hellos.length / 2)] ?? realtimeMs);
+  const median = clockAtMs(clocksMs[Math.floor(hellos.length / 2)] ?? realtimeMs);
+  const restored = hellos
+    .map(({ versionBaseline = 0n }) => versionBaseline)
+    .reduce(laterClock, newestClock);
+  return laterClock(median, restored + 1n);
 }

@@ -3,6 +3,7 @@ import { firstEpoch, type RingKeeper } from '../../model/ring.ts';
 import type { Timer } from '../../runtime/clock.ts';
 import { drawId, shortId } from '../../runtime/random.ts';
 import { withLineage } from '../protocol/cluster-lineage.ts';
+import type { HybridClock } from '../protocol/hybrid-clock.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { ClusterIdentity, ClusterRegister } from '../protocol/ports.ts';
 import {
@@ -17,6 +18,7 @@ import type { OwnData } from './data-history.ts';
 export interface ClusterJoiningContext extends NodeContext {
   readonly ring: RingKeeper;
   readonly ownData: OwnData;
+  readonly hybridClock?: Pick<HybridClock, 'last'>;
   readonly register?: ClusterRegister | undefined;
   /** Set while the node takes part in a snapshot restore. */
   readonly restoreMarker?: { readonly isSet: boolean };
@@ -46,7 +48,7 @@ export class ClusterJoining {
   #startedAtMs: number | undefined;
   /** The earliest time at which this node may generate an ID; unset while a peer is missing. */
   #generateAtMs: number | undefined;
-  #laterMemberAtMs = Number.NEGATIVE_INFINITY;
+  #laterMember = { node: '', atMs: Number.NEGATIVE_INFINITY };
   #isBusy = false;
   #isStopped = false;
   #lastWarning = '';
@@ -69,8 +71,8 @@ export class ClusterJoining {
   }
 
   /** Records a call from a member of this cluster that the local ring does not list. */
-  noteLaterMember(): void {
-    this.#laterMemberAtMs = this.#context.clock.monotonicMs();
+  noteLaterMember(node: string): void {
+    this.#laterMember = { node, atMs: this.#context.clock.monotonicMs() };
   }
 
   /** Re-evaluates the rules, for example after a handshake. */
@@ -105,12 +107,15 @@ export class ClusterJoining {
 
   #nextStep(): FoundingStep {
     const { clock, heard, node, ownData, ring } = this.#context;
+    const { nodes } = ring.current;
+    const later = this.#laterMember;
     return nextFoundingStep({
       own: node,
       isRebuilding: ownData.origin.isRebuilding,
-      nodes: ring.current.nodes,
+      nodes,
       peers: heard(),
-      hasLaterMember: clock.monotonicMs() < this.#laterMemberAtMs + laterMemberMs,
+      hasLaterMember:
+        !nodes.includes(later.node) && clock.monotonicMs() < later.atMs + laterMemberMs,
     });
   }
 
@@ -156,10 +161,16 @@ export class ClusterJoining {
   }
 
   #newIdentity(): ClusterIdentity {
-    const { clock, heard, ownData, random } = this.#context;
+    const { clock, heard, hybridClock, ownData, random } = this.#context;
+    const peers = heard();
+    // An older release would not adopt the baseline. In a restore it commits one of its own.
+    const isMixed = [...peers.values()].some(
+      ({ versionBaseline }) => versionBaseline === undefined,
+    );
+    const baseline = foundingBaseline(clock.realtimeMs(), peers, hybridClock?.last ?? 0n);
     return {
       clusterId: withLineage(drawId(random), ownData.lineage),
-      versionBaseline: foundingBaseline(clock.realtimeMs(), heard()),
+      versionBaseline: isMixed ? 0n : baseline,
     };
   }
 
@@ -183,8 +194,10 @@ export class ClusterJoining {
     );
   }
 
+  /** A node with `--rebuild` learns of the restore from its peers. */
   get #isRestoring(): boolean {
-    return this.#context.restoreMarker?.isSet === true;
+    const { heard, restoreMarker } = this.#context;
+    return restoreMarker?.isSet === true || [...heard().values()].some((peer) => peer.isRestored);
   }
 
   get #waitedMs(): number {

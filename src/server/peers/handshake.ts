@@ -80,6 +80,20 @@ export function validateHello(
   return undefined;
 }
 
+/**
+ * The refusal of a restored node for a peer that is not part of the restore. Such a peer would vote
+ * without the restored data, or pass on the version baseline from before the restore.
+ */
+export function refuseUnrestored(other: Hello, own: Hello): Refusal | undefined {
+  if (own.clusterId !== '' || other.isRestored || other.data.isRebuilding) return undefined;
+  // Older releases do not announce a restore.
+  if (other.versionBaseline === undefined) return undefined;
+  return {
+    reason: 'ring',
+    message: `${own.node} was restored from a snapshot, but ${other.node} was not: to restore the cluster, start every node with --restore, on its snapshot or on an empty directory`,
+  };
+}
+
 /** Whether a caller joined a cluster with the same name and initial ring after the local ring. */
 export function isLaterMember(other: Hello, own: Hello, nodes: readonly string[]): boolean {
   const isSameCluster =

@@ -22,6 +22,7 @@ import {
   refuseData,
   refuseImpostor,
   refuseUnconfirmed,
+  refuseUnrestored,
   validateHello,
 } from './handshake.ts';
 import { PeerLink, type PeerLinkContext } from './peer-link.ts';
@@ -30,7 +31,7 @@ import { PeerSession, type ReplicaService } from './peer-session.ts';
 /** Dependencies of {@link LinkSet}. */
 export interface LinkSetContext
   extends PeerLinkContext,
-    Pick<ClusterJoiningContext, 'register' | 'restoreMarker'> {
+    Pick<ClusterJoiningContext, 'hybridClock' | 'register' | 'restoreMarker'> {
   readonly clusterName: string;
   /** A random 64-bit ID of this run of the process. */
   readonly incarnation: bigint;
@@ -270,6 +271,11 @@ export class LinkSet {
     return this.#context.ownData.clusterId;
   }
 
+  /** False for snapshots from before version 0.2.0, which have no lineage. */
+  get #hasSnapshotData(): boolean {
+    return this.#context.ownData.lineage !== undefined;
+  }
+
   #hello(): Hello {
     return {
       protocolVersion,
@@ -283,6 +289,7 @@ export class LinkSet {
       data: this.#context.ownData.origin,
       standing: this.#context.service.standing,
       release: this.#release,
+      ...((this.#hasSnapshotData || this.#context.restoreMarker?.isSet) && { isRestored: true }),
       ...(this.#release.capabilities.includes('founding-baseline') && {
         versionBaseline: this.#context.ring.current.versionBaseline,
       }),
@@ -292,7 +299,10 @@ export class LinkSet {
   /** Validates a peer whose address has been verified. */
   #validatePeer(other: Hello): Refusal | undefined {
     const ring = this.#context.ring.current;
-    const refusal = validateHello(other, this.#hello(), ring.nodes);
+    const own = this.#hello();
+    const refusal =
+      validateHello(other, own, ring.nodes) ??
+      (this.#hasSnapshotData ? refuseUnrestored(other, own) : undefined);
     if (refusal !== undefined) return refusal;
     const message = missingRingSupport(ring, other.node, other.release?.capabilities);
     if (message !== undefined) return { reason: 'protocol-version', message };
@@ -307,7 +317,7 @@ export class LinkSet {
     const { node } = this.#context;
     const own = this.#hello();
     const { nodes } = this.#context.ring.current;
-    if (isLaterMember(hello, own, nodes)) this.#joining.noteLaterMember();
+    if (isLaterMember(hello, own, nodes)) this.#joining.noteLaterMember(hello.node);
     const refusal = validateHello(hello, own, nodes);
     if (refusal !== undefined) return this.#refuse(session, hello.node, refusal);
     const link = this.#links.get(hello.node);

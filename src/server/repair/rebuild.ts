@@ -147,9 +147,10 @@ export class Rebuild {
       try {
         if (ring.isUncertain) await this.#tryConfirmRing();
         if (!this.#arePeersMarkedDirty) await this.#markPeersDirty();
-        const isDue = clock.monotonicMs() >= beginMs || links.isFirstDirectory;
-        if (links.isFirstDirectory) reached('rebuild: starts without waiting');
-        if (isDue && !ring.isUncertain && this.#isClockTrusted() && (await this.#copyAll())) return;
+        const isEarly = clock.monotonicMs() < beginMs;
+        if (isEarly && links.isFirstDirectory) reached('rebuild: starts without waiting');
+        const isDue = !isEarly || links.isFirstDirectory;
+        if (isDue && this.#isClockTrusted() && (await this.#copyAll())) return;
       } catch (error: unknown) {
         logger.warn('rebuild step failed; retrying', { reason: QuorateError.from(error).message });
       }
@@ -215,7 +216,7 @@ export class Rebuild {
       await streamer.copyFrom(source, tokens, { start: next, onProgress });
       if (this.#pause.isEnded) return false;
     }
-    if (this.#pendingSources().length > 0) return false;
+    if (this.#pendingSources().length > 0 || this.#context.ring.isUncertain) return false;
     // Streaming can take hours, during which the clock may have been changed.
     if (!this.#isClockTrusted()) return false;
     await this.#rejoinPaxos();

@@ -135,11 +135,17 @@ export class RangeHandoff {
         byNode.set(node, compared);
       }
     }
-    const transfers = [...byNode].map(([node, compared]) => this.#transferTo(node, ring.epoch, compared));
+    const transfers = [...byNode].map(([node, compared]) =>
+      this.#transferTo(node, ring.epoch, compared),
+    );
     return (await Promise.all(transfers)).every(Boolean);
   }
 
-  async #transferTo(node: string, epoch: number, compared: readonly KeyedVersion[]): Promise<boolean> {
+  async #transferTo(
+    node: string,
+    epoch: number,
+    compared: readonly KeyedVersion[],
+  ): Promise<boolean> {
     const { storage } = this.#context;
     const reply = await askReplica(this.#context, node, { operation: 'compare', epoch, compared });
     if (reply.outcome !== 'compared') return false;

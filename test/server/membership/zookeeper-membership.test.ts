@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { clockAtMs } from '../../../src/model/version.ts';
 import { silentLogger } from '../../../src/runtime/logger.ts';
 import { ZookeeperMembership } from '../../../src/server/membership/zookeeper-membership.ts';
 import { encodeMember } from '../../../src/zookeeper/znode-data.ts';
@@ -222,6 +223,15 @@ describe('ZookeeperMembership', () => {
     await fixture.time.advance(2 * sessionTimeoutMs);
     const away = members[0]?.membership.agree({ clusterId: 'another', versionBaseline: 9n });
     assert.equal(await fixture.time.settle(away ?? assert.fail()), undefined);
+  });
+
+  it("limits a proposed baseline to the server's time, which is 0 in this fake", async () => {
+    const { fixture, members } = await joinAll();
+    const proposed = { clusterId: 'ahead', versionBaseline: clockAtMs(60_000) };
+    const agreed = members.map(({ membership }) => membership.agree(proposed));
+    for (const identity of await fixture.time.settle(Promise.all(agreed))) {
+      assert.deepEqual(identity, { clusterId: 'ahead', versionBaseline: 0n });
+    }
   });
 
   it('stores an existing cluster ID and refuses a node of another cluster', async () => {

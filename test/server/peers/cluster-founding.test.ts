@@ -148,13 +148,15 @@ describe('the version baseline of a new cluster', () => {
     new Map(clocksMs.map((clockMs, index) => [`n${index}`, { ...peer(''), clockMs }]));
 
   it('ignores one wrong clock', () => {
-    assert.equal(foundingBaseline(9_000_000, peersAt(1_000, 1_001)), clockAtMs(1_001));
-    assert.equal(foundingBaseline(1_000, peersAt(5, 1_001)), clockAtMs(1_000));
-    assert.equal(foundingBaseline(9_000_000, peersAt(1_000)), clockAtMs(1_000));
+    assert.equal(foundingBaseline(9_000_000, peersAt(1_000, 1_001), 0n), clockAtMs(1_001));
+    assert.equal(foundingBaseline(1_000, peersAt(5, 1_001), 0n), clockAtMs(1_000));
+    assert.equal(foundingBaseline(9_000_000, peersAt(1_000), 0n), clockAtMs(1_000));
   });
 
-  it('is omitted if a peer runs a release that would not adopt it', () => {
-    const { versionBaseline: _, ...older } = peer('');
-    assert.equal(foundingBaseline(1_000, new Map([['b', older]])), 0n);
+  it('exceeds restored clocks that are ahead of the time', () => {
+    const ahead = clockAtMs(5_000);
+    assert.equal(foundingBaseline(1_000, peersAt(1_000), ahead), ahead + 1n);
+    const restored = new Map([['b', { ...peer(''), versionBaseline: ahead }]]);
+    assert.equal(foundingBaseline(1_000, restored, 0n), ahead + 1n);
   });
 });

@@ -47,7 +47,7 @@ function join(
     onJoined: () => undefined,
   });
   joining.start();
-  return { time, ownData };
+  return { joining, time, ownData };
 }
 
 describe('the first node of a new cluster, which cannot reach ZooKeeper', () => {
@@ -106,5 +106,24 @@ describe('a node that rebuilds its data', () => {
     const { time, ownData } = join(heard, 1, 'in ZooKeeper', true);
     await time.advance(60_000);
     assert.equal(ownData.clusterId, 'in ZooKeeper');
+  });
+});
+
+describe('a call from a later member', () => {
+  const heard = new Map([
+    ['b', ''],
+    ['c', ''],
+  ]);
+
+  it('prevents founding only while the ring does not list that member', async () => {
+    for (const [caller, isFounded] of [
+      ['z', false],
+      ['c', true],
+    ] as const) {
+      const { joining, time, ownData } = joinWithoutZookeeper(heard, 1);
+      joining.noteLaterMember(caller);
+      await time.advance(10_000);
+      assert.equal(ownData.clusterId !== '', isFounded);
+    }
   });
 });

@@ -1,6 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { protocolVersion, refuseData, validateHello } from '../../../src/server/peers/handshake.ts';
+import {
+  protocolVersion,
+  refuseData,
+  refuseUnrestored,
+  validateHello,
+} from '../../../src/server/peers/handshake.ts';
 import { dataOf, helloOf } from './fake-streams.ts';
 
 const own = helloOf('a', { clusterId: '11111111aaaa' });
@@ -84,6 +89,28 @@ describe('refuseData', () => {
       for (const part of ['replica0', '--rebuild']) {
         assert.ok(message.includes(part), message);
       }
+    }
+  });
+});
+
+describe('a restored node without a cluster ID', () => {
+  const own = helloOf('a', { clusterId: '', isRestored: true, versionBaseline: 1n });
+
+  it('refuses a peer that was started on an empty directory without a flag', () => {
+    for (const clusterId of ['', 'from ZooKeeper']) {
+      const refusal = refuseUnrestored(helloOf('b', { clusterId, versionBaseline: 1n }), own);
+      assert.match(refusal?.message ?? '', /but b was not: .* --restore/);
+    }
+  });
+
+  it('accepts restored, rebuilding and older peers', () => {
+    const rebuilding = dataOf('1-b', { isRebuilding: true });
+    for (const peer of [
+      { isRestored: true, versionBaseline: 2n },
+      { data: rebuilding, versionBaseline: 0n },
+      {},
+    ] as const) {
+      assert.equal(refuseUnrestored(helloOf('b', peer), own), undefined);
     }
   });
 });

@@ -167,7 +167,11 @@ export interface Hello {
     | Release
     | undefined;
   /** The version baseline of its ring, or 0. Version 0.2.0 and earlier omit it. */
-  versionBaseline?: bigint | undefined;
+  versionBaseline?:
+    | bigint
+    | undefined;
+  /** Whether the node's data comes from a snapshot, or the node is taking part in a restore. */
+  isRestored: boolean;
 }
 
 /** The software that a node runs. */
@@ -1522,6 +1526,7 @@ function createBaseHello(): Hello {
     epoch: 0,
     release: undefined,
     versionBaseline: undefined,
+    isRestored: false,
   };
 }
 
@@ -1596,6 +1601,9 @@ export const Hello: MessageFns<Hello> = {
         throw new globalThis.Error("value provided for field message.versionBaseline of type fixed64 too large");
       }
       writer.uint32(145).fixed64(message.versionBaseline);
+    }
+    if (message.isRestored !== false) {
+      writer.uint32(152).bool(message.isRestored);
     }
     return writer;
   },
@@ -1759,6 +1767,14 @@ export const Hello: MessageFns<Hello> = {
             message.versionBaseline = reader.fixed64() as bigint;
             continue;
           }
+          case 19: {
+            if (tag !== 152) {
+              break;
+            }
+
+            message.isRestored = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1801,6 +1817,7 @@ export const Hello: MessageFns<Hello> = {
     message.versionBaseline = (object.versionBaseline !== undefined && object.versionBaseline !== null)
       ? BigInt(object.versionBaseline)
       : undefined;
+    message.isRestored = object.isRestored ?? false;
     return message;
   },
 };

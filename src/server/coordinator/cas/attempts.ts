@@ -2,6 +2,7 @@ import { type Attempt, formatAttempt } from '../../../model/attempt.ts';
 import type { ConditionalChange } from '../../../model/request.ts';
 import { compareVersions } from '../../../model/version.ts';
 import { expiringValue, madeAt, type VersionedValue } from '../../../model/versioned-value.ts';
+import type { EarlierAttempt } from '../../protocol/paxos-messages.ts';
 import { numberIn, numberValue } from './change.ts';
 
 /** Reconstructs the record that an earlier attempt of the request proposed. */
@@ -23,24 +24,34 @@ export function recordOfAttempt(
 
 /** Encodes a proposed record as the `attempt` with which a client can retry safely. */
 export function attemptOf(
-  { version, value, origin }: VersionedValue,
+  record: VersionedValue,
   change: ConditionalChange,
   requestId: string,
-  firstClock: bigint,
+  retried: Attempt | undefined,
 ): string {
+  const { version, value, origin } = record;
   const number = change.kind === 'add' && value !== undefined ? numberIn(value) : undefined;
   return formatAttempt({
     version,
     requestId: origin?.requestId ?? requestId,
-    madeAt: firstClock,
+    madeAt: firstAttemptClock(record, retried),
     restsOn: origin?.restsOn,
     expireTimeMs: value?.expireTimeMs,
     sum: number === undefined || value === undefined ? undefined : { kind: value.kind, number },
   });
 }
 
+/** Identifies a proposed record to the acceptors, which report what they know of it. */
+export function earlierAttemptOf(
+  record: VersionedValue,
+  retried: Attempt | undefined,
+): EarlierAttempt | undefined {
+  const { version, origin } = record;
+  return origin && { ...origin, version, madeAt: firstAttemptClock(record, retried) };
+}
+
 /** The earliest clock at which a replica can have seen a record: that of its first attempt. */
-export function firstAttemptClock(record: VersionedValue, attempt: Attempt | undefined): bigint {
+function firstAttemptClock(record: VersionedValue, attempt: Attempt | undefined): bigint {
   const isOfAttempt = compareVersions(attempt?.version, record.version) === 0;
   return attempt !== undefined && isOfAttempt ? attempt.madeAt : madeAt(record);
 }

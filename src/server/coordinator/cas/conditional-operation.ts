@@ -27,7 +27,7 @@ import { ReadOperation } from '../quorum/read-operation.ts';
 import { WriteOperation } from '../quorum/write-operation.ts';
 import { Acceptance, promisedIn } from './acceptance.ts';
 import { AcceptorGroup } from './acceptor-group.ts';
-import { attemptOf, firstAttemptClock, recordOfAttempt } from './attempts.ts';
+import { attemptOf, earlierAttemptOf, recordOfAttempt } from './attempts.ts';
 import { CasBackoff } from './cas-backoff.ts';
 import { applyChange, incrementProblem, type Outcome } from './change.ts';
 import { conditionalError } from './conditional-error.ts';
@@ -180,11 +180,7 @@ export class ConditionalOperation {
       ballot,
       condition: sendsCondition ? change.condition : undefined,
       judgedAtMs: this.#judgedAtMs,
-      attempt: own?.origin && {
-        ...own.origin,
-        version: own.version,
-        madeAt: firstAttemptClock(own, this.#request.attempt),
-      },
+      attempt: own && earlierAttemptOf(own, this.#request.attempt),
     } as const;
     const [nearest] = this.#acceptors.nodes;
     const core = new PrepareCore(this.#plan, this.#acceptors.nodes, ballot);
@@ -493,7 +489,7 @@ export class ConditionalOperation {
       acceptors: this.#acceptors.nodes,
       responders: this.#prepared?.answers().map(([node]) => node) ?? [],
       mayHaveApplied: own !== undefined,
-      attempt: own && attemptOf(own, change, requestId, firstAttemptClock(own, attempt)),
+      attempt: own && attemptOf(own, change, requestId, attempt),
     };
     this.#finish();
     this.#listener.onError(conditionalError(progress, code, details, message));

@@ -277,6 +277,7 @@ function helloToWire({ data, ringOrigin, release, ...hello }: Hello): WireHello 
   return {
     ...hello,
     ringDigest: ringOrigin,
+    isRestored: hello.isRestored ?? false,
     clockMs: msToWire(hello.clockMs),
     dataId: data.id,
     isRebuilding: data.isRebuilding,
@@ -303,6 +304,7 @@ function helloFromWire(wire: WireHello): Hello {
     standing: wire.standing ?? unavailableStatus,
     ...(wire.release && { release: wire.release }),
     ...(wire.versionBaseline !== undefined && { versionBaseline: wire.versionBaseline }),
+    ...(wire.isRestored && { isRestored: true }),
   };
 }
 

@@ -33,6 +33,8 @@ export interface Hello {
   readonly release?: Release;
   /** The baseline of the sender's current ring. Absent from version 0.2.0 and earlier. */
   readonly versionBaseline?: bigint;
+  /** Set if the sender's data comes from a snapshot, or it is taking part in a restore. */
+  readonly isRestored?: true;
 }
 
 /** The identity of a node's data directory; see `data-history.ts`. */

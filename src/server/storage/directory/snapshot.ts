@@ -4,7 +4,7 @@ import { QuorateError } from '../../../base/quorate-error.ts';
 import { reached } from '../../../base/rare-paths.ts';
 import { everything } from '../../../model/key-range.ts';
 import { tokenCount } from '../../../model/partitioner.ts';
-import { Ring } from '../../../model/ring.ts';
+import type { Ring } from '../../../model/ring.ts';
 import { TokenSet } from '../../../model/token-set.ts';
 import { madeAt, type VersionedValue } from '../../../model/versioned-value.ts';
 import { drawId } from '../../../runtime/random.ts';
@@ -128,9 +128,7 @@ export async function restoreSnapshot(
   const ringPath = join(directory, ringFileName);
   // Snapshots from older releases have no ring file.
   const stored = DiskStateFile.salvage(files, ringFormat, ringPath)?.state ?? noStoredRing;
-  // The restored cluster gets a new baseline together with its cluster ID.
-  const ring = stored.ring && new Ring({ ...stored.ring, versionBaseline: 0n });
-  replaceFile(files, ringFormat, ringPath, dataId, { ...stored, ring });
+  replaceFile(files, ringFormat, ringPath, dataId, stored);
   replaceFile(files, nodeStateFormat, statePath, dataId, salvaged.state);
   createJournal(files, directory, dataId);
   files.flushFolder(directory);
