@@ -19,7 +19,7 @@ export const capabilities = [
   'gc-consensus',
   // The node stores the ring's zone labels and places replicas by them.
   'zones',
-  // The node follows a ring change that alters the replication factor.
+  // The node follows a change of the replication factor, and streams when a preference list shrinks.
   'replication-factor',
   // A node without a cluster ID takes the version baseline together with the ID.
   'founding-baseline',

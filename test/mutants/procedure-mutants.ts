@@ -60,15 +60,19 @@ export const procedureMutants: readonly Mutant[] = [
     name: 'serves from an empty directory after a restore',
     edits: [
       {
-        file: 'src/server/node/engine-parts.js',
-        find: 'const rebuild = disk.rebuild &&',
-        replace: `if (disk.rebuild && disk.restoreMarker.isSet) void Promise.all([disk.rebuild.finish(), ring.confirm()]);
-          const rebuild = !disk.restoreMarker.isSet && disk.rebuild && `,
+        file: 'src/server/repair/rebuild.js',
+        find: 'this.#tokens = new Map(',
+        replace: 'this.#tokens = this.#context.isRestored ? new Map() : new Map(',
+      },
+      {
+        file: 'src/server/repair/rebuild.js',
+        find: 'replica.setStatus({ servesReads: false });',
+        replace: 'replica.setStatus({ servesReads: context.isRestored });',
       },
       {
         file: 'src/server/node/engine-parts.js',
-        find: 'return { rebuild, corruptionRepair,',
-        replace: 'return { rebuild: rebuild || undefined, corruptionRepair,',
+        find: 'progress: disk.rebuild,',
+        replace: 'progress: disk.rebuild, isRestored: disk.restoreMarker.isSet,',
       },
     ],
   },

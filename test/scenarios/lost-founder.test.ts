@@ -61,6 +61,17 @@ describe('a founder that lost its disk and finds no peer in the replicas file', 
     await checkRebuildsWithSeed(cluster);
   });
 
+  it('warns if it founded a second cluster while its peers were unreachable', async () => {
+    const cluster = await outgrown(1);
+    cluster.disk('replica0').omitFlag();
+    for (const peer of cluster.names.slice(1)) cluster.network.cut(peer, 'replica0');
+    await cluster.time.settle(cluster.boot('replica0'));
+    assert.deepEqual(cluster.engine('replica0').links.warnings(), []);
+    cluster.network.heal();
+    await cluster.time.advance(5_000);
+    assert.match(cluster.engine('replica0').links.warnings().join(), /--rebuild --join/);
+  });
+
   it('founds no second cluster when it is started without --rebuild', async () => {
     const cluster = await outgrown(1);
     cluster.disk('replica0').omitFlag();

@@ -76,7 +76,7 @@ describe('versions after an import into a new cluster', () => {
         issued.set(key, await increment(old, key));
       }
       const cluster = await successorOf(old);
-      await restore(cluster, backup, asNew);
+      assert.equal((await restore(cluster, backup, asNew)).warning, undefined);
       for (const [key, before] of issued) {
         const after = await increment(cluster, key);
         assert.ok(formatVersion(after) > formatVersion(before), `key ${key}`);
@@ -186,7 +186,7 @@ describe('versions after an import into a new cluster', () => {
     await other.time.advance(cluster.time.nowMs - other.time.nowMs);
     const { version } = await other.put('replica0', 1, 'recent');
     assert.ok(versionBaseline > 0n && version.clock > versionBaseline);
-    await restore(cluster, await backUp(other));
+    assert.match((await restore(cluster, await backUp(other))).warning ?? '', /fencing tokens/);
     assert.equal(await cluster.get('replica1', 1), 'recent');
     assert.deepEqual(baselines(cluster), [versionBaseline]);
     assert.equal(cluster.ring.epoch, 1);

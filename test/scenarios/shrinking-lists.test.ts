@@ -8,6 +8,7 @@ import { handlersOf } from '../support/cluster-handlers.ts';
 import { SimulatedCluster, type SimulatedClusterOptions } from '../support/simulated-cluster.ts';
 
 const key = 7;
+const defaults = { node: '', replaced: '', first: 0, last: 0, planId: '', without: '' };
 
 /** A cluster without hints, in which the `stale` nodes have missed the newest write of the key. */
 async function withStaleNodes(stale: readonly string[], options: SimulatedClusterOptions) {
@@ -81,6 +82,18 @@ describe('the replicas that stay in a shrinking preference list', () => {
   });
 });
 
+describe('a leave that shortens the preference lists', () => {
+  it('is refused while a replica would not stream', async () => {
+    const releaseOf = (node: string) =>
+      node === 'replica0' ? { version: '0.2.0', capabilities: [] } : undefined;
+    const cluster = await SimulatedCluster.start({ isDurable: true, nodes: 3, releaseOf });
+    const request = { ...defaults, action: ringActions.leave, node: 'replica2' };
+    const plan = async () =>
+      handlersOf(cluster, 'replica1').changeRing(request, { timeoutMs: 2_000 });
+    await assert.rejects(plan, /reducing the number of replicas: upgrade or start replica0 first/);
+  });
+});
+
 describe('a change of the replication factor', () => {
   it('takes effect when it completes, and is undone by an abort', async () => {
     const cluster = await SimulatedCluster.start({ isDurable: true, nodes: 5 });
@@ -102,7 +115,6 @@ describe('a change of the replication factor', () => {
     const releaseOf = (node: string) =>
       node === 'replica2' ? { version: '0.2.0', capabilities: [] } : undefined;
     const cluster = await SimulatedCluster.start({ isDurable: true, releaseOf });
-    const defaults = { node: '', replaced: '', first: 0, last: 0, planId: '', without: '' };
     const request = { ...defaults, action: ringActions.replicas, replicationFactor: 4 };
     const plan = async () =>
       handlersOf(cluster, 'replica0').changeRing(request, { timeoutMs: 2_000 });

@@ -8,7 +8,7 @@ import type { SeededRandom } from '../support/simulated-time.ts';
 /** The version of each key's newest acknowledged put. */
 export type Acknowledged = ReadonlyMap<string, string>;
 
-const keyCount = 24;
+const keyCount = 96;
 
 /**
  * Keys that are written now and then and seldom read. Reads of a busy key repair its replicas before a
@@ -21,6 +21,7 @@ export class ColdKeys {
   readonly #recorder: CallRecorder;
   readonly #keys: readonly string[];
   readonly #acknowledged = new Map<string, string>();
+  #inspectedEpoch = 0;
   #isStopped = false;
 
   constructor(cluster: SimulatedCluster, random: SeededRandom, recorder: CallRecorder) {
@@ -31,7 +32,7 @@ export class ColdKeys {
     const name = `cold${random.below(1e6)}`;
     this.#keys = Array.from(
       { length: keyCount },
-      (_, index) => `${String.fromCharCode(40 + 3 * index)}${name}`,
+      (_, index) => `${String.fromCharCode(32 + index)}${name}`,
     );
   }
 
@@ -42,8 +43,8 @@ export class ColdKeys {
   /** Writes, reads and inspects the keys until {@link stop}. */
   async run(): Promise<void> {
     while (!this.#isStopped) {
-      await this.#cluster.time.sleep(1 + this.#random.below(300));
-      this.#inspect();
+      await this.#cluster.time.sleep(1 + this.#random.below(200));
+      if (this.#cluster.ring.epoch !== this.#inspectedEpoch) this.#inspect();
       const up = this.#cluster.names.filter((node) => this.#cluster.isUp(node));
       if (up.length === 0 || this.#isStopped) continue;
       const kind = this.#random.fraction() < 0.85 ? 'put' : 'get';
@@ -71,6 +72,7 @@ export class ColdKeys {
   #inspect(): void {
     const cluster = this.#cluster;
     const { ring } = cluster;
+    this.#inspectedEpoch = ring.epoch;
     const isIntact = (node: string) =>
       cluster.names.includes(node) &&
       cluster.isUp(node) &&

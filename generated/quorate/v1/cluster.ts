@@ -663,6 +663,8 @@ export interface ImportEntriesRequest {
 export interface ImportEntriesResponse {
   /** One for each record, in the order of the request. */
   outcomes: ImportEntriesResponse_Outcome[];
+  /** Set if the import cannot make this cluster's fencing tokens exceed those of the exporting one. */
+  warning?: string | undefined;
 }
 
 /** Outcome of importing one record. */
@@ -3833,7 +3835,7 @@ export const ImportEntriesRequest: MessageFns<ImportEntriesRequest> = {
 };
 
 function createBaseImportEntriesResponse(): ImportEntriesResponse {
-  return { outcomes: [] };
+  return { outcomes: [], warning: undefined };
 }
 
 export const ImportEntriesResponse: MessageFns<ImportEntriesResponse> = {
@@ -3844,6 +3846,9 @@ export const ImportEntriesResponse: MessageFns<ImportEntriesResponse> = {
         writer.int32(v);
       }
       writer.join();
+    }
+    if (message.warning !== undefined) {
+      writer.uint32(18).string(message.warning);
     }
     return writer;
   },
@@ -3879,6 +3884,14 @@ export const ImportEntriesResponse: MessageFns<ImportEntriesResponse> = {
 
             break;
           }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.warning = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3897,6 +3910,7 @@ export const ImportEntriesResponse: MessageFns<ImportEntriesResponse> = {
   fromPartial(object: DeepPartial<ImportEntriesResponse>): ImportEntriesResponse {
     const message = createBaseImportEntriesResponse();
     message.outcomes = object.outcomes?.map((e) => e) || [];
+    message.warning = object.warning ?? undefined;
     return message;
   },
 };

@@ -44,6 +44,7 @@ export class Importer {
   #failure: QuorateError | undefined;
   /** The line of the latest item. More records may follow on the same line. */
   #line = 1;
+  #hasWarned = false;
 
   constructor(components: ImporterComponents, mode: ImportMode) {
     this.#components = components;
@@ -140,7 +141,11 @@ export class Importer {
     const endMs = clock.monotonicMs() + retryMsMax;
     for (;;) {
       try {
-        const outcomes = await client.importEntries(entries, { asNew, overwrite, dryRun });
+        const outcomes = await client.importEntries(
+          entries,
+          { asNew, overwrite, dryRun },
+          (warning) => this.#warnOnce(warning),
+        );
         for (const [index, record] of records.entries()) {
           report.count(record, outcomes[index] ?? 'ahead-of-clock');
         }
@@ -152,6 +157,11 @@ export class Importer {
         await sleep(clock, retryDelayMs);
       }
     }
+  }
+
+  #warnOnce(warning: string): void {
+    if (!this.#hasWarned) this.#components.say(`warning: ${warning}`);
+    this.#hasWarned = true;
   }
 
   /** A node rejects a whole batch for one invalid record: finds that record and stores the others. */

@@ -293,9 +293,11 @@ export class NodeClient {
   async importEntries(
     entries: readonly ImportedEntry[],
     mode: ImportMode,
+    onWarning?: (warning: string) => void,
   ): Promise<readonly ImportOutcome[]> {
     const request = { ...mode, entries: entries.map(importedEntry) };
-    const { outcomes } = await this.#call(methods.importEntries, request, importTimeoutMs);
+    const { outcomes, warning } = await this.#call(methods.importEntries, request, importTimeoutMs);
+    if (warning !== undefined) onWarning?.(warning);
     return outcomes.map((outcome) => importOutcomes[outcome] ?? 'ahead-of-clock');
   }
 

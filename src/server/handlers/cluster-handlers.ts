@@ -21,7 +21,6 @@ import { reached } from '../../base/rare-paths.ts';
 import type { NodeAddress } from '../../model/node-address.ts';
 import type { RepairMode } from '../../model/repair-mode.ts';
 import { zoneTolerance } from '../../model/zone-tolerance.ts';
-import { RepeatedWarnings } from '../../runtime/repeated-warnings.ts';
 import { entryToWire, firstMessageOf } from '../../wire/entry-proto.ts';
 import { enumWords } from '../../wire/enum-words.ts';
 import { roundMs } from '../../wire/explanation-proto.ts';
@@ -85,7 +84,6 @@ export function clusterHandlers(
   components: ClusterComponents,
   options: ClusterOptions,
 ): Handlers<'ClusterService'> {
-  const importing = { ...components, warnings: new RepeatedWarnings(components) };
   return {
     describeCluster: () => describe(components, options),
     locateKey: (request) => locate(components, request),
@@ -93,7 +91,7 @@ export function clusterHandlers(
     listHints: () => listHints(components),
     dropHints: (request) => dropHints(components, request),
     exportEntries: (request) => exportEntries(components, request),
-    importEntries: (request, context) => importEntries(importing, request, context),
+    importEntries: (request, context) => importEntries(components, request, context),
     snapshot: (request) => snapshot(components, request),
     ...ringHandlers(components, options),
   };

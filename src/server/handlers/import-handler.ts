@@ -23,7 +23,6 @@ import {
   type VersionedValue,
 } from '../../model/versioned-value.ts';
 import type { Clock } from '../../runtime/clock.ts';
-import type { RepeatedWarnings } from '../../runtime/repeated-warnings.ts';
 import { entryFromWire } from '../../wire/entry-proto.ts';
 import { formatKey } from '../config/key-spelling.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';
@@ -37,7 +36,6 @@ export interface ImportComponents {
   readonly hybridClock: Pick<HybridClock, 'timeAt'>;
   readonly coordinator: Pick<Coordinator, 'get' | 'probeEmptyRange' | 'write' | 'writeIf'>;
   readonly ring: RingView;
-  readonly warnings?: Pick<RepeatedWarnings, 'warn'>;
 }
 
 interface Batch extends ImportComponents {
@@ -50,7 +48,7 @@ interface PlannedRecord extends KeyedRecord {
 }
 
 const lowTokensWarning =
-  'importing records that are newer than the version baseline: fencing tokens may be lower than those of the exporting cluster; to restore a backup, create the new cluster after stopping the old one';
+  'some records are newer than this cluster, so its fencing tokens may be lower than those of the exporting one; to restore a backup, create the new cluster, and any ZooKeeper root, after stopping the old one';
 
 /** Stores records under their own versions, or their values as new writes. */
 export async function importEntries(
@@ -69,15 +67,14 @@ export async function importEntries(
   const planned = await plan(batch, records);
   rejectConflicts(planned);
   const { versionBaseline } = batch.ring.current;
-  if (
-    planned.some(({ decision, record }) => decision === 'write' && madeAt(record) > versionBaseline)
-  ) {
-    batch.warnings?.warn(lowTokensWarning, {});
-  }
-  return collect(
+  const isNewer = planned.some(
+    ({ decision, record }) => decision === 'write' && madeAt(record) > versionBaseline,
+  );
+  const response = await collect(
     batch,
     planned.map((record) => restore(batch, record)),
   );
+  return isNewer ? { ...response, warning: lowTokensWarning } : response;
 }
 
 async function plan(

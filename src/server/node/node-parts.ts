@@ -94,7 +94,11 @@ export function createNodeParts(
       addresses,
       storageKind: disk.kind,
       status,
-      warnings: () => [...warnings.sentences, ...engine.splits.warnings()],
+      warnings: () => [
+        ...warnings.sentences,
+        ...engine.links.warnings(),
+        ...engine.splits.warnings(),
+      ],
     },
   );
   const { apiServer, peerServer } = createServers(resources, options, engine, service);

@@ -75,6 +75,17 @@ export class ClusterJoining {
     this.#laterMember = { node, atMs: this.#context.clock.monotonicMs() };
   }
 
+  /**
+   * A message if this node serves alone while a later member calls. A sole node takes part in every
+   * ring decision, so it must have lost its data and founded the cluster again.
+   */
+  splitWarning(): string | undefined {
+    const { node, ownData, ring } = this.#context;
+    if (ownData.clusterId === '' || ring.current.nodes.length > 1 || !this.#hasLaterMember)
+      return undefined;
+    return `${node} serves as a cluster of its own, but other nodes call it as a member of theirs: if it has lost its data, ${seedAdvice}`;
+  }
+
   /** Re-evaluates the rules, for example after a handshake. */
   look(): void {
     if (this.#isBusy || this.#isStopped || this.#context.ownData.clusterId !== '') return;
@@ -106,16 +117,13 @@ export class ClusterJoining {
   }
 
   #nextStep(): FoundingStep {
-    const { clock, heard, node, ownData, ring } = this.#context;
-    const { nodes } = ring.current;
-    const later = this.#laterMember;
+    const { heard, node, ownData, ring } = this.#context;
     return nextFoundingStep({
       own: node,
       isRebuilding: ownData.origin.isRebuilding,
-      nodes,
+      nodes: ring.current.nodes,
       peers: heard(),
-      hasLaterMember:
-        !nodes.includes(later.node) && clock.monotonicMs() < later.atMs + laterMemberMs,
+      hasLaterMember: this.#hasLaterMember,
     });
   }
 
@@ -198,6 +206,12 @@ export class ClusterJoining {
   get #isRestoring(): boolean {
     const { heard, restoreMarker } = this.#context;
     return restoreMarker?.isSet === true || [...heard().values()].some((peer) => peer.isRestored);
+  }
+
+  get #hasLaterMember(): boolean {
+    const { clock, ring } = this.#context;
+    const { node, atMs } = this.#laterMember;
+    return !ring.current.nodes.includes(node) && clock.monotonicMs() < atMs + laterMemberMs;
   }
 
   get #waitedMs(): number {

@@ -104,6 +104,12 @@ export class LinkSet {
     return this.#clusterId !== '';
   }
 
+  /** Messages about peers that need an operator's attention. */
+  warnings(): readonly string[] {
+    const warning = this.#joining.splitWarning();
+    return warning === undefined ? [] : [warning];
+  }
+
   /** Starts all links; resolves when each has connected or failed once, or after 2 s. */
   start(): Promise<void> {
     this.#isStarted = true;
@@ -245,10 +251,7 @@ export class LinkSet {
           for (const listener of this.#liveListeners) listener(node);
         },
         onNotLive: (node) => this.#context.clockMonitor.forget(node),
-        onRefused: (refusal) => {
-          if (refusal.reason !== 'data') return;
-          for (const listener of this.#dataRefusedListeners) listener(refusal);
-        },
+        onRefused: (refusal) => this.#onRefused(refusal),
         onAttempted: (node) => this.#onAttempted(node),
         onClock: (node, clockMs, sent, received) => {
           this.#context.clockMonitor.addSample(node, clockMs, sent, received);
@@ -317,7 +320,7 @@ export class LinkSet {
     const { node } = this.#context;
     const own = this.#hello();
     const { nodes } = this.#context.ring.current;
-    if (isLaterMember(hello, own, nodes)) this.#joining.noteLaterMember(hello.node);
+    if (isLaterMember(hello, own, nodes)) this.#onLaterMember(hello);
     const refusal = validateHello(hello, own, nodes);
     if (refusal !== undefined) return this.#refuse(session, hello.node, refusal);
     const link = this.#links.get(hello.node);
@@ -331,6 +334,19 @@ export class LinkSet {
       if (isOwn) this.#admit(hello, session);
       else this.#refuse(session, hello.node, refuseImpostor(hello.node, node));
     });
+  }
+
+  #onRefused(refusal: Refusal): void {
+    if (refusal.reason !== 'data') return;
+    for (const listener of this.#dataRefusedListeners) listener(refusal);
+  }
+
+  /** The caller is unverified, so it may stop this node only if it knows the cluster ID. */
+  #onLaterMember({ clusterId, node }: Hello): void {
+    this.#joining.noteLaterMember(node);
+    const warning = this.#joining.splitWarning();
+    if (warning !== undefined && clusterId === this.#clusterId)
+      this.#onRefused({ reason: 'data', message: warning });
   }
 
   #admit(hello: Hello, session: PeerSession): void {

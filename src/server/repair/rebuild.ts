@@ -141,22 +141,28 @@ export class Rebuild {
   }
 
   async #run(): Promise<void> {
-    const { clock, links, logger, ring } = this.#context;
+    const { clock, logger, ring } = this.#context;
     const beginMs = clock.monotonicMs() + requestLifeMsMax;
     while (!this.#pause.isEnded) {
       try {
         if (ring.isUncertain) await this.#tryConfirmRing();
         if (!this.#arePeersMarkedDirty) await this.#markPeersDirty();
-        const isEarly = clock.monotonicMs() < beginMs;
-        if (isEarly && links.isFirstDirectory) reached('rebuild: starts without waiting');
-        const isDue = !isEarly || links.isFirstDirectory;
-        if (isDue && this.#isClockTrusted() && (await this.#copyAll())) return;
+        if (this.#isDue(beginMs) && (await this.#copyAll())) return;
       } catch (error: unknown) {
         logger.warn('rebuild step failed; retrying', { reason: QuorateError.from(error).message });
       }
       this.#logPendingSources();
       await this.#pause.rest(ring.isUncertain ? ringPollIntervalMs : retryEveryMs);
     }
+  }
+
+  #isDue(beginMs: number): boolean {
+    const { clock, links } = this.#context;
+    if (clock.monotonicMs() < beginMs) {
+      if (!links.isFirstDirectory) return false;
+      reached('rebuild: starts without waiting');
+    }
+    return this.#isClockTrusted();
   }
 
   #isClockTrusted(): boolean {
@@ -219,6 +225,7 @@ export class Rebuild {
     if (this.#pendingSources().length > 0 || this.#context.ring.isUncertain) return false;
     // Streaming can take hours, during which the clock may have been changed.
     if (!this.#isClockTrusted()) return false;
+    this.#logLostTokens();
     await this.#rejoinPaxos();
     await progress.finish();
     this.#isComplete = true;
@@ -256,6 +263,16 @@ export class Rebuild {
 
   #pendingSources(): readonly string[] {
     return [...this.#sources].filter(([, { isDone }]) => !isDone).map(([source]) => source);
+  }
+
+  #logLostTokens(): void {
+    const { logger, node, ring } = this.#context;
+    const held = ring.current.tokensHeld(node);
+    const lost = [...this.#tokens.values()].reduce((left, shared) => left.without(shared), held);
+    if (lost.isEmpty) return;
+    logger.error('some tokens have no other replica, so their keys are lost: import a backup', {
+      tokens: lost.tokens().length,
+    });
   }
 
   #logPendingSources(): void {

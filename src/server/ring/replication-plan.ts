@@ -23,8 +23,9 @@ export function planReplicationFactor(ring: Ring, replicationFactor: number): Ri
 /** A warning if a new replication factor tolerates no failure, or exceeds the number of owners. */
 export function replicationWarning({ owners, replicationFactor }: RingPlan): string | undefined {
   if (replicationFactor === undefined) return undefined;
-  if (replicationFactor < 3) {
-    return 'with fewer than 3 replicas, QUORUM requests for a key fail while any of its replicas is down';
+  if (replicationFactor === 1) return 'with 1 replica, losing or rebuilding any disk loses keys';
+  if (replicationFactor === 2) {
+    return 'with 2 replicas, QUORUM requests for a key fail while any of its replicas is down';
   }
   const ownerCount = new Set(owners).size;
   if (replicationFactor <= ownerCount) return undefined;

@@ -13,6 +13,8 @@ interface RingFeature {
   readonly field: string;
   readonly name: string;
   readonly isUsedBy: (ring: Ring) => boolean;
+  /** Whether older releases can follow the ring too, so that the handshake accepts them. */
+  readonly isReadable?: boolean;
 }
 
 const features: readonly RingFeature[] = [
@@ -23,6 +25,16 @@ const features: readonly RingFeature[] = [
     name: 'a change of the replication factor',
     isUsedBy: (ring) => ring.change?.replicationFactor !== undefined,
   },
+  {
+    // The replicas that stay must stream, which older releases skip.
+    capability: 'replication-factor',
+    field: 'node',
+    name: 'reducing the number of replicas',
+    isUsedBy: (ring) =>
+      ring.change !== undefined &&
+      ring.targetLists().some(({ length }, token) => length < ring.preferenceList(token).length),
+    isReadable: true,
+  },
 ];
 
 /** Why a node with the announced capabilities cannot follow the ring; `undefined` if it can. */
@@ -32,7 +44,8 @@ export function missingRingSupport(
   announced: readonly string[] = [],
 ): string | undefined {
   const missing = features.find(
-    ({ capability, isUsedBy }) => isUsedBy(ring) && !announced.includes(capability),
+    ({ capability, isReadable, isUsedBy }) =>
+      !isReadable && isUsedBy(ring) && !announced.includes(capability),
   );
   if (missing === undefined) return undefined;
   return `the ring has ${missing.name}, which the release on ${node} does not support: upgrade ${node}`;
