@@ -10,7 +10,7 @@ export interface LocalClusterOptions {
   /** The initial nodes. */
   readonly replicas: readonly NodeAddress[];
   /** The command line of a node. */
-  readonly argsOf: (replica: NodeAddress) => readonly string[];
+  readonly argsOf: (replica: NodeAddress, seed: string | undefined) => readonly string[];
   /** The launcher's credentials for a secure cluster. */
   readonly credentials?: Credentials | undefined;
   /** Whether to restart nodes that exit unexpectedly. */
@@ -47,7 +47,7 @@ export class LocalCluster {
     this.#options = options;
     this.#replicas = options.replicas;
     for (const replica of options.replicas) {
-      this.#nodes.set(replica.name, this.#createNode(replica, []));
+      this.#nodes.set(replica.name, this.#createNode(replica));
     }
   }
 
@@ -94,7 +94,7 @@ export class LocalCluster {
     const [first] = this.#running();
     if (first === undefined) return say('cannot add a node: no node is running');
     say(`starting ${replica.name} at ${formatHostPort(replica)}`);
-    const node = this.#createNode(replica, [`--join=${formatHostPort(first)}`]);
+    const node = this.#createNode(replica, formatHostPort(first));
     await this.#startNode(node);
     this.#nodes.set(replica.name, node);
     this.#replicas = [...this.#replicas, replica];
@@ -155,11 +155,11 @@ export class LocalCluster {
     return node;
   }
 
-  #createNode(replica: NodeAddress, flags: readonly string[]): LaunchedNode {
+  #createNode(replica: NodeAddress, seed?: string): LaunchedNode {
     const { name } = replica;
     return new LaunchedNode({
       name,
-      args: [...this.#options.argsOf(replica), ...flags],
+      args: this.#options.argsOf(replica, seed),
       onLine: (line) => this.#options.onLine(name, line),
       onExit: ({ reason, wasRequested }) => this.#onExit(name, reason, wasRequested),
     });

@@ -93,8 +93,8 @@ async function runCluster(args: ClusterArgs): Promise<ExitCode> {
       replicas,
       restarts: args.restart,
       credentials: security?.credentials,
-      argsOf: (replica) => [
-        ...nodeArgs(args, layout, replica, zookeeper.address),
+      argsOf: (replica, seed) => [
+        ...nodeArgs(args, layout, replica, zookeeper.address, seed),
         ...securityArgs(security, replica),
       ],
       onLine: (node, line) => {
@@ -134,6 +134,7 @@ function nodeArgs(
   layout: ClusterLayout,
   { name, port }: NodeAddress,
   zookeeper: string | undefined,
+  seed: string | undefined,
 ): readonly string[] {
   const { allowedHosts, hintLimit, partitioner } = args;
   return [
@@ -150,7 +151,8 @@ function nodeArgs(
     '--workers=0',
     `--tombstone-age=${args.tombstoneAge}ms`,
     ...dataFlagsOf(args, name),
-    `--restore=${args.restore}`,
+    `--restore=${args.restore && seed === undefined}`,
+    ...(seed === undefined ? [] : [`--join=${seed}`]),
     ...(partitioner === undefined ? [] : [`--partitioner=${partitioner}`]),
     ...(hintLimit === undefined ? [] : [`--hint-limit=${hintLimit}`]),
     ...(allowedHosts === undefined ? [] : [`--allowed-hosts=${allowedHosts.join()}`]),

@@ -47,7 +47,9 @@ export type FoundingStep =
   | { readonly kind: 'draw' }
   | { readonly kind: 'wait'; readonly for: readonly string[] }
   /** The cluster exists elsewhere, and the operator must name one of its members. */
-  | { readonly kind: 'needs-seed' };
+  | { readonly kind: 'needs-seed' }
+  /** The nodes were restored from snapshots of different rings. */
+  | { readonly kind: 'snapshots-differ' };
 
 export function nextFoundingStep(view: FoundingView): FoundingStep {
   const { own, nodes, peers } = view;
@@ -56,8 +58,11 @@ export function nextFoundingStep(view: FoundingView): FoundingStep {
   if (view.hasLaterMember) return { kind: 'needs-seed' };
   const missing = nodes.filter((node) => node !== own && !peers.has(node));
   if (missing.length > 0) return { kind: 'wait', for: missing };
-  const isAllLost = view.isRebuilding && [...peers.values()].every(({ data }) => data.isRebuilding);
+  const withData = [...peers.values()].filter(({ data }) => !data.isRebuilding);
+  const isAllLost = view.isRebuilding && withData.length === 0;
   if (isAllLost) return { kind: 'needs-seed' };
+  // Such peers refuse each other, but not a rebuilding node.
+  if (new Set(withData.map(({ epoch }) => epoch)).size > 1) return { kind: 'snapshots-differ' };
   const [first = own] = nodes;
   return first === own ? { kind: 'draw' } : { kind: 'wait', for: [first] };
 }
@@ -75,10 +80,21 @@ export function foundingBaseline(
   newestClock: bigint,
 ): bigint {
   const hellos = [...peers.values()];
-  const clocksMs = [realtimeMs, ...hellos.map(({ clockMs }) => clockMs)].sort((a, b) => a - b);
-  const median = clockAtMs(clocksMs[Math.floor(hellos.length / 2)] ?? realtimeMs);
+  const median = clockAtMs(medianTime(realtimeMs, peers).timeMs);
   const restored = hellos
     .map(({ versionBaseline = 0n }) => versionBaseline)
     .reduce(laterClock, newestClock);
   return laterClock(median, restored + 1n);
 }
+
+/** The lower median of the nodes' clocks, and whether a majority of them are close to it. */
+export function medianTime(realtimeMs: number, peers: FoundingView['peers']) {
+  const clocksMs = [realtimeMs, ...[...peers.values()].map(({ clockMs }) => clockMs)];
+  const timeMs =
+    clocksMs.sort((left, right) => left - right)[Math.floor(peers.size / 2)] ?? realtimeMs;
+  const near = clocksMs.filter((clockMs) => Math.abs(clockMs - timeMs) <= agreementMs);
+  return { timeMs, isAgreed: near.length > clocksMs.length / 2 };
+}
+
+/** Allows for the permitted skew and the latency of a handshake. */
+const agreementMs = 1_000;

@@ -10,6 +10,7 @@ import {
   type FoundingStep,
   type FoundingView,
   foundingBaseline,
+  medianTime,
   nextFoundingStep,
 } from './cluster-founding.ts';
 import type { OwnData } from './data-history.ts';
@@ -22,7 +23,7 @@ export interface ClusterJoiningContext extends NodeContext {
   readonly register?: ClusterRegister | undefined;
   /** Set while the node takes part in a snapshot restore. */
   readonly restoreMarker?: { readonly isSet: boolean };
-  /** The handshakes of the reachable peers, once the local ring is at least as new as theirs. */
+  /** The handshakes and current clocks of the reachable peers whose ring is not newer than the local one. */
   readonly heard: () => FoundingView['peers'];
   /** Called once the node's cluster id is durable. */
   readonly onJoined: () => void;
@@ -104,6 +105,8 @@ export class ClusterJoining {
     // A sole founder has no peer to ask, so it first gives later members time to call.
     const isSoleFounder = ring.current.nodes.length === 1 && ownData.origin.id !== '';
     if (isSoleFounder && this.#waitedMs < redialMsMax) return;
+    if (this.#awaitsClocks())
+      return this.#warn('the clocks of the nodes disagree; correct them to restore');
     const agreed = await this.#agree();
     // Decide again: a peer may have supplied an ID during the call to the register.
     const step = this.#nextStep();
@@ -125,6 +128,13 @@ export class ClusterJoining {
       peers: heard(),
       hasLaterMember: this.#hasLaterMember,
     });
+  }
+
+  /** A baseline from a slow clock would lower the fencing tokens of a restored cluster. */
+  #awaitsClocks(): boolean {
+    const { clock, heard } = this.#context;
+    const isFounding = this.#isRestoring && this.#nextStep().kind === 'draw';
+    return isFounding && !medianTime(clock.realtimeMs(), heard()).isAgreed;
   }
 
   #usesRegister(): boolean {
@@ -158,13 +168,14 @@ export class ClusterJoining {
     const { clock, register } = this.#context;
     const nowMs = clock.monotonicMs();
     if (step.kind === 'draw') {
+      if (this.#awaitsClocks()) return undefined;
       // A peer that just connected may be able to reach the register, so give it time to do so.
       this.#generateAtMs ??= nowMs + (register === undefined ? 0 : registerMsMax);
       return nowMs >= this.#generateAtMs ? this.#newIdentity() : undefined;
     }
     if (step.kind === 'needs-seed') reached('founding: node needs a seed');
     this.#generateAtMs = undefined;
-    if (this.#waitedMs >= warnAfterMs) this.#warn(this.#obstacleOf(step));
+    this.#warn(this.#obstacleOf(step));
     return undefined;
   }
 
@@ -183,6 +194,8 @@ export class ClusterJoining {
   }
 
   #obstacleOf(step: FoundingStep): string {
+    if (step.kind === 'snapshots-differ')
+      return 'the snapshots differ; restore snapshots between which the ring did not change';
     if (step.kind !== 'wait') return `no node that it knows has the cluster's data; ${seedAdvice}`;
     const waiting = `waiting for ${step.for.join(', ')}`;
     if (this.#context.ownData.origin.isRebuilding)
@@ -194,6 +207,7 @@ export class ClusterJoining {
 
   #warn(obstacle: string): void {
     const nowMs = this.#context.clock.monotonicMs();
+    if (this.#waitedMs < warnAfterMs) return;
     if (obstacle === this.#lastWarning || nowMs - this.#warnedAtMs < warnAfterMs) return;
     this.#lastWarning = obstacle;
     this.#warnedAtMs = nowMs;

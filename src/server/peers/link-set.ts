@@ -74,6 +74,8 @@ export class LinkSet {
   readonly #joining: ClusterJoining;
   /** Per peer, the incarnation whose data was accepted on the outbound link. */
   readonly #accepted = new Map<string, bigint>();
+  /** How far each peer's clock was ahead at its welcome. Used until a ping has measured it. */
+  readonly #welcomeAheadMs = new Map<string, number>();
   #onSettled: (() => void) | undefined;
   #timer: Timer | undefined;
   #hasFormerData = false;
@@ -375,8 +377,10 @@ export class LinkSet {
     session.refuse(refusal);
   }
 
-  #onWelcome({ node, incarnation, data, release }: Hello, replaced: readonly string[]): void {
-    const { membership, ownData, peerData } = this.#context;
+  #onWelcome(welcome: Hello, replaced: readonly string[]): void {
+    const { clock, membership, ownData, peerData } = this.#context;
+    const { node, incarnation, data, release } = welcome;
+    this.#welcomeAheadMs.set(node, welcome.clockMs - clock.realtimeMs());
     const known = peerData.knownOf(node);
     const learned = learnData(data, known);
     if (learned !== undefined && learned !== known) peerData.remember(node, learned);
@@ -397,7 +401,14 @@ export class LinkSet {
   #syncedWelcomes(): ReadonlyMap<string, Hello> {
     const welcomes = [...this.#links.values()].flatMap(({ welcome }) => welcome ?? []);
     const synced = welcomes.filter(({ node }) => this.hasSyncedRing(node));
-    return new Map(synced.map((welcome) => [welcome.node, welcome]));
+    const { clock, clockMonitor } = this.#context;
+    return new Map(
+      synced.map((welcome) => {
+        const { node } = welcome;
+        const aheadMs = clockMonitor.aheadMs(node) ?? this.#welcomeAheadMs.get(node) ?? 0;
+        return [node, { ...welcome, clockMs: clock.realtimeMs() + aheadMs }];
+      }),
+    );
   }
 
   /** Announces the new cluster ID on established streams, which enables requests on them. */

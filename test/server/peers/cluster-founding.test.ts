@@ -1,7 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { clockAtMs } from '../../../src/model/version.ts';
-import { foundingBaseline, nextFoundingStep } from '../../../src/server/peers/cluster-founding.ts';
+import {
+  foundingBaseline,
+  medianTime,
+  nextFoundingStep,
+} from '../../../src/server/peers/cluster-founding.ts';
 
 function peer(clusterId: string, isRebuilding = false) {
   return { clusterId, epoch: 1, clockMs: 0, versionBaseline: 0n, data: { isRebuilding } };
@@ -137,6 +141,15 @@ describe('the first node', () => {
     assert.equal(beside(peer('')), 'draw');
   });
 
+  it('generates no ID between snapshots of different rings', () => {
+    const peers = new Map([
+      ['b', peer('')],
+      ['c', { ...peer(''), epoch: 8 }],
+    ]);
+    const step = nextFoundingStep({ ...sole, isRebuilding: true, nodes: ['a', 'b', 'c'], peers });
+    assert.equal(step.kind, 'snapshots-differ');
+  });
+
   it('generates no ID while a later member is calling', () => {
     assert.equal(nextFoundingStep(sole).kind, 'draw');
     assert.equal(nextFoundingStep({ ...sole, hasLaterMember: true }).kind, 'needs-seed');
@@ -151,6 +164,11 @@ describe('the version baseline of a new cluster', () => {
     assert.equal(foundingBaseline(9_000_000, peersAt(1_000, 1_001), 0n), clockAtMs(1_001));
     assert.equal(foundingBaseline(1_000, peersAt(5, 1_001), 0n), clockAtMs(1_000));
     assert.equal(foundingBaseline(9_000_000, peersAt(1_000), 0n), clockAtMs(1_000));
+  });
+
+  it('is agreed only if a majority of the clocks are close', () => {
+    assert.equal(medianTime(9_000_000, peersAt(1_000, 1_200)).isAgreed, true);
+    assert.equal(medianTime(9_000_000, peersAt(1_000)).isAgreed, false);
   });
 
   it('exceeds restored clocks that are ahead of the time', () => {
