@@ -29,7 +29,7 @@ export const procedureMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/server/node/open-node-storage.js',
-        find: 'if (nodes.length !== 1 || through !== undefined)',
+        find: 'if (replicas.length !== 1 || through !== undefined || hasRingFile)',
         replace: 'if (true)',
       },
       {

@@ -2,11 +2,10 @@ import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { NodeAddress } from '../../model/node-address.ts';
 import { alternateZones } from '../../model/placement.ts';
-import type { Ring } from '../../model/ring.ts';
 import { ringOfOrigin } from '../../model/ring-origin.ts';
 import { ringFileName } from '../storage/directory/files.ts';
 import { DiskStateFile } from '../storage/state/disk-state-file.ts';
-import { changedRing, ringFormat } from '../storage/state/stored-ring.ts';
+import { changedRing, ringFormat, type StoredRing } from '../storage/state/stored-ring.ts';
 import type { FileAccess } from '../storage/tables/file-access.ts';
 import { systemFileAccess } from '../storage/tables/system-file-access.ts';
 
@@ -23,7 +22,7 @@ export function nodesOnDisk(
   const names = replicas.map(({ name }) => name);
   const folders = existsSync(root) ? readdirSync(root) : [];
   const rings = folders.flatMap((folder) => {
-    const ring = changedRingIn(join(root, folder));
+    const ring = changedRing(storedRingIn(join(root, folder)));
     const first = ring && ringOfOrigin(ring.origin);
     return first && first.nodes.join() === alternateZones(names, first.zones).join() ? [ring] : [];
   });
@@ -35,15 +34,13 @@ export function nodesOnDisk(
 
 /** Whether a node's data directory records its address, as it does after the node has joined. */
 export function hasStoredAddress(directory: string, node: string): boolean {
-  return changedRingIn(directory)?.addresses.some(({ name }) => name === node) ?? false;
+  return changedRing(storedRingIn(directory))?.addresses.some(({ name }) => name === node) ?? false;
 }
 
-/** The ring in a data directory that is not open; `undefined` if it has never changed. */
-export function changedRingIn(
+/** The ring file of a data directory that is not open; `undefined` if it is missing or corrupt. */
+export function storedRingIn(
   directory: string,
   files: FileAccess = systemFileAccess,
-): Ring | undefined {
-  return changedRing(
-    DiskStateFile.salvage(files, ringFormat, join(directory, ringFileName))?.state,
-  );
+): StoredRing | undefined {
+  return DiskStateFile.salvage(files, ringFormat, join(directory, ringFileName))?.state;
 }

@@ -15,7 +15,7 @@ import { retryJoin } from './join-retry.ts';
 import type { JoinCluster, JoinedCluster } from './joining.ts';
 import { MemoryDirectory } from './memory-directory.ts';
 import { type NodeRingOptions, nodeRing } from './node-ring.ts';
-import { changedRingIn } from './nodes-on-disk.ts';
+import { storedRingIn } from './nodes-on-disk.ts';
 import { type ZookeeperRoot, zookeeperPartitioner } from './zookeeper-partitioner.ts';
 
 /** The settings that locate a node's data and its cluster. */
@@ -192,7 +192,7 @@ function requireCluster(
  * Whether the node must copy its data from its peers. A restored node without a snapshot must too,
  * because it is missing writes that it acknowledged.
  *
- * @throws QuorateError CONFIGURATION if it knows no peer.
+ * @throws QuorateError CONFIGURATION if it cannot tell whether it has peers.
  */
 function mustRebuild(
   files: FileSystem,
@@ -200,8 +200,8 @@ function mustRebuild(
   { join: through, node, rebuild, replicas, restore }: NodeStorageOptions,
 ): boolean {
   if (!rebuild && (!restore || hasOwnFiles(files, dataDirectory))) return false;
-  const nodes = changedRingIn(dataDirectory, files)?.nodes ?? replicas.map(({ name }) => name);
-  if (nodes.length !== 1 || through !== undefined) return true;
+  const hasRingFile = storedRingIn(dataDirectory, files) !== undefined;
+  if (replicas.length !== 1 || through !== undefined || hasRingFile) return true;
   const message = `${node} knows no other node from which to copy its data: if nodes have joined its cluster, add --join host:port with one of them; to start a new, empty cluster, use an empty data directory without --rebuild or --restore`;
   throw new QuorateError('CONFIGURATION', { node }, message);
 }

@@ -9,7 +9,8 @@
  * 3. If no node has an ID, the cluster is new or restored. The first node of the ring generates one,
  *    but only after a handshake with every other node, so an existing ID is always found first.
  * 4. The replicas file lists only the founding nodes, so the cluster may live on in others. No ID is
- *    generated if every known node is rebuilding, or while such a later member is calling.
+ *    generated if every known node is rebuilding, or while such a later member is calling. Only a node
+ *    whose previous files show that it is alone may start over.
  * 5. With ZooKeeper, new nodes agree on the ID there without waiting for missing nodes. Rebuilding
  *    and restored nodes still wait. If ZooKeeper is unreachable, rule 3 applies after a delay that
  *    lets peers fetch an ID from it.
@@ -31,6 +32,7 @@ interface FoundingPeer
 /** What a node without a cluster ID knows about its cluster. */
 export interface FoundingView {
   readonly own: string;
+  /** Whether the node is rebuilding, and expects another node to have its data. */
   readonly isRebuilding: boolean;
   /** All node names, in ring order. */
   readonly nodes: readonly string[];

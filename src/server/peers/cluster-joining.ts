@@ -121,9 +121,12 @@ export class ClusterJoining {
 
   #nextStep(): FoundingStep {
     const { heard, node, ownData, ring } = this.#context;
+    const { isRebuilding, replaced } = ownData.origin;
+    // A directory inherits its predecessor's ID and ring together.
+    const wasAlone = replaced.length > 0 && ring.current.nodes.length === 1;
     return nextFoundingStep({
       own: node,
-      isRebuilding: ownData.origin.isRebuilding,
+      isRebuilding: isRebuilding && !wasAlone,
       nodes: ring.current.nodes,
       peers: heard(),
       hasLaterMember: this.#hasLaterMember,

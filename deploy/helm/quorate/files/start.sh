@@ -17,10 +17,10 @@ if [ -f "$config/rebuild-$POD_NAME" ]; then
     printf '%s\n' "$label" >>$applied
     sync $applied /var/lib/quorate
     set -- "$@" --rebuild
-    # A sole founder finds no peer in the replicas file.
-    if [ "$(grep -c . $config/replicas.txt)" = 1 ] && grep -q "^$POD_NAME " $config/replicas.txt; then
-      set -- "$@" --join "$SEED" --host "$POD_HOST"
-    fi
+  fi
+  # A sole founder finds no peer in the replicas file, also when it resumes a rebuild.
+  if [ "$(grep -c . $config/replicas.txt)" = 1 ] && grep -q "^$POD_NAME " $config/replicas.txt; then
+    set -- "$@" --join "$SEED" --host "$POD_HOST"
   fi
 fi
 

@@ -19,7 +19,7 @@ import { dirname } from 'node:path';
 
 /** Locks a file, creating it if necessary. @returns its descriptor, or `undefined` if it is locked. */
 export function lockFile(path: string): number | undefined {
-  const descriptor = openSync(path, constants.O_RDWR | constants.O_CREAT);
+  const descriptor = openSync(path, constants.O_RDWR | constants.O_CREAT | constants.O_NOFOLLOW);
   // An operator may create the file as root, while the node runs as a service user.
   if (process.getuid?.() === 0) inheritOwner(descriptor, dirname(path));
   if (tryLock(descriptor)) return descriptor;
