@@ -134,19 +134,23 @@ export function canDoWithout(ring: Ring, node: string): boolean {
   });
 }
 
-/** Stops further tokens from becoming joint. */
-export function pauseChange(ring: Ring): Ring | undefined {
+/**
+ * Stops further tokens from becoming joint.
+ *
+ * Like {@link resumeChange}, it returns a new epoch even if the state is unchanged. `ring` may be
+ * stale, and only a consensus round detects that.
+ */
+export function pauseChange(ring: Ring): Ring {
   const { change } = ring;
   assert(change !== undefined, 'a ring change is in progress');
-  return change.isPaused ? undefined : nextEpoch(ring, { change: { ...change, isPaused: true } });
+  return nextEpoch(ring, { change: { ...change, isPaused: true } });
 }
 
 /** Resumes a change. If `gone` is given, the change stops waiting for that node's data. */
-export function resumeChange(ring: Ring, gone?: string): Ring | undefined {
+export function resumeChange(ring: Ring, gone?: string): Ring {
   const { change } = ring;
   assert(change !== undefined, 'a ring change is in progress');
   const isKnown = gone === undefined || change.without.includes(gone);
-  if (isKnown && !change.isPaused) return undefined;
   const without = isKnown ? change.without : [...change.without, gone];
   return nextEpoch(ring, { change: { ...change, isPaused: false, without } });
 }
