@@ -103,6 +103,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'skips the write-back of a version that only one replica holds',
+    firstSeed: 4,
     edits: [
       {
         file: read,
@@ -114,6 +115,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'counts stale replicas as holding the newest version',
+    firstSeed: 4,
     edits: [
       {
         file: read,
@@ -152,6 +154,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'counts a hint as an acknowledgement',
+    firstSeed: 18,
     edits: [
       {
         file: write,
@@ -186,6 +189,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'counts a refusal as an acknowledgement',
+    firstSeed: 16,
     edits: [
       {
         file: write,
@@ -253,7 +257,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'joins a clock query that was already sent',
-    firstSeed: 420,
+    firstSeed: 439,
     edits: [
       {
         file: 'src/server/peers/open-requests.js',
@@ -284,7 +288,7 @@ export const mutants: readonly Mutant[] = [
       },
     ],
     profile: { ...busy, clockSkewMsMax: 240, keys: [7, 8] },
-    firstSeed: 4,
+    firstSeed: 9,
   },
   {
     name: 'deletes without a tombstone',
@@ -311,6 +315,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'ignores a failed flush',
+    firstSeed: 36,
     edits: [
       {
         file: 'src/server/storage/tables/group-commit.js',
@@ -328,7 +333,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'removes hints before they are delivered',
-    firstSeed: 12,
+    firstSeed: 17,
     edits: [
       {
         file: 'src/server/hinted-handoff/hint-dispatcher.js',
@@ -346,7 +351,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'drops hints over the limit without marking tokens dirty',
-    firstSeed: 84,
+    firstSeed: 101,
     edits: [
       {
         file: 'src/server/hinted-handoff/hint-store.js',
@@ -402,7 +407,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'streams no tombstones',
-    firstSeed: 225,
+    firstSeed: 276,
     edits: [
       {
         file: 'src/server/repair/range-streamer.js',
@@ -419,7 +424,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'ignores versions in anti-entropy digests',
-    firstSeed: 530,
+    firstSeed: 847,
     edits: [
       {
         file: 'src/server/storage/records/version-sums.js',
@@ -431,7 +436,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'serves reads from a node that lost its disk',
-    firstSeed: 23,
+    firstSeed: 34,
     edits: [
       {
         file: 'src/server/repair/rebuild.js',
@@ -571,7 +576,7 @@ export const paxosMutants: readonly Mutant[] = [
   {
     name: 'rejects a conditional write from a cached result that a put has superseded',
     edits: [{ file: conditional, find: 'if (isNewest)', replace: 'if (true)' }],
-    firstSeed: 304,
+    firstSeed: 629,
     profile: voting,
   },
   {
@@ -587,7 +592,7 @@ export const paxosMutants: readonly Mutant[] = [
   },
   {
     name: 'reports a write as applied before a majority has stored it',
-    firstSeed: 221,
+    firstSeed: 239,
     edits: [
       {
         file: conditional,
@@ -607,7 +612,7 @@ export const paxosMutants: readonly Mutant[] = [
         replace: 'this.#decides(node);',
       },
     ],
-    firstSeed: 420,
+    firstSeed: 430,
     profile: { ...votingWithCuts, conditional: 0.5 },
   },
   {
@@ -630,7 +635,7 @@ export const paxosMutants: readonly Mutant[] = [
   },
   {
     name: 'accepts a proposal older than its stored record',
-    firstSeed: 172,
+    firstSeed: 297,
     edits: [
       {
         file: voter,
@@ -653,7 +658,7 @@ export const paxosMutants: readonly Mutant[] = [
   },
   {
     name: 'serves reads after a restart that may have lost a visible write',
-    firstSeed: 35,
+    firstSeed: 50,
     edits: [
       {
         file: 'src/server/replica/request-router.js',
@@ -665,7 +670,7 @@ export const paxosMutants: readonly Mutant[] = [
   },
   {
     name: 'evaluates conditions after a restart that may have lost a visible write',
-    firstSeed: 45,
+    firstSeed: 48,
     edits: [
       { file: voter, find: 'if (condition && storage.isDoubted(key))', replace: 'if (false)' },
     ],
@@ -673,6 +678,7 @@ export const paxosMutants: readonly Mutant[] = [
   },
   {
     name: 'trusts its records after a restart without Paxos repair',
+    firstSeed: 33,
     edits: [
       {
         file: 'src/server/repair/paxos-repair.js',

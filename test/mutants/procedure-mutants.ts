@@ -7,6 +7,7 @@ export const procedureMutants: readonly Mutant[] = [
   {
     ...procedures,
     name: 'moves the version baseline during an import',
+    firstSeed: 16,
     edits: [
       {
         file: 'src/server/handlers/import-handler.js',
@@ -26,6 +27,7 @@ export const procedureMutants: readonly Mutant[] = [
   {
     ...procedures,
     name: 'founds a second cluster when its first node rebuilds',
+    firstSeed: 7,
     edits: [
       {
         file: 'src/server/node/open-node-storage.js',
@@ -47,6 +49,7 @@ export const procedureMutants: readonly Mutant[] = [
   {
     ...procedures,
     name: 'shrinks a preference list without streaming',
+    firstSeed: 9,
     edits: [
       {
         file: 'src/server/ring/ring-change.js',
@@ -58,6 +61,7 @@ export const procedureMutants: readonly Mutant[] = [
   {
     ...procedures,
     name: 'serves from an empty directory after a restore',
+    firstSeed: 16,
     edits: [
       {
         file: 'src/server/repair/rebuild.js',
@@ -79,6 +83,7 @@ export const procedureMutants: readonly Mutant[] = [
   {
     ...procedures,
     name: 'has no baseline on a node that is restored without a snapshot',
+    firstSeed: 16,
     edits: [
       {
         file: 'src/server/peers/cluster-joining.js',

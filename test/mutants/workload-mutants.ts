@@ -50,6 +50,7 @@ export const workloadMutants: readonly Mutant[] = [
   },
   {
     name: 'lets lock waiters ignore the tickets of other clients',
+    firstSeed: 6,
     edits: [
       {
         file: 'src/client/recipes/lock-contender.js',

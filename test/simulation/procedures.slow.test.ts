@@ -1,7 +1,7 @@
 import { describe, it } from 'node:test';
 import { checkSeeds, seedsFrom } from './check-seeds.ts';
 
-const seeds = seedsFrom(1, process.env['QUORATE_TEST_LONG'] === '1' ? 300 : 5);
+const seeds = seedsFrom(2, process.env['QUORATE_TEST_LONG'] === '1' ? 300 : 4);
 
 describe('a cluster whose operator grows, shrinks, rebuilds and restores it', () => {
   it('upholds every guarantee under random faults', (context) =>

@@ -17,7 +17,13 @@ import { Lockers } from './lockers.ts';
 import { OperatedCluster } from './operated-cluster.ts';
 import { Operator } from './operator.ts';
 import { type Profile, profileOf } from './profile.ts';
-import { fencingToken, importExport, missingWrites, placeSnapshots } from './restores.ts';
+import {
+  fencingToken,
+  importExport,
+  missingWrites,
+  placeSnapshots,
+  unrebuiltWrites,
+} from './restores.ts';
 import {
   clusterOptionsOf,
   latencyMs,
@@ -251,7 +257,9 @@ class ProceduresRun {
     site.operator.log.push(
       `restore ${cluster.names.join(', ')}${missing ? ` without a snapshot of ${missing}` : ''}`,
     );
+    const unrebuilt = missing ? unrebuiltWrites(cluster, missing, backup.acknowledged) : [];
     await this.#checkRestored(old, site, backup.acknowledged);
+    this.problems.push(...(await cluster.time.settle(Promise.resolve(unrebuilt), lifeMsMax)));
     return site;
   }
 

@@ -65,6 +65,31 @@ export async function missingWrites(
   return (await Promise.all(reads)).flat();
 }
 
+/**
+ * Inspects a node that had no snapshot as soon as it serves reads. A quorum read would usually hide a
+ * missing record.
+ *
+ * @returns a message for each write that the node replicates but lacks.
+ */
+export async function unrebuiltWrites(
+  cluster: OperatedCluster,
+  node: string,
+  acknowledged: Acknowledged,
+): Promise<string[]> {
+  const isServing = () =>
+    cluster.joined.includes(node) && cluster.engine(node).links.replicaStatusOf(node).servesReads;
+  while (!isServing()) await cluster.time.sleep(retryMs);
+  if (cluster.ring.change !== undefined) return [];
+  return [...acknowledged].flatMap(([name, version]) => {
+    const key = encodeText(name);
+    const record = cluster.engine(node).storage.get(key);
+    const isHeld = record !== undefined && formatVersion(record.version) >= version;
+    return isHeld || !cluster.replicasOf(key).includes(node)
+      ? []
+      : [`${node} serves reads without ${name}`];
+  });
+}
+
 /** Creates a lock key as soon as a node allows it. @returns the fencing token, if no earlier try applied. */
 export async function fencingToken(
   cluster: OperatedCluster,
