@@ -53,6 +53,8 @@ export class LockQueue {
   readonly #skipped = new Set<string>();
   /** Whether a write that timed out may have left tickets of this client. */
   #isUncertain = false;
+  /** The ticket last proposed for each waiter, which keeps it if an uncertain write has applied. */
+  readonly #proposed = new WeakMap<TicketOwner, Ticket>();
 
   constructor(context: RecipeContext, lockKey: string) {
     this.#context = context;
@@ -125,7 +127,12 @@ export class LockQueue {
       stored.at(-1)?.number ?? 0,
       ...owners.map(({ ticket }) => ticket?.number ?? 0),
     );
-    const own = owners.map(({ ticket }) => ticket ?? { client: this.#client, number: ++last });
+    const own = owners.map((owner) => {
+      const applied = stored.find((ticket) => isSameTicket(ticket, this.#proposed.get(owner)));
+      const ticket = owner.ticket ?? applied ?? { client: this.#client, number: ++last };
+      this.#proposed.set(owner, ticket);
+      return ticket;
+    });
     const tickets = [...this.#foreignTickets, ...own].sort(compareTickets);
     const isSame =
       tickets.length === stored.length &&
