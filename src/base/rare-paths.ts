@@ -37,7 +37,7 @@ export type RarePath = (typeof rarePaths)[number];
 
 const counts = new Map<RarePath, number>();
 
-/** Counts one passage through a rare path. */
+/** Counts one execution of a rare path. */
 export function reached(path: RarePath): void {
   counts.set(path, (counts.get(path) ?? 0) + 1);
 }

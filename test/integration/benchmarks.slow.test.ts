@@ -66,7 +66,8 @@ describe('npm run bench', () => {
     }>('compare', ['--rounds', '1', '--seconds', '0.5', '--in-flight', '2']);
     assert.equal(rows.length, 6 + 6 + 3 + 10 + 4);
     for (const { tool, subject, callsPerSecond, errors, absent } of rows) {
-      const isOurs = tool !== 'h2load' && !subject.startsWith('etcd');
+      // The list rows also use h2load.
+      const isOurs = tool !== 'h2load' && tool !== 'lists' && !subject.startsWith('etcd');
       if (absent !== undefined && !isOurs) assert.match(absent, /is not installed/);
       else assert.ok((callsPerSecond ?? 0) > 0 && errors === 0, `${tool}, ${subject}`);
     }
