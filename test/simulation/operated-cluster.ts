@@ -57,6 +57,11 @@ export class OperatedCluster extends SimulatedCluster {
     return new Set(this.joined.map((node) => this.#resourcesOf(node).disk.ownData.clusterId));
   }
 
+  /** The nodes of the replicas file, including those that have left. */
+  get founders(): readonly string[] {
+    return this.#file.map(({ name }) => name);
+  }
+
   /** Whether a running node asks for `--join` and was started without it. */
   waitsForSeed(node: string): boolean {
     return this.#toldToJoin.has(node) && this.isUp(node) && !this.engine(node).links.isJoined;
@@ -94,7 +99,7 @@ export class OperatedCluster extends SimulatedCluster {
   ): Promise<OpenedNode> {
     const { node } = context;
     const { hintLimits = {}, mode = 'BOTH', partitioner, replicationFactor = 3 } = this.#options;
-    const isFounder = this.#file.some(({ name }) => name === node);
+    const isFounder = this.founders.includes(node);
     const disk = this.disk(node);
     const isTold = this.#toldToJoin.delete(node);
     const resources = await disk

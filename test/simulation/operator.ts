@@ -38,8 +38,8 @@ export class Operator {
     this.#cluster = cluster;
     this.#random = random;
     this.#faults = faults;
-    this.#nextNumber =
-      1 + Math.max(...cluster.names.map((name) => Number(name.replace(/\D/g, ''))));
+    const usedNames = [...cluster.founders, ...cluster.names];
+    this.#nextNumber = 1 + Math.max(...usedNames.map((name) => Number(name.replace(/\D/g, ''))));
   }
 
   /** Waits until every node has joined the cluster and has all its data. */
