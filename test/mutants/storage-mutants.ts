@@ -32,7 +32,13 @@ const alone: Partial<Profile> = {
 export const storageMutants: readonly Mutant[] = [
   {
     name: 'acknowledges a write before its journal frame is durable',
-    edits: [{ file: journal, find: 'await this.#file.write(', replace: 'void this.#file.write(' }],
+    edits: [
+      {
+        file: journal,
+        find: 'await this.#file.write(frame',
+        replace: 'void this.#file.write(frame',
+      },
+    ],
     profile: alone,
   },
   {

@@ -19,7 +19,8 @@ export interface JournalFile {
  * Frames are page-aligned, so a torn write cannot corrupt another frame. Page numbers keep
  * increasing from one lap of the file to the next, and a frame stores the number of its first page,
  * so recovery cannot mistake a frame from an earlier lap for a new one. The checksum also covers
- * the data id.
+ * the data id. The header of a torn frame is erased before the next append, because a second torn
+ * write could supply the missing sectors and revive a frame that recovery has discarded.
  *
  * The last checkpointed frame is always retained. If recovery cannot read it, the journal is
  * corrupt or does not match the database.
@@ -33,11 +34,14 @@ export class Journal {
   #newest: number;
   /** The page after the newest frame. */
   #next: number;
+  /** Pending writes that erase the headers of torn frames. */
+  readonly #erasures: PageWrite[];
 
   private constructor(
     file: JournalFile,
     owner: Uint8Array,
     { pages, oldest, newest, next }: JournalExtent,
+    erasures: PageWrite[],
   ) {
     this.#file = file;
     this.#owner = owner;
@@ -45,6 +49,7 @@ export class Journal {
     this.#oldest = oldest;
     this.#newest = newest;
     this.#next = next;
+    this.#erasures = erasures;
   }
 
   /** The contents of an empty journal. `size` must be several times the largest frame. */
@@ -87,7 +92,15 @@ export class Journal {
     for (let page = next; page < oldest + pages; page++) {
       if (frameAt(page) !== undefined) return undefined;
     }
-    return { journal: new Journal(file, owner, { pages, oldest, newest, next }), changes };
+    const erasures = [...new Set([next, lapStart(next, pages)])].flatMap((page) => {
+      const position = (page % pages) * pageBytes;
+      const found = bytes.subarray(position, position + pageBytes);
+      if (!hasHeader({ page, pages, owner }, found)) return [];
+      // Only the first sector changes, so this write is atomic.
+      return [{ bytes: Buffer.from(found).fill(0, 0, headerBytes), position }];
+    });
+    const extent = { pages, oldest, newest, next };
+    return { journal: new Journal(file, owner, extent, erasures), changes };
   }
 
   /** Page number of the newest durable frame. */
@@ -112,6 +125,8 @@ export class Journal {
     assert(place !== undefined, 'the frame fits in the journal');
     const where = { page: place, pages: this.#pages, owner: this.#owner };
     const frame = encodeFrame(where, changes, place - this.#next);
+    for (const { bytes, position } of this.#erasures) await this.#file.write(bytes, position);
+    this.#erasures.length = 0;
     await this.#file.write(frame, (place % this.#pages) * pageBytes);
     this.#newest = place;
     this.#next = place + pages;
@@ -139,6 +154,11 @@ interface JournalExtent {
   readonly oldest: number;
   readonly newest: number;
   readonly next: number;
+}
+
+interface PageWrite {
+  readonly bytes: Uint8Array;
+  readonly position: number;
 }
 
 /** Rounds a page number up to the start of a lap. */
@@ -210,12 +230,18 @@ function encodeFrame(
   return frame;
 }
 
+/** Whether `bytes` starts with the header of a frame at the given address. */
+function hasHeader({ page, pages }: FrameAddress, bytes: Buffer): boolean {
+  if (bytes.length < headerBytes) return false;
+  return bytes.readUInt16LE(8) === pages && bytes.readUIntLE(12, 6) === page;
+}
+
 /** Decodes the frame at the start of `bytes`; `undefined` if it is stale, torn or corrupt. */
-function decodeFrame({ page, pages, owner }: FrameAddress, bytes: Buffer): Frame | undefined {
-  if (bytes.length < headerBytes) return undefined;
+function decodeFrame(address: FrameAddress, bytes: Buffer): Frame | undefined {
+  if (!hasHeader(address, bytes)) return undefined;
+  const { page, owner } = address;
   const end = bytes.readUInt32LE(4);
-  const isHere = bytes.readUInt16LE(8) === pages && bytes.readUIntLE(12, 6) === page;
-  if (!isHere || end < headerBytes || end > bytes.length) return undefined;
+  if (end < headerBytes || end > bytes.length) return undefined;
   const frame = bytes.subarray(0, end);
   if (recordChecksum(owner, frame, 4) !== frame.readUInt32LE(0)) return undefined;
   const changes: TableChange[] = [];

@@ -53,6 +53,9 @@ const arbitraryCut = fc.record({
   sectors: fc.constantFrom('none', 'all', 'even', 'odd', 'first'),
   isFlushingKept: fc.boolean(),
 });
+/** The writes of one process, and the power loss that ends it. */
+const arbitraryLife = fc.tuple(fc.array(arbitraryWrite, { maxLength: 40 }), arbitraryCut);
+type Life = typeof arbitraryLife extends fc.Arbitrary<infer Value> ? Value : never;
 const keptSectors = {
   none: () => false,
   all: () => true,
@@ -60,6 +63,12 @@ const keptSectors = {
   odd: (sector: number) => sector % 2 === 1,
   first: (sector: number) => sector === 0,
 };
+/** The second torn write supplies the sector that the first one lost, with the same bytes. */
+const tornTwice = [
+  [[{ keys: [0, 0, 0, 0], length: 114, pauseMs: 0 }], { sectors: 'even', isFlushingKept: false }],
+  [[{ keys: [0], length: 9_000, pauseMs: 0 }], { sectors: 'odd', isFlushingKept: false }],
+  [[], { sectors: 'none', isFlushingKept: false }],
+] satisfies Life[];
 
 describe('JournaledTables', () => {
   for (const microtasks of [0, 1, 2, 3, 4]) {
@@ -106,10 +115,7 @@ describe('JournaledTables', () => {
   });
 
   it('recovers each acknowledged write, or a newer one, after every power loss', async () => {
-    const lives = fc.array(fc.tuple(fc.array(arbitraryWrite, { maxLength: 40 }), arbitraryCut), {
-      minLength: 1,
-      maxLength: 6,
-    });
+    const lives = fc.array(arbitraryLife, { minLength: 1, maxLength: 6 });
     await fc.assert(
       fc.asyncProperty(lives, async (runs) => {
         const time = new SimulatedTime();
@@ -152,7 +158,7 @@ describe('JournaledTables', () => {
           disk.cut(isFlushingKept);
         }
       }),
-      { numRuns: 200 },
+      { numRuns: 200, examples: [[tornTwice]] },
     );
   });
 
