@@ -121,6 +121,7 @@ export class Ring {
   readonly zones: Zones;
   /** Caches {@link tokensHeld} by node. */
   readonly #held = new Map<string, TokenSet>();
+  #targetLists: readonly (readonly string[])[] | undefined;
 
   constructor(init: RingInit) {
     assert(init.owners.length === tokenCount, 'a ring has 256 owners');
@@ -160,7 +161,8 @@ export class Ring {
   /** The preference list of each token once the current change, if any, is complete. */
   targetLists(): readonly (readonly string[])[] {
     const { owners = this.owners, replicationFactor = this.replicationFactor } = this.change ?? {};
-    return preferenceLists(owners, replicationFactor, this.targetZones);
+    this.#targetLists ??= preferenceLists(owners, replicationFactor, this.targetZones);
+    return this.#targetLists;
   }
 
   get hasZones(): boolean {

@@ -14,6 +14,7 @@ import {
   nextFoundingStep,
 } from './cluster-founding.ts';
 import type { OwnData } from './data-history.ts';
+import { clockAdvice, splitAdvice, waitAdvice } from './founding-advice.ts';
 
 /** Dependencies of {@link ClusterJoining}. */
 export interface ClusterJoiningContext extends NodeContext {
@@ -38,9 +39,6 @@ const warnAfterMs = 2_000;
 const redialMsMax = 1_500;
 /** How long a call from a later member prevents founding. */
 const laterMemberMs = 60_000;
-
-const seedAdvice =
-  'restart it with --rebuild --join HOST:PORT, naming a running node of its cluster';
 
 /** Obtains a node's cluster ID, following the rules in `cluster-founding.ts`. */
 export class ClusterJoining {
@@ -84,7 +82,7 @@ export class ClusterJoining {
     const { node, ownData, ring } = this.#context;
     if (ownData.clusterId === '' || ring.current.nodes.length > 1 || !this.#hasLaterMember)
       return undefined;
-    return `${node} serves as a cluster of its own, but other nodes call it as a member of theirs: if it has lost its data, ${seedAdvice}`;
+    return splitAdvice(node);
   }
 
   /** Re-evaluates the rules, for example after a handshake. */
@@ -105,9 +103,9 @@ export class ClusterJoining {
     // A sole founder has no peer to ask, so it first gives later members time to call.
     const isSoleFounder = ring.current.nodes.length === 1 && ownData.origin.id !== '';
     if (isSoleFounder && this.#waitedMs < redialMsMax) return;
-    if (this.#awaitsClocks())
-      return this.#warn('the clocks of the nodes disagree; correct them to restore');
-    const agreed = await this.#agree();
+    const first = this.#nextStep();
+    if (this.#awaitsClocks(first)) return this.#warn(clockAdvice);
+    const agreed = this.#usesRegister(first) ? await this.#agree() : undefined;
     // Decide again: a peer may have supplied an ID during the call to the register.
     const step = this.#nextStep();
     const identity = step.kind === 'take' ? this.#taken(step) : (agreed ?? this.#drawn(step));
@@ -134,16 +132,15 @@ export class ClusterJoining {
   }
 
   /** A baseline from a slow clock would lower the fencing tokens of a restored cluster. */
-  #awaitsClocks(): boolean {
+  #awaitsClocks({ kind }: FoundingStep): boolean {
     const { clock, heard } = this.#context;
-    const isFounding = this.#isRestoring && this.#nextStep().kind === 'draw';
+    const isFounding = kind === 'draw' && this.#isRestoring;
     return isFounding && !medianTime(clock.realtimeMs(), heard()).isAgreed;
   }
 
-  #usesRegister(): boolean {
+  #usesRegister({ kind }: FoundingStep): boolean {
     // A peer that has not been contacted yet may already have an ID.
     if (this.#startedAtMs === undefined) return false;
-    const { kind } = this.#nextStep();
     // The register may have lost the ID of a rebuilding node, and has the baseline from before a restore.
     const isNew = !this.#context.ownData.origin.isRebuilding && !this.#isRestoring;
     return kind === 'draw' || (kind === 'wait' && isNew);
@@ -151,7 +148,7 @@ export class ClusterJoining {
 
   async #agree(): Promise<ClusterIdentity | undefined> {
     const { register, ring } = this.#context;
-    if (register === undefined || !this.#usesRegister()) return undefined;
+    if (register === undefined) return undefined;
     const proposed = this.#newIdentity();
     const agreed = await register.agree(proposed);
     if (agreed === undefined || (ring.current.epoch === firstEpoch && !this.#isRestoring))
@@ -168,17 +165,18 @@ export class ClusterJoining {
 
   /** A new identity; `undefined` if the node must keep waiting. */
   #drawn(step: Exclude<FoundingStep, { readonly kind: 'take' }>): ClusterIdentity | undefined {
-    const { clock, register } = this.#context;
+    const { clock, ownData, register } = this.#context;
     const nowMs = clock.monotonicMs();
     if (step.kind === 'draw') {
-      if (this.#awaitsClocks()) return undefined;
+      if (this.#awaitsClocks(step)) return undefined;
       // A peer that just connected may be able to reach the register, so give it time to do so.
       this.#generateAtMs ??= nowMs + (register === undefined ? 0 : registerMsMax);
       return nowMs >= this.#generateAtMs ? this.#newIdentity() : undefined;
     }
     if (step.kind === 'needs-seed') reached('founding: node needs a seed');
     this.#generateAtMs = undefined;
-    this.#warn(this.#obstacleOf(step));
+    const { isRebuilding } = ownData.origin;
+    this.#warn(waitAdvice(step, { isRebuilding, isRestoring: this.#isRestoring }));
     return undefined;
   }
 
@@ -194,18 +192,6 @@ export class ClusterJoining {
       clusterId: withLineage(drawId(random), ownData.lineage),
       versionBaseline: isMixed ? 0n : baseline,
     };
-  }
-
-  #obstacleOf(step: FoundingStep): string {
-    if (step.kind === 'snapshots-differ')
-      return 'the snapshots differ; restore snapshots between which the ring did not change';
-    if (step.kind !== 'wait') return `no node that it knows has the cluster's data; ${seedAdvice}`;
-    const waiting = `waiting for ${step.for.join(', ')}`;
-    if (this.#context.ownData.origin.isRebuilding)
-      return `${waiting}; if they have left the cluster, ${seedAdvice}`;
-    return this.#isRestoring
-      ? `${waiting}; a restored cluster starts when all its nodes are connected`
-      : `${waiting}; a new cluster starts when all nodes in the replicas file are connected`;
   }
 
   #warn(obstacle: string): void {

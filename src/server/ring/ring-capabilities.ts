@@ -64,8 +64,9 @@ export function requireRingSupport(
 ): void {
   const nodes = ring.nodes.filter((node) => !next.change?.without.includes(node));
   for (const { capability, field, name, isUsedBy } of features) {
+    if (isUsedBy(ring) || !isUsedBy(next)) continue;
     const missing = nodes.filter((node) => !gate.supports(node, capability));
-    if (isUsedBy(ring) || !isUsedBy(next) || missing.length === 0) continue;
+    if (missing.length === 0) continue;
     const message = `every node must run a release that supports ${name}: upgrade or start ${missing.join(', ')} first`;
     throw QuorateError.invalid(field, message);
   }

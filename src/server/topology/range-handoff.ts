@@ -67,11 +67,11 @@ export class RangeHandoff {
     if (tokens.length === 0) return;
     const released = TokenSet.of(tokens);
     const isReleased = (key: Uint8Array) => released.has(ring.partitioner.tokenOf(key));
-    const isSettled = areTokensSettled(ring);
+    const isPlacementFinal = areTokensSettled(ring);
     // A write that was admitted before the token moved is invisible until it is durable.
-    if (isSettled) await floors.flushBarrier();
+    if (isPlacementFinal) await floors.flushBarrier();
     await removeProposals(storage, isReleased);
-    if (!isSettled) return;
+    if (!isPlacementFinal) return;
     await abandonCorruptKeys(storage, isReleased);
     const comparisons = this.#comparisons(ring, released);
     let deleted = 0;
