@@ -132,6 +132,14 @@ export function storageConformance(name: string, open: () => Promise<Storage>): 
         assert.equal(ballotMsOf(), 5);
       });
 
+      it('stays listed if it is accepted again while its record is being written', async () => {
+        await storage.propose(key, proposalOf(next, 4));
+        const stored = put(key, proposalOf(next, 4).record);
+        await Promise.all([stored, storage.propose(key, proposalOf(next, 5))]);
+        const { found } = storage.proposals(new Uint8Array(), 2);
+        assert.deepEqual([found.length, storage.proposalCount()], [1, 1]);
+      });
+
       it('is listed in key order, and dropped unless it was replaced', async () => {
         for (const name of [3, 1, 2])
           await storage.propose(numberKey(name), proposalOf(next, name));

@@ -120,18 +120,24 @@ export class Proposals {
     return entry.unflushed === undefined || (entry.flushed ?? false);
   }
 
-  /** Whether the transaction that stores a version must also delete the key's proposal. */
-  isSettledBy(key: Uint8Array, stored: Version): boolean {
+  /**
+   * Call when a version is about to be stored.
+   *
+   * @returns whether the same transaction must delete the key's proposal.
+   */
+  settle(key: Uint8Array, stored: Version): boolean {
     if (this.#index.size === 0) return false;
     const entry = this.#index.get(bytesToMapKey(key));
-    return entry?.version !== undefined && compareVersions(stored, entry.version) >= 0;
+    if (entry?.version === undefined || compareVersions(stored, entry.version) < 0) return false;
+    entry.isSettling = true;
+    return true;
   }
 
-  /** Updates the index after such a transaction, preserving a newer proposal. */
+  /** Updates the index after such a transaction, preserving a proposal that was kept meanwhile. */
   removed(key: Uint8Array, stored: Version): void {
     const mapKey = bytesToMapKey(key);
     const entry = this.#index.get(mapKey);
-    if (entry === undefined || compareVersions(entry.version, stored) > 0) return;
+    if (!entry?.isSettling || compareVersions(entry.version, stored) > 0) return;
     this.#index.delete(mapKey);
     this.#doubted.delete(mapKey);
   }
@@ -172,4 +178,6 @@ interface IndexEntry {
   readonly version: Version | undefined;
   unflushed?: Proposal | undefined;
   readonly flushed?: Promise<void>;
+  /** Whether a transaction that deletes the row has been submitted. */
+  isSettling?: boolean;
 }

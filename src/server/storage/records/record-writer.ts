@@ -215,7 +215,7 @@ export class RecordWriter {
       known.flight.waiting.value = value;
       known.flight.version = record.version;
     }
-    if (this.#proposals.isSettledBy(key, record.version)) {
+    if (this.#proposals.settle(key, record.version)) {
       changes.push({ table: 'proposals', key, value: undefined });
       if (known.flight !== undefined) known.flight.settles = key;
     }
