@@ -144,19 +144,23 @@ export class Backups {
     await Promise.all(calls);
   }
 
-  async #dropHints(): Promise<void> {
-    const holder = this.#anyNode();
-    await this.#cluster.ask(holder, async (handlers) => {
-      const context = { timeoutMs: 5_000 };
-      for (const { node, count } of (await handlers.listHints({}, context)).targets) {
-        if (count > 0n) await handlers.dropHints({ node }, context);
-      }
-    });
+  #dropHints(): Promise<void> {
+    return dropHints(this.#cluster, this.#anyNode());
   }
 
   #anyNode(): string {
     return this.#random.pick(this.#cluster.joined);
   }
+}
+
+/** Drops every hint that a node holds. */
+export function dropHints(cluster: OperatedCluster, holder: string): Promise<void> {
+  return cluster.ask(holder, async (handlers) => {
+    const context = { timeoutMs: 5_000 };
+    for (const { node, count } of (await handlers.listHints({}, context)).targets) {
+      if (count > 0n) await handlers.dropHints({ node }, context);
+    }
+  });
 }
 
 /** Faults explain a failed request, but not an error of any other type. */

@@ -7,7 +7,7 @@ import {
   ringActions,
 } from '../../src/wire/cluster-proto.ts';
 import type { SeededRandom } from '../support/simulated-time.ts';
-import { rethrowUnlessFailedRequest } from './backups.ts';
+import { dropHints, rethrowUnlessFailedRequest } from './backups.ts';
 import type { Faults } from './faults.ts';
 import type { OperatedCluster } from './operated-cluster.ts';
 
@@ -73,7 +73,7 @@ export class Operator {
     const labels = nodes.map((node) => `${node}=${random.pick(['a', 'b', 'c', ''])}`);
     const replicas = [
       'replicas',
-      { replicationFactor: random.pick([1, 2, 3, 3, 3, 4, 5, 5]) },
+      { replicationFactor: random.pick([1, 1, 2, 3, 3, 4, 5, 5]) },
     ] as const;
     const [action, parameters] = random.pick<readonly [RingAction, Parameters]>([
       ['move', { first, last: Math.min(255, first + random.below(64)), node: random.pick(nodes) }],
@@ -147,6 +147,8 @@ export class Operator {
   async #change(action: RingAction, parameters: Parameters, interfere = () => this.#interfere()) {
     const cluster = this.#cluster;
     const label = `ring ${action} ${Object.values(parameters).join(' ')}`;
+    const mayShrink = action === 'leave' || action === 'replicas';
+    if (this.#random.fraction() < (mayShrink ? 0.5 : 0.15)) await this.#makeReplicasStale();
     if (this.#random.fraction() < 0.15) this.loseDisk();
     this.#note(label);
     await this.#retry(label, async () => {
@@ -160,6 +162,23 @@ export class Operator {
     await cluster.time.sleep(this.#random.below(2_500));
     await interfere();
     await this.#until(label, () => this.#isOverEverywhere());
+  }
+
+  /** Takes a minority of the replicas down for maintenance, and drops the hints for them. */
+  async #makeReplicasStale(): Promise<void> {
+    const cluster = this.#cluster;
+    const minority = Math.floor((cluster.ring.replicas - 1) / 2);
+    const nodes = cluster.ring.nodes.filter((node) => cluster.joined.includes(node));
+    const first = this.#random.below(nodes.length);
+    const stale = [...nodes, ...nodes].slice(first, first + Math.min(minority, nodes.length));
+    if (stale.length === 0) return;
+    this.#note(`stop ${stale.join(', ')} and drop their hints`);
+    for (const node of stale) cluster.kill(node, 'cached');
+    await cluster.time.sleep(2_000);
+    await Promise.all(
+      cluster.joined.map((node) => dropHints(cluster, node).catch(rethrowUnlessFailedRequest)),
+    );
+    for (const node of stale) this.#faults.boot(node);
   }
 
   async #interfere(): Promise<void> {
