@@ -73,6 +73,8 @@ export interface RingView {
 
 /** Holds the current ring and adopts newer epochs. */
 export interface RingKeeper extends RingView {
+  /** Set until the ring that a rebuild inherited is replaced; see `StoredRing.formerCluster`. */
+  readonly formerCluster?: string | undefined;
   /**
    * Persists a newer ring and only then makes it current. A node that lost the ring in a crash
    * would otherwise accept stale requests that its peers reject.

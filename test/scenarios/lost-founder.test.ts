@@ -1,16 +1,24 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { planJoin, planLeave } from '../../src/server/ring/ring-plan.ts';
+import { takeSnapshots } from '../simulation/backups.ts';
 import { OperatedCluster } from '../simulation/operated-cluster.ts';
+import { dataPath } from '../support/simulated-disk.ts';
 
-/** A cluster in which replica0 is the only founder left, beside two nodes that joined. It holds key 7. */
-async function outgrown(founders: number): Promise<OperatedCluster> {
-  const cluster = new OperatedCluster({ nodes: founders });
+/** A new cluster that holds key 7. */
+async function founded(nodes: number, seed = 1): Promise<OperatedCluster> {
+  const cluster = new OperatedCluster({ nodes, seed });
+  await cluster.time.settle(Promise.all(cluster.names.map((node) => cluster.boot(node))));
+  await cluster.put('replica0', 7, 'kept', 'ALL');
+  return cluster;
+}
+
+/** A cluster that two nodes have joined and, by default, all founders but replica0 have left. */
+async function grown(founders: number, leaving = founders - 1): Promise<OperatedCluster> {
+  const cluster = await founded(founders);
   const { time } = cluster;
   const settled = () => time.until(() => cluster.isRingSettled(), 60_000, 100);
-  const leavers = cluster.names.slice(1);
-  await time.settle(Promise.all(cluster.names.map((node) => cluster.boot(node))));
-  await cluster.put('replica0', 7, 'kept');
+  const leavers = cluster.names.slice(1, 1 + leaving);
   for (const node of ['replica8', 'replica9']) {
     cluster.add(node);
     await time.settle(cluster.boot(node));
@@ -23,6 +31,12 @@ async function outgrown(founders: number): Promise<OperatedCluster> {
     cluster.retire(node);
   }
   cluster.kill('replica0');
+  return cluster;
+}
+
+/** The same cluster after replica0 has lost its disk. */
+async function outgrown(founders: number): Promise<OperatedCluster> {
+  const cluster = await grown(founders);
   cluster.wipe('replica0');
   return cluster;
 }
@@ -77,5 +91,81 @@ describe('a founder that lost its disk and finds no peer in the replicas file', 
     cluster.disk('replica0').omitFlag();
     await checkWaitsForSeed(cluster);
     await checkRebuildsWithSeed(cluster);
+  });
+});
+
+describe('a sole founder that rebuilds while no peer calls', () => {
+  async function rebuildInSilence(cluster: OperatedCluster): Promise<void> {
+    cluster.kill('replica0');
+    for (const peer of cluster.names.slice(1)) cluster.network.cut(peer, 'replica0');
+    cluster.disk('replica0').rebuild();
+    cluster.setSeed('replica0', false);
+    void cluster.boot('replica0');
+    await cluster.time.advance(60_000);
+  }
+
+  it('starts over if its files show that it is alone', async () => {
+    const cluster = await founded(1);
+    await rebuildInSilence(cluster);
+    await cluster.put('replica0', 8, 'new');
+    assert.equal(await cluster.get('replica0', 7), undefined);
+  });
+
+  it('does so with an unreachable seed too, as the Helm chart passes one', async () => {
+    const cluster = await founded(1);
+    for (const isRebuilt of [true, false]) {
+      cluster.kill('replica0');
+      if (isRebuilt) cluster.disk('replica0').rebuild();
+      cluster.setSeed('replica0', true);
+      await cluster.time.settle(cluster.boot('replica0'));
+      await cluster.time.advance(40_000);
+      await cluster.put('replica0', 8, 'new');
+    }
+  });
+
+  it('asks for a seed if its files come from a start that joined no cluster', async () => {
+    const cluster = await outgrown(1);
+    cluster.disk('replica0').omitFlag();
+    await checkWaitsForSeed(cluster);
+    await rebuildInSilence(cluster);
+    assert.ok(cluster.waitsForSeed('replica0'));
+  });
+});
+
+describe('a node that rebuilds on the files of another cluster', () => {
+  it('does not spread their ring, and drops it when it is given a seed', async () => {
+    const files = (await grown(3, 0)).disk('replica0').copyFolder(dataPath);
+    const cluster = await founded(3, 2);
+    const ringOf = (node: string) => cluster.engine(node).ring.current;
+    const { versionBaseline } = ringOf('replica1');
+    cluster.kill('replica0');
+    cluster.wipe('replica0');
+    cluster.disk('replica0').putBack(files);
+    await checkWaitsForSeed(cluster);
+    await checkRebuildsWithSeed(cluster);
+    for (const node of cluster.names) {
+      assert.deepEqual(ringOf(node).nodes, cluster.founders);
+      assert.equal(ringOf(node).versionBaseline, versionBaseline);
+    }
+  });
+});
+
+describe('a restore of the founders', () => {
+  it('completes while a node that joined after the snapshots is still running', async () => {
+    const cluster = await founded(3);
+    const { time } = cluster;
+    const snapshots = await time.settle(takeSnapshots(cluster));
+    cluster.add('replica9');
+    await time.settle(cluster.boot('replica9'));
+    for (const [node, snapshot] of snapshots ?? assert.fail()) {
+      cluster.kill(node);
+      cluster.restore(node, snapshot);
+    }
+    await time.advance(5_000);
+    for (const node of cluster.founders) {
+      void cluster.boot(node);
+      await time.advance(5_000);
+    }
+    assert.equal(await cluster.get('replica1', 7), 'kept');
   });
 });

@@ -92,6 +92,15 @@ describe('a leave that shortens the preference lists', () => {
       handlersOf(cluster, 'replica1').changeRing(request, { timeoutMs: 2_000 });
     await assert.rejects(plan, /reducing the number of replicas: upgrade or start replica0 first/);
   });
+
+  it('is planned although the release of the leaving node is unknown', async () => {
+    const cluster = await SimulatedCluster.start({ isDurable: true, nodes: 3 });
+    for (const node of ['replica1', 'replica2']) cluster.kill(node);
+    await Promise.all([cluster.boot('replica1'), cluster.time.advance(5_000)]);
+    const request = { ...defaults, action: ringActions.leave, node: 'replica2' };
+    const plan = await handlersOf(cluster, 'replica1').changeRing(request, { timeoutMs: 2_000 });
+    assert.notEqual(plan.planId, '');
+  });
 });
 
 describe('a change of the replication factor', () => {

@@ -84,27 +84,11 @@ export class Backups {
     this.lastExport = { entries, acknowledged };
   }
 
-  /** Takes a snapshot of every node in turn. The set counts only if the ring stayed the same. */
   async snapshot(): Promise<void> {
-    const cluster = this.#cluster;
     const { acknowledged } = this.#workloads.coldKeys;
-    const { epoch, nodes, replicas } = cluster.ring;
-    const directory = `/snapshot-${cluster.time.nowMs}`;
-    const snapshots = new Map<string, FolderCopy>();
-    for (const node of nodes) {
-      if (!cluster.joined.includes(node) || cluster.engine(node).ring.current.epoch !== epoch)
-        return;
-      await cluster.ask(node, async (handlers) => {
-        for await (const { done } of handlers.snapshot(
-          { directory },
-          { onCancel: () => undefined },
-        )) {
-          if (done) snapshots.set(node, cluster.disk(node).copyFolder(directory));
-        }
-      });
-      if (!cluster.isUp(node) || cluster.engine(node).ring.current.epoch !== epoch) return;
-    }
-    this.lastSnapshots = { snapshots, acknowledged, isRedundant: replicas >= 2 };
+    const isRedundant = this.#cluster.ring.replicas >= 2;
+    const snapshots = await takeSnapshots(this.#cluster);
+    if (snapshots !== undefined) this.lastSnapshots = { snapshots, acknowledged, isRedundant };
   }
 
   /** Imports a record that another cluster has just written, while clients race to create other keys. */
@@ -151,6 +135,27 @@ export class Backups {
   #anyNode(): string {
     return this.#random.pick(this.#cluster.joined);
   }
+}
+
+/** Takes a snapshot of every node in turn. @returns `undefined` unless the ring stayed the same. */
+export async function takeSnapshots(
+  cluster: OperatedCluster,
+): Promise<ReadonlyMap<string, FolderCopy> | undefined> {
+  const { epoch, nodes } = cluster.ring;
+  const directory = `/snapshot-${cluster.time.nowMs}`;
+  const snapshots = new Map<string, FolderCopy>();
+  const hasRing = (node: string) => cluster.engine(node).ring.current.epoch === epoch;
+  for (const node of nodes) {
+    if (!cluster.joined.includes(node) || !hasRing(node)) return undefined;
+    await cluster.ask(node, async (handlers) => {
+      const progress = handlers.snapshot({ directory }, { onCancel: () => undefined });
+      for await (const { done } of progress) {
+        if (done) snapshots.set(node, cluster.disk(node).copyFolder(directory));
+      }
+    });
+    if (!cluster.isUp(node) || !hasRing(node)) return undefined;
+  }
+  return snapshots;
 }
 
 /** Drops every hint that a node holds. */

@@ -67,6 +67,12 @@ export class OperatedCluster extends SimulatedCluster {
     return this.#toldToJoin.has(node) && this.isUp(node) && !this.engine(node).links.isJoined;
   }
 
+  /** Decides whether a founder's next start passes `--join`, regardless of what it asked for. */
+  setSeed(node: string, hasSeed: boolean): void {
+    if (hasSeed) this.#toldToJoin.add(node);
+    else this.#toldToJoin.delete(node);
+  }
+
   /** Makes a node's next start pass `--restore`, on its snapshot or on an empty directory. */
   restore(node: string, snapshot: FolderCopy | undefined): void {
     this.disk(node).restore(snapshot ?? new Map());

@@ -7,9 +7,10 @@ import type { SessionState } from '../../zookeeper/session-keeper.ts';
 import { decodeMember, type MemberRecord, ringPath } from '../../zookeeper/znode-data.ts';
 import { ZookeeperError } from '../../zookeeper/zookeeper-error.ts';
 import type { ZookeeperSession } from '../../zookeeper/zookeeper-session.ts';
+import { lineageOf, withLineage } from '../protocol/cluster-lineage.ts';
 import { isTooFarAhead } from '../protocol/hybrid-clock.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
-import type { ClusterIdentity } from '../protocol/ports.ts';
+import type { ClusterIdentity, ClusterRegister } from '../protocol/ports.ts';
 import { LeaderElection } from './leader-election.ts';
 import { MemberList, type Registration } from './member-list.ts';
 import { Incarnations, type Membership, type MembershipView } from './membership.ts';
@@ -38,7 +39,7 @@ const baselinePath = '/baseline';
  * on every connection and every 10 s. During a ZooKeeper outage the last member list stays in
  * effect, links still report incarnations, and the node keeps serving.
  */
-export class ZookeeperMembership implements Membership {
+export class ZookeeperMembership implements Membership, ClusterRegister {
   readonly #context: ZookeeperMembershipContext;
   readonly #incarnations: Incarnations;
   readonly #list: MemberList;
@@ -117,15 +118,13 @@ export class ZookeeperMembership implements Membership {
     return this.#problem;
   }
 
-  /**
-   * Returns the cluster identity in ZooKeeper, or stores the proposed one if there is none yet;
-   * `undefined` if ZooKeeper cannot be reached.
-   */
-  async agree(proposed: ClusterIdentity): Promise<ClusterIdentity | undefined> {
+  /** See {@link ClusterRegister.agree}. */
+  async agree(proposed: ClusterIdentity, isRestore = false): Promise<ClusterIdentity | undefined> {
     const { session } = this.#context;
     try {
       await session.ensure(membersPath);
       const clusterId = await this.#registerCluster(proposed);
+      if (isRestore) return await this.#replaceCluster(clusterId, proposed);
       return { clusterId, versionBaseline: baselineIn(await session.get(baselinePath)) };
     } catch (error: unknown) {
       if (error instanceof ZookeeperError) return undefined;
@@ -282,6 +281,17 @@ export class ZookeeperMembership implements Membership {
     // The baseline comes first, so that every node that finds the ID finds the baseline too.
     await this.#readOrPut(baselinePath, String(versionBaseline));
     return (await this.#readOrPut(clusterPath, clusterId)).text;
+  }
+
+  /** A restored cluster needs a new ID, or it would admit nodes that were not restored. */
+  async #replaceCluster(storedId: string, proposed: ClusterIdentity): Promise<ClusterIdentity> {
+    const { session } = this.#context;
+    const clusterId = withLineage(proposed.clusterId, lineageOf(storedId));
+    // The znode's creation time limits the baseline, so the znode is created again.
+    await session.delete(baselinePath);
+    await this.#readOrPut(baselinePath, String(proposed.versionBaseline));
+    await session.set(clusterPath, encodeText(clusterId));
+    return { ...proposed, clusterId };
   }
 
   /** The text of a znode, which is created with the proposed text if it does not exist. */

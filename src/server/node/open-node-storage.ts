@@ -9,7 +9,7 @@ import { DataDirectory } from '../storage/directory/data-directory.ts';
 import { type FileSystem, systemFileSystem } from '../storage/directory/file-system.ts';
 import { hasOwnFiles } from '../storage/directory/files.ts';
 import { RestoreMarker } from '../storage/state/restore-marker.ts';
-import { changedRing } from '../storage/state/stored-ring.ts';
+import { changedRing, lostRing } from '../storage/state/stored-ring.ts';
 import { type Disk, type OpenDirectory, openDisk } from './disk.ts';
 import { retryJoin } from './join-retry.ts';
 import type { JoinCluster, JoinedCluster } from './joining.ts';
@@ -85,6 +85,7 @@ export async function openNodeStorage(
   let firstRing: Ring;
   try {
     joined = joinedEarly ?? (await join(components, options, opened));
+    if (joined !== undefined) await discardForeignRing(opened, joined);
     firstRing =
       (joined && foundingRing(joined.ring)) ?? (await firstRingOf(components, options, opened));
   } catch (error: unknown) {
@@ -110,6 +111,15 @@ function foundingRing(ring: Ring): Ring | undefined {
   return ring.hasZones && ring.epoch === first?.epoch ? ring : first;
 }
 
+/** Epochs of different clusters are not comparable, and a restore starts a new cluster. */
+async function discardForeignRing(
+  { isRebuilding, ringFile, stateFile }: DataDirectory,
+  { clusterId }: JoinedCluster,
+): Promise<void> {
+  const isJoining = isRebuilding && stateFile.read().provenance.clusterId === '';
+  if (isJoining && ringFile.read().formerCluster !== clusterId) await ringFile.write(lostRing());
+}
+
 /** Adopts the ring and the cluster ID that the seed node returned. */
 async function adoptCluster(
   { ownData, peerData, ring }: Disk,
@@ -127,7 +137,7 @@ async function adoptCluster(
 /** Contacts the seed node, if there is one. An existing member tolerates an unreachable seed. */
 async function join(
   components: StorageComponents,
-  { clusterName, host, join: through, port, rebuild = false, zone }: NamedOptions,
+  { clusterName, host, join: through, port, rebuild = false, replicas, zone }: NamedOptions,
   opened?: DataDirectory,
 ): Promise<JoinedCluster | undefined> {
   const { joinCluster, logger, node } = components;
@@ -136,15 +146,19 @@ async function join(
   if (opened?.isRebuilding === false && new RestoreMarker(opened.tables).isSet) return undefined;
   const { isRebuilding } = opened ?? { isRebuilding: rebuild };
   const clusterId = opened?.stateFile.read().provenance.clusterId ?? '';
-  const addresses = changedRing(opened?.ringFile.read())?.addresses ?? [];
+  const stored = opened?.ringFile.read();
+  const addresses = changedRing(stored)?.addresses ?? [];
   const known = addresses.find(({ name }) => name === node);
   const place = { host: host ?? known?.host, port: port ?? known?.port };
   const params = { node, through, clusterName, clusterId, isRebuilding, zone, ...place };
+  const wasInCluster = clusterId !== '' || stored?.formerCluster !== undefined;
+  const isFounder = replicas.some(({ name }) => name === node);
+  const isMember = known !== undefined || (isFounder && wasInCluster);
   try {
-    return await retryJoin(components, params, known !== undefined, () => joinCluster(params));
+    return await retryJoin(components, params, isMember, () => joinCluster(params));
   } catch (error: unknown) {
     const { code, message } = QuorateError.from(error);
-    if (known === undefined || code !== 'CONNECTION_FAILED') throw error;
+    if (!isMember || code !== 'CONNECTION_FAILED') throw error;
     logger.warn('seed node is unreachable; starting with the stored ring', { reason: message });
     return undefined;
   }

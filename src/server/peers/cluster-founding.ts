@@ -16,6 +16,8 @@
  *    lets peers fetch an ID from it.
  * 6. The version baseline is chosen and adopted together with the ID, and is durable first. Every
  *    node that serves requests therefore has the same one.
+ * 7. A rebuilding node keeps the ring of its previous files, and would spread it. While it has that
+ *    ring, it adopts only the ID of the cluster that the files belonged to.
  *
  * A crash before a new ID is durable is harmless, because the ID has not been announced. This
  * module makes the decisions; `cluster-joining.ts` collects the inputs and acts on them.
@@ -34,6 +36,8 @@ export interface FoundingView {
   readonly own: string;
   /** Whether the node is rebuilding, and expects another node to have its data. */
   readonly isRebuilding: boolean;
+  /** The ID of the cluster from which the node has inherited a changed ring; empty if unknown. */
+  readonly ringOwner?: string | undefined;
   /** All node names, in ring order. */
   readonly nodes: readonly string[];
   readonly peers: ReadonlyMap<string, FoundingPeer>;
@@ -51,12 +55,15 @@ export type FoundingStep =
   /** The cluster exists elsewhere, and the operator must name one of its members. */
   | { readonly kind: 'needs-seed' }
   /** The nodes were restored from snapshots of different rings. */
-  | { readonly kind: 'snapshots-differ' };
+  | { readonly kind: 'snapshots-differ' }
+  /** The node's ring belongs to another cluster, or predates a restore. */
+  | { readonly kind: 'foreign-ring' };
 
 export function nextFoundingStep(view: FoundingView): FoundingStep {
-  const { own, nodes, peers } = view;
+  const { own, nodes, peers, ringOwner } = view;
   const from = [...peers.values()].find(({ clusterId }) => clusterId !== '');
-  if (from !== undefined) return { kind: 'take', from };
+  if (from !== undefined)
+    return isForeign(ringOwner, from.clusterId) ? { kind: 'foreign-ring' } : { kind: 'take', from };
   if (view.hasLaterMember) return { kind: 'needs-seed' };
   const missing = nodes.filter((node) => node !== own && !peers.has(node));
   if (missing.length > 0) return { kind: 'wait', for: missing };
@@ -67,6 +74,11 @@ export function nextFoundingStep(view: FoundingView): FoundingStep {
   if (new Set(withData.map(({ epoch }) => epoch)).size > 1) return { kind: 'snapshots-differ' };
   const [first = own] = nodes;
   return first === own ? { kind: 'draw' } : { kind: 'wait', for: [first] };
+}
+
+/** Whether an inherited ring is known to come from a cluster other than the one being joined. */
+function isForeign(ringOwner: string | undefined, clusterId: string): boolean {
+  return ringOwner !== undefined && ringOwner !== '' && ringOwner !== clusterId;
 }
 
 /**

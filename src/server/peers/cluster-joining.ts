@@ -119,15 +119,17 @@ export class ClusterJoining {
 
   #nextStep(): FoundingStep {
     const { heard, node, ownData, ring } = this.#context;
-    const { isRebuilding, replaced } = ownData.origin;
-    // A directory inherits its predecessor's ID and ring together.
-    const wasAlone = replaced.length > 0 && ring.current.nodes.length === 1;
+    const { isRebuilding } = ownData.origin;
+    const formerCluster = isRebuilding ? ring.formerCluster : undefined;
+    const wasAlone = formerCluster !== undefined && ring.current.nodes.length === 1;
     return nextFoundingStep({
       own: node,
       isRebuilding: isRebuilding && !wasAlone,
+      ringOwner: ring.current.epoch === firstEpoch ? undefined : formerCluster,
       nodes: ring.current.nodes,
       peers: heard(),
-      hasLaterMember: this.#hasLaterMember,
+      // A restore replaces the cluster that a later member belongs to.
+      hasLaterMember: this.#hasLaterMember && !this.#isRestoring,
     });
   }
 
@@ -149,12 +151,10 @@ export class ClusterJoining {
   async #agree(): Promise<ClusterIdentity | undefined> {
     const { register, ring } = this.#context;
     if (register === undefined) return undefined;
-    const proposed = this.#newIdentity();
-    const agreed = await register.agree(proposed);
-    if (agreed === undefined || (ring.current.epoch === firstEpoch && !this.#isRestoring))
-      return agreed;
-    const { versionBaseline } = this.#isRestoring ? proposed : ring.current;
-    return { clusterId: agreed.clusterId, versionBaseline };
+    const isRestore = this.#isRestoring;
+    const agreed = await register.agree(this.#newIdentity(), isRestore);
+    if (agreed === undefined || isRestore || ring.current.epoch === firstEpoch) return agreed;
+    return { ...agreed, versionBaseline: ring.current.versionBaseline };
   }
 
   #taken({ from }: FoundingStep & { readonly kind: 'take' }): ClusterIdentity {

@@ -18,6 +18,8 @@ export function waitAdvice(
 ): string {
   if (step.kind === 'snapshots-differ')
     return 'the snapshots differ; restore snapshots between which the ring did not change';
+  if (step.kind === 'foreign-ring')
+    return `its previous files belong to another cluster or predate a restore; ${seedAdvice}`;
   if (step.kind === 'needs-seed')
     return `no node that it knows has the cluster's data; ${seedAdvice}`;
   const waiting = `waiting for ${step.for.join(', ')}`;

@@ -148,6 +148,7 @@ export class LinkSet {
         isOwnStream: (node, stream) => this.#links.get(node)?.isStream(stream) === true,
         mark: () => this.#context.ownData.origin.marks.at(-1) ?? 0n,
         news: () => this.#context.news(),
+        maySendRing: () => this.#maySendRing,
         onEnded: (ended) => this.#sessions.delete(ended),
       },
       channel,
@@ -244,6 +245,7 @@ export class LinkSet {
       // Staggers the pings of nodes that share a machine or start together.
       pingPhase: nodes.indexOf(this.#context.node) / nodes.length,
       hello: () => this.#hello(),
+      maySendRing: () => this.#maySendRing,
       judge: (welcome) => this.#validatePeer(welcome),
       isSameCluster: ({ clusterId }) => clusterId !== '' && clusterId === this.#clusterId,
       listener: {
@@ -266,10 +268,13 @@ export class LinkSet {
 
   /** Must run synchronously, so that the ring precedes every request planned under it. */
   #broadcastRing(): void {
-    // A node without a snapshot must not carry one restored node's ring to another.
-    if (!this.isJoined) return;
     for (const link of this.#links.values()) link.sendRingIfNewer();
     for (const session of this.#sessions) session.sendRingIfNewer();
+  }
+
+  /** A rebuilding node may have the ring of another cluster, or of one of two differing snapshots. */
+  get #maySendRing(): boolean {
+    return this.isJoined || !this.#context.ownData.origin.isRebuilding;
   }
 
   get #clusterId(): string {

@@ -62,8 +62,12 @@ export interface ClusterIdentity {
   readonly versionBaseline: bigint;
 }
 
-/** A write-once register in which a new cluster agrees on its identity without waiting for all nodes. */
+/** A register in which a new cluster agrees on its identity without waiting for all nodes. */
 export interface ClusterRegister {
-  /** Stores `proposed` if the register is empty. Returns its contents, or `undefined` if unreachable. */
-  agree(proposed: ClusterIdentity): Promise<ClusterIdentity | undefined>;
+  /**
+   * Stores `proposed` if the register is empty. A restore replaces the contents, except for the lineage.
+   *
+   * @returns the contents, or `undefined` if the register is unreachable.
+   */
+  agree(proposed: ClusterIdentity, isRestore?: boolean): Promise<ClusterIdentity | undefined>;
 }

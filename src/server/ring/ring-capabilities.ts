@@ -53,7 +53,7 @@ export function missingRingSupport(
 
 /**
  * Checks that the members of `ring` support the features that `next` starts to use. Nodes that the
- * change declares lost are exempt.
+ * change removes or declares lost are exempt.
  *
  * @throws QuorateError INVALID_ARGUMENT naming the nodes that might not.
  */
@@ -62,7 +62,8 @@ export function requireRingSupport(
   next: Ring,
   gate: Pick<CapabilityGate, 'supports'>,
 ): void {
-  const nodes = ring.nodes.filter((node) => !next.change?.without.includes(node));
+  const { leaver, without = [] } = next.change ?? {};
+  const nodes = ring.nodes.filter((node) => node !== leaver && !without.includes(node));
   for (const { capability, field, name, isUsedBy } of features) {
     if (isUsedBy(ring) || !isUsedBy(next)) continue;
     const missing = nodes.filter((node) => !gate.supports(node, capability));

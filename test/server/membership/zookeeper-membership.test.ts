@@ -225,6 +225,21 @@ describe('ZookeeperMembership', () => {
     assert.equal(await fixture.time.settle(away ?? assert.fail()), undefined);
   });
 
+  it('replaces the cluster ID in a restore, and keeps its lineage', async () => {
+    const { fixture, members } = await joinAll();
+    const agree = (clusterId: string, isRestore: boolean) =>
+      fixture.time.settle(
+        members[0]?.membership.agree(
+          { clusterId, versionBaseline: BigInt(clusterId[0] ?? 0) },
+          isRestore,
+        ) ?? assert.fail(),
+      );
+    await agree('1'.repeat(32), false);
+    const restored = { clusterId: '2'.repeat(16) + '1'.repeat(16), versionBaseline: 2n };
+    assert.deepEqual(await agree('2'.repeat(32), true), restored);
+    assert.deepEqual(await agree('3'.repeat(32), false), restored);
+  });
+
   it("limits a proposed baseline to the server's time, which is 0 in this fake", async () => {
     const { fixture, members } = await joinAll();
     const proposed = { clusterId: 'ahead', versionBaseline: clockAtMs(60_000) };

@@ -208,7 +208,7 @@ async function createFiles(
   const owner = { cluster: clusterName, node };
   writeCreationMarker(files, path, { ...owner, isRebuilding: rebuild, discarded, inherited });
   const state = decodeHexState(nodeStateFormat, inherited.state) ?? initialNodeState;
-  const ring = decodeHexState(ringFormat, inherited.ring)?.ring;
+  const ring = decodeHexState(ringFormat, inherited.ring);
   const origin = inherited.origin === undefined ? undefined : encodeText(inherited.origin);
   const storedRing = rebuild ? lostRing(ring) : noStoredRing;
   moveAside(files, path, discarded);
@@ -238,11 +238,16 @@ function inherit(
   isRebuilding: boolean,
   origin?: Uint8Array,
 ): InheritedState {
-  const state = inheritedState(files, join(path, stateFileName), isRebuilding);
-  const ring = DiskStateFile.salvage(files, ringFormat, join(path, ringFileName))?.state.ring;
+  const salvaged = DiskStateFile.salvage(files, nodeStateFormat, join(path, stateFileName));
+  const state = salvaged === undefined ? initialNodeState : inheritedState(salvaged, isRebuilding);
+  const stored = DiskStateFile.salvage(files, ringFormat, join(path, ringFileName))?.state;
+  const formerCluster = salvaged
+    ? salvaged.state.provenance.clusterId || stored?.formerCluster
+    : '';
+  const ring = { ...noStoredRing, ...(stored && { ring: stored.ring, formerCluster }) };
   return {
     state: formatHex(nodeStateFormat.encode(state)),
-    ring: formatHex(ringFormat.encode({ ...noStoredRing, ring })),
+    ring: formatHex(ringFormat.encode(ring)),
     origin: origin && decodeText(origin),
   };
 }
@@ -252,10 +257,10 @@ function decodeHexState<State>(format: StateFormat<State>, digits: string): Stat
 }
 
 /** The clock ceiling and the peers' dirty tokens belong to the node, so they outlive its data. */
-function inheritedState(files: FileSystem, path: string, isRebuilding: boolean): NodeState {
-  const salvaged = DiskStateFile.salvage(files, nodeStateFormat, path);
-  if (salvaged === undefined) return initialNodeState;
-  const { dataId, state } = salvaged;
+function inheritedState(
+  { dataId, state }: { readonly dataId: string; readonly state: NodeState },
+  isRebuilding: boolean,
+): NodeState {
   const replaced = isRebuilding ? [...state.provenance.replaced, dataId].slice(-replacedMax) : [];
   return { ...state, provenance: { ...noProvenance, replaced } };
 }

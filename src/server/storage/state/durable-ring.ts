@@ -28,6 +28,10 @@ export class DurableRing implements RingKeeper {
     return this.#current;
   }
 
+  get formerCluster(): string | undefined {
+    return this.#state.durable.formerCluster;
+  }
+
   adopt(ring: Ring): Promise<void> | undefined {
     if (ring.epoch <= this.#current.epoch) return undefined;
     // The epoch is decided, so its acceptor state is obsolete.

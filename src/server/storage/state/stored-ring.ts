@@ -15,6 +15,11 @@ export interface StoredRing {
   readonly accepted: RingVote | undefined;
   /** First epoch this node may vote on. Its votes on earlier epochs may have been lost. */
   readonly votesFrom: number;
+  /**
+   * Set if a rebuild took `ring` from the files of a cluster member: the ID of that cluster, or
+   * empty if the ID was unreadable.
+   */
+  readonly formerCluster?: string | undefined;
 }
 
 export const noStoredRing: StoredRing = {
@@ -30,26 +35,29 @@ export function changedRing(stored: StoredRing | undefined): Ring | undefined {
 }
 
 /** The state after a disk loss. The node has forgotten its promises, so it abstains. */
-export function lostRing(ring: Ring | undefined): StoredRing {
-  return { ...noStoredRing, ring, votesFrom: Number.MAX_SAFE_INTEGER };
+export function lostRing({ ring, formerCluster }: StoredRing = noStoredRing): StoredRing {
+  return { ...noStoredRing, ring, formerCluster, votesFrom: Number.MAX_SAFE_INTEGER };
 }
 
 /** The on-disk encoding. The slot is sized for the largest ring, with one node per token. */
 export const ringFormat: StateFormat<StoredRing> = {
   slotBytes: 512 * 1024,
-  encode: ({ ring, promised, accepted, votesFrom }) =>
+  encode: ({ ring, promised, accepted, votesFrom, formerCluster }) =>
     encodeText(
       JSON.stringify({
         ring: ring && formatRing(ring),
         promised: promised && formatVersion(promised),
         accepted: accepted?.ring && [formatVersion(accepted.ballot), formatRing(accepted.ring)],
         votesFrom,
+        formerCluster,
       }),
     ),
   decode: (bytes) => {
     if (bytes.length === 0) return { state: noStoredRing };
     try {
-      const { ring, promised, accepted, votesFrom } = JSON.parse(decodeText(bytes) ?? '');
+      const { ring, promised, accepted, votesFrom, formerCluster } = JSON.parse(
+        decodeText(bytes) ?? '',
+      );
       const [ballot, next] = accepted ?? [];
       const vote = accepted && { ballot: parseVersion(ballot), ring: parseRing(next) };
       const isValid =
@@ -58,6 +66,7 @@ export const ringFormat: StateFormat<StoredRing> = {
       const stored = {
         ring: ring && parseRing(ring),
         promised: promised && parseVersion(promised),
+        ...(typeof formerCluster === 'string' && { formerCluster }),
       };
       return { state: { ...stored, accepted: vote, votesFrom: Number(votesFrom) } };
     } catch {
