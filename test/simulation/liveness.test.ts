@@ -11,6 +11,11 @@ describe('a healthy majority', () => {
   for (const [behavior, seed, keptFaults] of [
     ['lists keys whose proposals a ring change has just copied', 1413, [0, 1, 2, 4, 5, 6]],
     ['lists keys although one coordinator has congested peer links', 1703, []],
+    [
+      'lists keys through a node whose disk is too full to bootstrap',
+      755,
+      [0, 1, 2, 3, 4, 5, 6, 7],
+    ],
     ['reports its status while a broken node exits on an I/O error', 1275, [0, 2, 3]],
   ] as const) {
     it(behavior, async () => {

@@ -4,6 +4,7 @@ import type { Ring, RingKeeper } from '../../model/ring.ts';
 import { laterClock } from '../../model/version.ts';
 import { drawId } from '../../runtime/random.ts';
 import { Proposer } from '../paxos/proposer.ts';
+import { askReplica } from '../protocol/ask-replica.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
 import type { QuorumOutcome } from '../protocol/quorum-tally.ts';
@@ -107,9 +108,7 @@ export class RingProposer {
   }
 
   #send(node: string, request: ReplicaRequest): Promise<ReplicaReply> {
-    const { clock, replicas } = this.#context;
-    const deadlineMs = clock.monotonicMs() + responseTimeoutMs;
-    return new Promise((resolve) => replicas.clientOf(node).send(request, deadlineMs, resolve));
+    return askReplica(this.#context, node, request, 'urgent', responseTimeoutMs);
   }
 
   /** Sends a request to all acceptors and resolves as soon as the outcome is known. */

@@ -10,11 +10,11 @@ import { type Deadline, Deadlines } from '../../runtime/deadlines.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';
 import { hadExpired, leaseExtensionMs } from '../coordinator/plan/expiry.ts';
 import { quorumsOf } from '../coordinator/plan/replica-plan.ts';
+import { askReplica } from '../protocol/ask-replica.ts';
 import type { ClockMonitor } from '../protocol/clock-monitor.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
 import { isMet, type Quorum } from '../protocol/quorum-tally.ts';
-import type { ReplicaReply } from '../protocol/replica-messages.ts';
 import { FeedCore, type Generations, type Reading, type Settled } from './feed-core.ts';
 import { RecentExpiries } from './recent-expiries.ts';
 import { ReplicaFollower } from './replica-follower.ts';
@@ -323,14 +323,12 @@ export class Feed {
 
   /** Reads an agreed version from one replica; `undefined` if a QUORUM read is needed. */
   async #fetch(key: Uint8Array, reading: Reading): Promise<KeyedResult | undefined> {
-    const { clock, node, replicas } = this.#context;
+    const { node } = this.#context;
     const { holders, isAgreed, version } = reading;
     const holder = holders.includes(node) ? node : holders[0];
     if (!isAgreed || holder === undefined) return undefined;
-    const reply = await new Promise<ReplicaReply>((resolve) => {
-      const request = { operation: 'read-value', key } as const;
-      replicas.clientOf(holder).send(request, clock.monotonicMs() + readMsMax, resolve);
-    });
+    const request = { operation: 'read-value', key } as const;
+    const reply = await askReplica(this.#context, holder, request, 'urgent', readMsMax);
     const record = reply.outcome === 'ok' ? reply.record : undefined;
     // Values with a TTL go through the coordinator, which evaluates expiry.
     const isPlain = record !== undefined && record.value?.expireTimeMs === undefined;

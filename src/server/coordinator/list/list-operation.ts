@@ -14,7 +14,8 @@ import type { ListQuery } from '../../../model/range-request.ts';
 import type { ReadRequest, ReadResult } from '../../../model/request.ts';
 import { isThresholdVersion } from '../../../model/version.ts';
 import { sleep } from '../../../runtime/clock.ts';
-import { isOverdue, isStale, type ReplicaReply } from '../../protocol/replica-messages.ts';
+import { askReplica } from '../../protocol/ask-replica.ts';
+import { isOverdue, isStale } from '../../protocol/replica-messages.ts';
 import type { SliceReply, SliceRequest } from '../../protocol/slice-messages.ts';
 import type { CoordinatorContext } from '../plan/context.ts';
 import { compareSlices, ListCore, mergeRecords } from './list-core.ts';
@@ -257,12 +258,9 @@ export class ListOperation {
     node: string,
     slice: Omit<SliceRequest, 'operation' | 'isReverse'> & Planned,
   ): Promise<SliceReply> {
-    const { clock, replicas } = this.#context;
     const { isReverse } = this.#query;
     const request = { operation: 'read-slice', isReverse, ...slice } as const;
-    const reply = await new Promise<ReplicaReply>((resolve) => {
-      replicas.clientOf(node).send(request, clock.monotonicMs() + sliceTimeoutMs, resolve);
-    });
+    const reply = await askReplica(this.#context, node, request, 'urgent', sliceTimeoutMs);
     if (reply.outcome === 'slice') return reply;
     if (!isStale(reply)) this.#avoided.add(node);
     const code = isOverdue(reply) ? 'READ_TIMEOUT' : 'REPLICA_FAILURE';
