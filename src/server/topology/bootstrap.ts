@@ -3,7 +3,7 @@ import { QuorateError } from '../../base/quorate-error.ts';
 import { reached } from '../../base/rare-paths.ts';
 import { requiredAcks } from '../../model/consistency-level.ts';
 import type { Token } from '../../model/partitioner.ts';
-import type { RingKeeper } from '../../model/ring.ts';
+import type { Ring, RingKeeper } from '../../model/ring.ts';
 import { noTokens, TokenSet } from '../../model/token-set.ts';
 import { laterClock } from '../../model/version.ts';
 import type { RepairBacklog } from '../hinted-handoff/repair-backlog.ts';
@@ -45,6 +45,13 @@ interface LateDependencies {
   readonly streamer: Pick<RangeStreamer, 'copyFrom' | 'copyProposals'>;
 }
 
+/** What a source reported after it was streamed. */
+interface FinishedStream {
+  /** Upper bound on the ballots that it has promised. */
+  readonly promised: bigint;
+  readonly thresholds: GcThresholds;
+}
+
 const retryEveryMs = 500;
 
 /**
@@ -76,6 +83,8 @@ export class Bootstrap {
   #unblock: () => void = () => undefined;
   /** By token, the `changedAt` of the last placement under which this node streamed it. */
   readonly #streamedAt = new Map<Token, number>();
+  /** The sources that have been streamed under one ring, so that a retry skips them. */
+  #streams: { readonly ring: Ring; readonly finished: Map<string, FinishedStream> } | undefined;
   #hasRingChanged = false;
   #dependencies: LateDependencies | undefined;
   #running: Promise<void> | undefined;
@@ -298,28 +307,26 @@ export class Bootstrap {
     return sources;
   }
 
-  async #copy({ streamer, replicas }: LateDependencies, tokens: readonly Token[]): Promise<void> {
+  async #copy(dependencies: LateDependencies, tokens: readonly Token[]): Promise<void> {
     const { floors, backlog, logger, node, outcomes, promises, bootstrapStates } = this.#context;
     const ring = this.#context.ring.current;
     if (this.#blocked !== noTokens || tokens.length === 0) return;
     const without = ring.change?.without ?? [];
-    const copied = new Set<string>();
-    let promised = 0n;
-    let highest = noThresholds;
-    for (const [source, shared] of this.#sources(tokens)) {
-      if (without.includes(source)) continue;
-      const sourceTokens = TokenSet.of(shared);
-      // Copy proposals before records, or a proposal applied between the two steps would be missed.
-      const bound = await streamer.copyProposals(source, sourceTokens, ring.epoch);
-      const isCopied = await streamer.copyFrom(source, sourceTokens, { epoch: ring.epoch });
-      const context = { ...this.#context, replicas };
-      const reply = await askReplica(context, source, { operation: 'read-floors' });
-      if (bound === undefined || !isCopied || reply.outcome !== 'floors') return;
-      promised = laterClock(promised, bound);
-      highest = highest.latest(GcThresholds.fromBytes(reply.floors));
-      copied.add(source);
+    if (this.#streams?.ring !== ring) this.#streams = { ring, finished: new Map() };
+    const { finished } = this.#streams;
+    const sources = [...this.#sources(tokens)].filter(([source]) => !without.includes(source));
+    for (const [source, shared] of sources) {
+      if (finished.has(source)) continue;
+      const stream = await this.#copyFrom(dependencies, source, TokenSet.of(shared), ring.epoch);
+      if (stream !== undefined) finished.set(source, stream);
+      if (this.#pause.isEnded) return;
     }
+    if (sources.some(([source]) => !finished.has(source))) return;
+    const copied = new Set(finished.keys());
     if (!tokens.every((token) => this.#hasQuorum(token, copied))) return;
+    const streams = [...finished.values()];
+    const promised = streams.map((stream) => stream.promised).reduce(laterClock, 0n);
+    const highest = streams.reduce((all, { thresholds }) => all.latest(thresholds), noThresholds);
     const now = this.#context.ring.current;
     const isSame = (token: Token) =>
       now.placeOf(token).changedAt === ring.placeOf(token).changedAt && now.holds(node, token);
@@ -337,5 +344,22 @@ export class Bootstrap {
     });
     for (const token of done) this.#streamedAt.set(token, ring.placeOf(token).changedAt);
     logger.info('bootstrap of tokens complete', { tokens: done.length });
+  }
+
+  /** Streams some tokens from one old replica; `undefined` on failure. */
+  async #copyFrom(
+    { streamer, replicas }: LateDependencies,
+    source: string,
+    tokens: TokenSet,
+    epoch: number,
+  ): Promise<FinishedStream | undefined> {
+    // Copy proposals before records, or a proposal applied between the two steps would be missed.
+    const promised = await streamer.copyProposals(source, tokens, epoch);
+    if (promised === undefined || !(await streamer.copyFrom(source, tokens, { epoch })))
+      return undefined;
+    const context = { ...this.#context, replicas };
+    const reply = await askReplica(context, source, { operation: 'read-floors' });
+    if (reply.outcome !== 'floors') return undefined;
+    return { promised, thresholds: GcThresholds.fromBytes(reply.floors) };
   }
 }
