@@ -151,6 +151,13 @@ describe('a node that rebuilds on the files of another cluster', () => {
 });
 
 describe('a restore of the founders', () => {
+  it('does not let a node without a snapshot join one that was not stopped', async () => {
+    const cluster = await founded(3);
+    for (const node of ['replica0', 'replica1']) cluster.kill(node);
+    cluster.restore('replica0', undefined);
+    await assert.rejects(cluster.time.settle(cluster.boot('replica0')), /replica2 does not: /);
+  });
+
   it('completes while a node that joined after the snapshots is still running', async () => {
     const cluster = await founded(3);
     const { time } = cluster;

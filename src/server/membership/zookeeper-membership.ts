@@ -268,9 +268,16 @@ export class ZookeeperMembership implements Membership, ClusterRegister {
   async #compareCluster(): Promise<string | undefined> {
     const own = this.#context.clusterId();
     if (own === '') return undefined;
-    const { versionBaseline } = this.#context.ring.current;
-    const text = await this.#registerCluster({ clusterId: own, versionBaseline });
+    const { ring, session } = this.#context;
+    const identity = { clusterId: own, versionBaseline: ring.current.versionBaseline };
+    const text = await this.#registerCluster(identity);
     if (text === own) return undefined;
+    // The cluster was restored while ZooKeeper was unreachable.
+    const isRelated = lineageOf(text) === lineageOf(own);
+    if (isRelated && identity.versionBaseline > baselineIn(await session.get(baselinePath))) {
+      await this.#replaceCluster(text, identity);
+      return undefined;
+    }
     return `ZooKeeper has cluster ${shortId(text)} under this root, this node belongs to cluster ${shortId(own)}: use another root, or the data directory of that cluster`;
   }
 

@@ -83,14 +83,22 @@ export function validateHello(
 /**
  * The refusal of a restored node for a peer that is not part of the restore. Such a peer would vote
  * without the restored data, or pass on the version baseline from before the restore.
+ *
+ * @param replaced the IDs of this node's former data that the peer knows. A restore erases them.
  */
-export function refuseUnrestored(other: Hello, own: Hello): Refusal | undefined {
-  if (own.clusterId !== '' || other.isRestored || other.data.isRebuilding) return undefined;
+export function refuseUnrestored(
+  other: Hello,
+  own: Hello,
+  replaced: readonly string[] = [],
+): Refusal | undefined {
+  const isFromEarlierRestore = other.clusterId !== '' && replaced.length > 0;
+  const isRestored = other.isRestored === true && !isFromEarlierRestore;
+  if (own.clusterId !== '' || isRestored || other.data.isRebuilding) return undefined;
   // Older releases do not announce a restore.
   if (other.versionBaseline === undefined) return undefined;
   return {
     reason: 'ring',
-    message: `${own.node} was restored from a snapshot, but ${other.node} was not: to restore the cluster, start every node with --restore, on its snapshot or on an empty directory`,
+    message: `${own.node} takes part in a restore, but ${other.node} does not: to restore the cluster, start every node with --restore, on its snapshot or on an empty directory`,
   };
 }
 

@@ -246,7 +246,7 @@ export class LinkSet {
       pingPhase: nodes.indexOf(this.#context.node) / nodes.length,
       hello: () => this.#hello(),
       maySendRing: () => this.#maySendRing,
-      judge: (welcome) => this.#validatePeer(welcome),
+      judge: (welcome, replaced) => this.#validatePeer(welcome, replaced),
       isSameCluster: ({ clusterId }) => clusterId !== '' && clusterId === this.#clusterId,
       listener: {
         onWelcome: (welcome, replaced) => this.#onWelcome(welcome, replaced),
@@ -307,12 +307,12 @@ export class LinkSet {
   }
 
   /** Validates a peer whose address has been verified. */
-  #validatePeer(other: Hello): Refusal | undefined {
+  #validatePeer(other: Hello, replaced?: readonly string[]): Refusal | undefined {
     const ring = this.#context.ring.current;
     const own = this.#hello();
     const refusal =
       validateHello(other, own, ring.nodes) ??
-      (this.#hasSnapshotData ? refuseUnrestored(other, own) : undefined);
+      (own.isRestored ? refuseUnrestored(other, own, replaced) : undefined);
     if (refusal !== undefined) return refusal;
     const message = missingRingSupport(ring, other.node, other.release?.capabilities);
     if (message !== undefined) return { reason: 'protocol-version', message };

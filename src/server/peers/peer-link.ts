@@ -54,7 +54,7 @@ export interface PeerLinkOptions {
   /** True by default. */
   readonly maySendRing?: () => boolean;
   /** Validates the peer's welcome; `undefined` if it is acceptable. */
-  readonly judge: (welcome: Hello) => Refusal | undefined;
+  readonly judge: (welcome: Hello, replaced?: readonly string[]) => Refusal | undefined;
   /** Whether both nodes have the same, non-empty cluster ID. */
   readonly isSameCluster: (welcome: Hello) => boolean;
   readonly listener: PeerLinkListener;
@@ -353,7 +353,7 @@ export class PeerLink {
     if (this.#state === 'up') return this.#disconnect('welcomed twice');
     const refusal =
       welcome.node === this.#options.peer
-        ? this.#options.judge(welcome)
+        ? this.#options.judge(welcome, replaced)
         : ({
             reason: 'unknown-node',
             message: `the node at the address of ${this.#options.peer} says that it is ${welcome.node}: check the replicas file`,

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { Ring } from '../../../src/model/ring.ts';
 import { clockAtMs } from '../../../src/model/version.ts';
 import { silentLogger } from '../../../src/runtime/logger.ts';
 import { ZookeeperMembership } from '../../../src/server/membership/zookeeper-membership.ts';
@@ -18,13 +19,14 @@ function join(
   incarnation: bigint,
   port = 1,
   clusterId = '',
+  versionBaseline = 0n,
 ) {
   const session = fixture.create().session;
   const own = { host: '127.0.0.1', port, incarnation };
   const errors: string[] = [];
   const logger = { ...silentLogger, error: (sentence: string) => errors.push(sentence) };
   const membership = new ZookeeperMembership({
-    ...contextOf(fixture.clock, ring),
+    ...contextOf(fixture.clock, new Ring({ ...ring, versionBaseline })),
     node,
     logger,
     session,
@@ -238,6 +240,19 @@ describe('ZookeeperMembership', () => {
     const restored = { clusterId: '2'.repeat(16) + '1'.repeat(16), versionBaseline: 2n };
     assert.deepEqual(await agree('2'.repeat(32), true), restored);
     assert.deepEqual(await agree('3'.repeat(32), false), restored);
+  });
+
+  it('is taken over by a cluster that was restored while it was unreachable', async () => {
+    const fixture = new ZookeeperFixture();
+    const problemOf = async (node: string, digit: number) => {
+      const clusterId = `${digit}`.repeat(16) + 'a'.repeat(16);
+      const { membership, started } = join(fixture, node, 1n, digit, clusterId, BigInt(digit));
+      await fixture.time.settle(started);
+      return membership.problem;
+    };
+    assert.equal(await problemOf('replica0', 1), undefined);
+    assert.equal(await problemOf('replica1', 2), undefined);
+    assert.match((await problemOf('replica2', 1)) ?? '', /^ZooKeeper has cluster 22222222 /);
   });
 
   it("limits a proposed baseline to the server's time, which is 0 in this fake", async () => {

@@ -99,8 +99,13 @@ describe('a restored node without a cluster ID', () => {
   it('refuses a peer that was started on an empty directory without a flag', () => {
     for (const clusterId of ['', 'from ZooKeeper']) {
       const refusal = refuseUnrestored(helloOf('b', { clusterId, versionBaseline: 1n }), own);
-      assert.match(refusal?.message ?? '', /but b was not: .* --restore/);
+      assert.match(refusal?.message ?? '', /but b does not: .* --restore/);
     }
+  });
+
+  it('refuses a peer that still runs from an earlier restore', () => {
+    const peer = helloOf('b', { clusterId: 'old', isRestored: true, versionBaseline: 1n });
+    assert.equal(refuseUnrestored(peer, own, ['former data'])?.reason, 'ring');
   });
 
   it('accepts restored, rebuilding and older peers', () => {
