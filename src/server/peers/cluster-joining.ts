@@ -105,7 +105,7 @@ export class ClusterJoining {
     if (isSoleFounder && this.#waitedMs < redialMsMax) return;
     const first = this.#nextStep();
     if (this.#awaitsClocks(first)) return this.#warn(clockAdvice);
-    const agreed = this.#usesRegister(first) ? await this.#agree() : undefined;
+    const agreed = await this.#agree(first);
     // Decide again: a peer may have supplied an ID during the call to the register.
     const step = this.#nextStep();
     const identity = step.kind === 'take' ? this.#taken(step) : (agreed ?? this.#drawn(step));
@@ -148,9 +148,9 @@ export class ClusterJoining {
     return kind === 'draw' || (kind === 'wait' && isNew);
   }
 
-  async #agree(): Promise<ClusterIdentity | undefined> {
+  async #agree(step: FoundingStep): Promise<ClusterIdentity | undefined> {
     const { register, ring } = this.#context;
-    if (register === undefined) return undefined;
+    if (register === undefined || !this.#usesRegister(step)) return undefined;
     const isRestore = this.#isRestoring;
     const agreed = await register.agree(this.#newIdentity(), isRestore);
     if (agreed === undefined || isRestore || ring.current.epoch === firstEpoch) return agreed;
