@@ -5,10 +5,9 @@ import { checkSeeds } from './check-seeds.ts';
 
 describe('the simulator', () => {
   it('reaches every rare path with default profiles', async (context) => {
-    await checkSeeds([38, 10_009, 10_033], context, 'safety');
+    await checkSeeds([38, 10_001, 10_009, 10_033], context, 'safety');
     await checkSeeds([33], context, 'liveness');
-    // Seed 47 also resumes a change through a node that has not learned of the pause.
-    await checkSeeds([1, 16, 45, 47, 67], context, 'procedures');
+    await checkSeeds([1, 5, 16, 44], context, 'procedures');
     const reached = takeReachedPaths();
     assert.deepEqual(
       rarePaths.filter((path) => !reached.has(path)),
