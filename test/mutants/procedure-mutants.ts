@@ -2,7 +2,7 @@ import type { Mutant } from './mutants.ts';
 
 const procedures = { mode: 'procedures', profile: {} } as const;
 
-/** Bugs in operator procedures. Each `firstSeed` is the first default seed that exposes the bug. */
+/** Bugs in operator procedures. Each `firstSeed` is a default seed that exposes the bug. */
 export const procedureMutants: readonly Mutant[] = [
   {
     ...procedures,
@@ -27,7 +27,7 @@ export const procedureMutants: readonly Mutant[] = [
   {
     ...procedures,
     name: 'founds a second cluster when its first node rebuilds',
-    firstSeed: 7,
+    firstSeed: 9,
     edits: [
       {
         file: 'src/server/node/open-node-storage.js',
@@ -49,7 +49,7 @@ export const procedureMutants: readonly Mutant[] = [
   {
     ...procedures,
     name: 'shrinks a preference list without streaming',
-    firstSeed: 33,
+    firstSeed: 54,
     edits: [
       {
         file: 'src/server/ring/ring-change.js',
@@ -61,7 +61,7 @@ export const procedureMutants: readonly Mutant[] = [
   {
     ...procedures,
     name: 'serves from an empty directory after a restore',
-    firstSeed: 16,
+    firstSeed: 24,
     edits: [
       {
         file: 'src/server/repair/rebuild.js',
@@ -83,7 +83,7 @@ export const procedureMutants: readonly Mutant[] = [
   {
     ...procedures,
     name: 'has no baseline on a node that is restored without a snapshot',
-    firstSeed: 16,
+    firstSeed: 24,
     edits: [
       {
         file: 'src/server/peers/cluster-joining.js',

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { clockAtMs, versionAfter } from '../../src/model/version.ts';
+import { RangeStreamer } from '../../src/server/repair/range-streamer.ts';
 import { SimulatedCluster, textOf, textValue } from '../support/simulated-cluster.ts';
 
 /** Replicated on replica0, replica1 and replica2. */
@@ -69,8 +70,10 @@ describe('a live key below the GC threshold', () => {
     assert.equal(await increment(cluster, 'replica1'), 3);
   });
 
-  it('accepts increments during a ring change with one old replica down', async () => {
+  it('accepts increments during a ring change with one old replica down', async ({ mock }) => {
     const cluster = await startWithOldCounter();
+    // The new replica must vote before it has streamed the counter.
+    mock.method(RangeStreamer.prototype, 'copyFrom', async () => false);
     cluster.kill('replica0');
     const moved = cluster.changeRing('replica1', ({ owners }) => owners.with(counter, 'replica3'));
     await cluster.time.settle(moved);
