@@ -51,8 +51,7 @@ export interface PeerLinkOptions {
   readonly pingPhase: number;
   /** This node's current hello. */
   readonly hello: () => Hello;
-  /** True by default. */
-  readonly maySendRing?: () => boolean;
+  readonly maySendRing: () => boolean;
   /** Validates the peer's welcome; `undefined` if it is acceptable. */
   readonly judge: (welcome: Hello, replaced?: readonly string[]) => Refusal | undefined;
   /** Whether both nodes have the same, non-empty cluster ID. */
@@ -239,7 +238,7 @@ export class PeerLink {
   sendRingIfNewer(): void {
     const ring = this.#context.ring.current;
     const hasMet = this.#state === 'met' || this.#state === 'up';
-    if (!hasMet || ring.epoch <= this.#peerEpoch || this.#options.maySendRing?.() === false) return;
+    if (!hasMet || ring.epoch <= this.#peerEpoch || !this.#options.maySendRing()) return;
     this.#peerEpoch = ring.epoch;
     this.#channel?.send({ kind: 'ring', ring });
   }

@@ -43,8 +43,7 @@ export interface PeerSessionOptions {
   /** The latest mark of this node's data. */
   readonly mark: () => bigint;
   readonly news: () => HeartbeatStats;
-  /** True by default. */
-  readonly maySendRing?: () => boolean;
+  readonly maySendRing: () => boolean;
   readonly onEnded: (session: PeerSession) => void;
 }
 
@@ -93,7 +92,7 @@ export class PeerSession implements FrameHandlers<RequestFrame> {
   sendRingIfNewer(): void {
     const ring = this.#options.ring.current;
     if (this.#isEnded || this.#state === 'handshaking' || ring.epoch <= this.#peerEpoch) return;
-    if (this.#options.maySendRing?.() === false) return;
+    if (!this.#options.maySendRing()) return;
     this.#peerEpoch = ring.epoch;
     this.#channel.send({ kind: 'ring', ring });
   }

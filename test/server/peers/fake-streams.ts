@@ -133,6 +133,7 @@ export function quietLink(dialer: FrameDialer): PeerLinkOptions {
     peer: 'b',
     pingPhase: 0,
     hello: () => helloOf('a'),
+    maySendRing: () => true,
     judge: ignore,
     isSameCluster: () => true,
     listener: {

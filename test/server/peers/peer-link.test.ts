@@ -31,6 +31,7 @@ describe('PeerLink', () => {
         peer: 'b',
         pingPhase: 0,
         hello: () => helloOf('a', { clockMs: clock.realtimeMs() }),
+        maySendRing: () => true,
         judge: () => (isWelcome ? undefined : { reason: 'ring', message: 'the rings differ' }),
         isSameCluster: ({ clusterId }) => clusterId !== '' && clusterId === ownCluster,
         listener: {

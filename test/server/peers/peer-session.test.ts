@@ -20,6 +20,7 @@ function reading(id: number, timeoutMs = 1_000): LinkRequest {
 const options = {
   ring: keeperOf(ringOf('a', 'b')),
   isOwnStream: (node: string, stream: bigint) => node === 'a' && stream === 8n,
+  maySendRing: () => true,
   mark: () => 4n,
   news: () => sampleStats,
 };
