@@ -197,7 +197,7 @@ export class Call<Result> implements CallAttempt, OpenCall {
   #succeed(response: CallResponse, sentAtMs: number): void {
     if (this.#isOver) return;
     const { budget, latencies } = this.#context;
-    budget.deposit();
+    budget.deposit(this.#tries > 0);
     if (!this.#isWrite) latencies.add(response.atMs - sentAtMs);
     this.#end();
     try {

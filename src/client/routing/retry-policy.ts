@@ -55,8 +55,8 @@ export function backoffMs({ error }: Failure, tries: number, random: Random): nu
 }
 
 /**
- * A token bucket that limits retries to 10% of successful calls plus ten per second, so that they
- * cannot multiply the load on a slow cluster. The reserve absorbs a burst of failures.
+ * A token bucket that limits failed retries to 10% of successful calls plus ten per second, so that
+ * they cannot multiply the load on a slow cluster. The reserve absorbs a burst of failures.
  */
 export class RetryBudget {
   #balance = reserve;
@@ -66,9 +66,12 @@ export class RetryBudget {
     this.#atMs = nowMs;
   }
 
-  /** Credits a successful call. */
-  deposit(): void {
-    if (this.#balance < reserve) this.#balance += perSuccess;
+  /**
+   * Credits a successful call. A retry that succeeded is refunded, so that one partitioned node,
+   * which rejects its whole share of the calls, cannot exhaust the budget.
+   */
+  deposit(wasRetried: boolean): void {
+    if (this.#balance < reserve) this.#balance += wasRetried ? 1 + perSuccess : perSuccess;
   }
 
   /** @returns whether one more retry may be sent. */

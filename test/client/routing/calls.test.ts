@@ -370,6 +370,21 @@ describe('retries', () => {
     for (const node of cluster.nodes.values()) node.habit = tooFew();
     assert.ok((await fail()) >= 150);
   });
+
+  it('do not run out when one partitioned node rejects every call', async () => {
+    const cluster = new FakeCluster();
+    const client = await cluster.connect();
+    // The first replica coordinates conditional writes, whatever its score.
+    cluster.node('a').habit = tooFew();
+    for (let round = 0; round < 20; round++) {
+      const writes = Array.from({ length: 50 }, () =>
+        outcome(client.put(key, 'x', { ifAbsent: true })),
+      );
+      const outcomes = await cluster.time.settle(Promise.all(writes));
+      assert.deepEqual(new Set(outcomes), new Set(['done']), `round ${round}`);
+    }
+    assert.equal(cluster.node('a').calls.length, 1_000);
+  });
 });
 
 describe('hedged reads', () => {
