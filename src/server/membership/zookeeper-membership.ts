@@ -10,7 +10,7 @@ import type { ZookeeperSession } from '../../zookeeper/zookeeper-session.ts';
 import { lineageOf, withLineage } from '../protocol/cluster-lineage.ts';
 import { isTooFarAhead } from '../protocol/hybrid-clock.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
-import type { ClusterIdentity, ClusterRegister } from '../protocol/ports.ts';
+import type { ClusterIdentity, ClusterRegister, RestoredCluster } from '../protocol/ports.ts';
 import { LeaderElection } from './leader-election.ts';
 import { MemberList, type Registration } from './member-list.ts';
 import { Incarnations, type Membership, type MembershipView } from './membership.ts';
@@ -119,12 +119,17 @@ export class ZookeeperMembership implements Membership, ClusterRegister {
   }
 
   /** See {@link ClusterRegister.agree}. */
-  async agree(proposed: ClusterIdentity, isRestore = false): Promise<ClusterIdentity | undefined> {
+  async agree(
+    proposed: ClusterIdentity,
+    restore?: RestoredCluster,
+  ): Promise<ClusterIdentity | undefined> {
     const { session } = this.#context;
     try {
       await session.ensure(membersPath);
       const clusterId = await this.#registerCluster(proposed);
-      if (isRestore) return await this.#replaceCluster(clusterId, proposed);
+      if (restore?.lineage !== undefined && restore.lineage !== lineageOf(clusterId))
+        return undefined;
+      if (restore !== undefined) return await this.#replaceCluster(clusterId, proposed);
       return { clusterId, versionBaseline: baselineIn(await session.get(baselinePath)) };
     } catch (error: unknown) {
       if (error instanceof ZookeeperError) return undefined;
@@ -272,13 +277,23 @@ export class ZookeeperMembership implements Membership, ClusterRegister {
     const identity = { clusterId: own, versionBaseline: ring.current.versionBaseline };
     const text = await this.#registerCluster(identity);
     if (text === own) return undefined;
-    // The cluster was restored while ZooKeeper was unreachable.
-    const isRelated = lineageOf(text) === lineageOf(own);
-    if (isRelated && identity.versionBaseline > baselineIn(await session.get(baselinePath))) {
+    // The cluster was restored while ZooKeeper was unreachable, unless the original still runs.
+    const isRestored =
+      lineageOf(text) === lineageOf(own) &&
+      identity.versionBaseline > baselineIn(await session.get(baselinePath));
+    if (isRestored && !(await this.#hasForeignMember())) {
       await this.#replaceCluster(text, identity);
       return undefined;
     }
     return `ZooKeeper has cluster ${shortId(text)} under this root, this node belongs to cluster ${shortId(own)}: use another root, or the data directory of that cluster`;
+  }
+
+  /** Whether a process that this node has not met as a peer is registered. */
+  async #hasForeignMember(): Promise<boolean> {
+    const names = (await this.#context.session.children(membersPath, this.#refresh)) ?? [];
+    const members = await Promise.all(names.map((name) => this.#readMember(name)));
+    const known = this.#incarnations.snapshot();
+    return members.some((member) => member && known.get(member.node) !== member.incarnation);
   }
 
   /** Stores an identity unless the root has one, and returns the stored ID. */

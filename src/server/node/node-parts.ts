@@ -98,6 +98,7 @@ export function createNodeParts(
         ...warnings.sentences,
         ...engine.links.warnings(),
         ...engine.splits.warnings(),
+        ...(zookeeper?.problem === undefined ? [] : [zookeeper.problem]),
       ],
     },
   );

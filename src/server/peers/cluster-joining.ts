@@ -149,10 +149,11 @@ export class ClusterJoining {
   }
 
   async #agree(step: FoundingStep): Promise<ClusterIdentity | undefined> {
-    const { register, ring } = this.#context;
+    const { ownData, register, ring } = this.#context;
     if (register === undefined || !this.#usesRegister(step)) return undefined;
     const isRestore = this.#isRestoring;
-    const agreed = await register.agree(this.#newIdentity(), isRestore);
+    const restore = isRestore ? { lineage: ownData.lineage } : undefined;
+    const agreed = await register.agree(this.#newIdentity(), restore);
     if (agreed === undefined || isRestore || ring.current.epoch === firstEpoch) return agreed;
     return { ...agreed, versionBaseline: ring.current.versionBaseline };
   }

@@ -67,7 +67,13 @@ export interface ClusterRegister {
   /**
    * Stores `proposed` if the register is empty. A restore replaces the contents, except for the lineage.
    *
-   * @returns the contents, or `undefined` if the register is unreachable.
+   * @returns the contents, or `undefined` if the register is unreachable or belongs to a cluster
+   * other than the restored one.
    */
-  agree(proposed: ClusterIdentity, isRestore?: boolean): Promise<ClusterIdentity | undefined>;
+  agree(proposed: ClusterIdentity, restore?: RestoredCluster): Promise<ClusterIdentity | undefined>;
+}
+
+export interface RestoredCluster {
+  /** From the node's snapshot; `undefined` without one, or if it predates 0.2.0. */
+  readonly lineage: string | undefined;
 }

@@ -229,30 +229,35 @@ describe('ZookeeperMembership', () => {
 
   it('replaces the cluster ID in a restore, and keeps its lineage', async () => {
     const { fixture, members } = await joinAll();
-    const agree = (clusterId: string, isRestore: boolean) =>
+    const agree = (clusterId: string, restore?: { lineage: string | undefined }) =>
       fixture.time.settle(
         members[0]?.membership.agree(
           { clusterId, versionBaseline: BigInt(clusterId[0] ?? 0) },
-          isRestore,
+          restore,
         ) ?? assert.fail(),
       );
-    await agree('1'.repeat(32), false);
+    await agree('1'.repeat(32));
+    assert.equal(await agree('4'.repeat(32), { lineage: '4'.repeat(16) }), undefined);
     const restored = { clusterId: '2'.repeat(16) + '1'.repeat(16), versionBaseline: 2n };
-    assert.deepEqual(await agree('2'.repeat(32), true), restored);
-    assert.deepEqual(await agree('3'.repeat(32), false), restored);
+    assert.deepEqual(await agree('2'.repeat(32), { lineage: undefined }), restored);
+    assert.deepEqual(await agree('3'.repeat(32)), restored);
   });
 
   it('is taken over by a cluster that was restored while it was unreachable', async () => {
     const fixture = new ZookeeperFixture();
-    const problemOf = async (node: string, digit: number) => {
+    const start = async (node: string, digit: number) => {
       const clusterId = `${digit}`.repeat(16) + 'a'.repeat(16);
       const { membership, started } = join(fixture, node, 1n, digit, clusterId, BigInt(digit));
       await fixture.time.settle(started);
-      return membership.problem;
+      return membership;
     };
-    assert.equal(await problemOf('replica0', 1), undefined);
-    assert.equal(await problemOf('replica1', 2), undefined);
-    assert.match((await problemOf('replica2', 1)) ?? '', /^ZooKeeper has cluster 22222222 /);
+    const original = await start('replica0', 1);
+    const restored = await start('replica1', 2);
+    assert.match(restored.problem ?? '', /^ZooKeeper has cluster 11111111 /, 'the original runs');
+    await fixture.time.settle(original.stop());
+    await fixture.time.advance(1_000);
+    assert.equal(restored.problem, undefined);
+    assert.match((await start('replica2', 1)).problem ?? '', /^ZooKeeper has cluster 22222222 /);
   });
 
   it("limits a proposed baseline to the server's time, which is 0 in this fake", async () => {
