@@ -111,16 +111,14 @@ describe('a sole founder that rebuilds while no peer calls', () => {
     assert.equal(await cluster.get('replica0', 7), undefined);
   });
 
-  it('does so with an unreachable seed too, as the Helm chart passes one', async () => {
+  it('does not start over if it was given a seed', async () => {
     const cluster = await founded(1);
-    for (const isRebuilt of [true, false]) {
-      cluster.kill('replica0');
-      if (isRebuilt) cluster.disk('replica0').rebuild();
-      cluster.setSeed('replica0', true);
-      await cluster.time.settle(cluster.boot('replica0'));
-      await cluster.time.advance(40_000);
-      await cluster.put('replica0', 8, 'new');
-    }
+    cluster.kill('replica0');
+    cluster.disk('replica0').rebuild();
+    cluster.setSeed('replica0', true);
+    cluster.boot('replica0').catch(() => undefined);
+    await cluster.time.advance(60_000);
+    assert.equal(cluster.isUp('replica0'), false);
   });
 
   it('asks for a seed if its files come from a start that joined no cluster', async () => {
@@ -156,6 +154,25 @@ describe('a restore of the founders', () => {
     for (const node of ['replica0', 'replica1']) cluster.kill(node);
     cluster.restore('replica0', undefined);
     await assert.rejects(cluster.time.settle(cluster.boot('replica0')), /replica2 does not: /);
+  });
+
+  it('does not keep a node that was refused from rebuilding', async () => {
+    const cluster = await founded(3);
+    cluster.kill('replica0');
+    cluster.restore('replica0', undefined);
+    await assert.rejects(cluster.time.settle(cluster.boot('replica0')), /use --rebuild/);
+    await checkRebuildsWithSeed(cluster);
+  });
+
+  it('does not let such a node take the ID of a seed that was not stopped', async () => {
+    const cluster = await founded(3);
+    cluster.kill('replica0');
+    cluster.restore('replica0', undefined);
+    cluster.setSeed('replica0', true);
+    await assert.rejects(
+      cluster.time.settle(cluster.boot('replica0')),
+      /the node at .* does not: /,
+    );
   });
 
   it('completes while a node that joined after the snapshots is still running', async () => {

@@ -85,7 +85,10 @@ export async function openNodeStorage(
   let firstRing: Ring;
   try {
     joined = joinedEarly ?? (await join(components, options, opened));
-    if (joined !== undefined) await discardForeignRing(opened, joined);
+    if (joined !== undefined) {
+      requireRestoringSeed(opened, joined, options);
+      await discardForeignRing(opened, joined);
+    }
     firstRing =
       (joined && foundingRing(joined.ring)) ?? (await firstRingOf(components, options, opened));
   } catch (error: unknown) {
@@ -95,20 +98,42 @@ export async function openNodeStorage(
   await opened.bindToRing(firstRing.origin);
   const disk = await openDisk(components, opened, { limits, firstRing, onFailure });
   if (joined !== undefined) await adoptCluster(disk, joined);
-  if (restore && opened.isRebuilding && disk.ownData.clusterId === '') {
-    reached('restore: node has no snapshot');
-    await disk.restoreMarker.set();
-  }
+  if (opened.isRebuilding) await markRestore(disk, options);
   const known = [...options.replicas, ...disk.ring.current.addresses];
   if (known.some(({ name }) => name === node)) return disk;
   await disk.close(false);
   throw notListedError(options);
 }
 
+/** Records whether a rebuilding node takes part in a restore. A start without flags changes nothing. */
+async function markRestore({ ownData, restoreMarker }: Disk, options: NamedOptions): Promise<void> {
+  if (ownData.clusterId !== '') return;
+  if (options.restore) {
+    reached('restore: node has no snapshot');
+    await restoreMarker.set();
+  } else if (options.rebuild && restoreMarker.isSet) await restoreMarker.clear();
+}
+
 /** The origin alone does not preserve the node order of a ring that was founded with zones. */
 function foundingRing(ring: Ring): Ring | undefined {
   const first = ringOfOrigin(ring.origin);
   return ring.hasZones && ring.epoch === first?.epoch ? ring : first;
+}
+
+/**
+ * A restored cluster gets its ID only after all nodes have connected. If the seed has one before
+ * this node's first start, the seed is still part of the old cluster.
+ */
+function requireRestoringSeed(
+  { isRebuilding, stateFile, tables }: DataDirectory,
+  { clusterId, ring }: JoinedCluster,
+  { join: through, node, restore }: NamedOptions,
+): void {
+  const hasJoined = stateFile.read().provenance.clusterId !== '';
+  const isFirstStart = isRebuilding && !hasJoined && !new RestoreMarker(tables).isSet;
+  if (!restore || !isFirstStart || clusterId === '' || ring.tokensHeld(node).isEmpty) return;
+  const message = `${node} takes part in a restore, but the node at ${through} does not: to restore the cluster, start every node with --restore; to rebuild only this node, use --rebuild`;
+  throw new QuorateError('CONFIGURATION', { node }, message);
 }
 
 /** Epochs of different clusters are not comparable, and a restore starts a new cluster. */
@@ -147,13 +172,13 @@ async function join(
   const { isRebuilding } = opened ?? { isRebuilding: rebuild };
   const clusterId = opened?.stateFile.read().provenance.clusterId ?? '';
   const stored = opened?.ringFile.read();
-  const addresses = changedRing(stored)?.addresses ?? [];
-  const known = addresses.find(({ name }) => name === node);
+  const known = changedRing(stored)?.addresses.find(({ name }) => name === node);
   const place = { host: host ?? known?.host, port: port ?? known?.port };
   const params = { node, through, clusterName, clusterId, isRebuilding, zone, ...place };
-  const wasInCluster = clusterId !== '' || stored?.formerCluster !== undefined;
   const isFounder = replicas.some(({ name }) => name === node);
-  const isMember = known !== undefined || (isFounder && wasInCluster);
+  // A sole founder that rebuilt without its seed would found a new cluster.
+  const canRejoin = stored?.formerCluster !== undefined && replicas.length > 1;
+  const isMember = known !== undefined || (isFounder && (clusterId !== '' || canRejoin));
   try {
     return await retryJoin(components, params, isMember, () => joinCluster(params));
   } catch (error: unknown) {

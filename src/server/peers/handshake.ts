@@ -93,12 +93,13 @@ export function refuseUnrestored(
 ): Refusal | undefined {
   const isFromEarlierRestore = other.clusterId !== '' && replaced.length > 0;
   const isRestored = other.isRestored === true && !isFromEarlierRestore;
-  if (own.clusterId !== '' || isRestored || other.data.isRebuilding) return undefined;
+  const isEmpty = other.data.isRebuilding && other.clusterId === '';
+  if (own.clusterId !== '' || isRestored || isEmpty) return undefined;
   // Older releases do not announce a restore.
   if (other.versionBaseline === undefined) return undefined;
   return {
     reason: 'ring',
-    message: `${own.node} takes part in a restore, but ${other.node} does not: to restore the cluster, start every node with --restore, on its snapshot or on an empty directory`,
+    message: `${own.node} takes part in a restore, but ${other.node} does not: to restore the cluster, start every node with --restore, on its snapshot or on an empty directory; to rebuild only ${own.node}, use --rebuild`,
   };
 }
 

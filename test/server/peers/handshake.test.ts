@@ -108,11 +108,17 @@ describe('a restored node without a cluster ID', () => {
     assert.equal(refuseUnrestored(peer, own, ['former data'])?.reason, 'ring');
   });
 
+  it('refuses a peer that is rebuilding in the old cluster', () => {
+    const data = dataOf('1-b', { isRebuilding: true });
+    const peer = helloOf('b', { clusterId: 'old', data, versionBaseline: 1n });
+    assert.equal(refuseUnrestored(peer, own)?.reason, 'ring');
+  });
+
   it('accepts restored, rebuilding and older peers', () => {
     const rebuilding = dataOf('1-b', { isRebuilding: true });
     for (const peer of [
       { isRestored: true, versionBaseline: 2n },
-      { data: rebuilding, versionBaseline: 0n },
+      { data: rebuilding, clusterId: '', versionBaseline: 0n },
       {},
     ] as const) {
       assert.equal(refuseUnrestored(helloOf('b', peer), own), undefined);

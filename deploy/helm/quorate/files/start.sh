@@ -19,7 +19,8 @@ if [ -f "$config/rebuild-$POD_NAME" ]; then
     set -- "$@" --rebuild
   fi
   # A sole founder finds no peer in the replicas file, also when it resumes a rebuild.
-  if [ "$(grep -c . $config/replicas.txt)" = 1 ] && grep -q "^$POD_NAME " $config/replicas.txt; then
+  if [ "$(grep -c . $config/replicas.txt)" = 1 ] && [ "$(cat $config/pods)" != 1 ] &&
+    grep -q "^$POD_NAME " $config/replicas.txt; then
     set -- "$@" --join "$SEED" --host "$POD_HOST"
   fi
 fi

@@ -9,6 +9,7 @@ data:
     {{- range until (int .Values.founders) }}
     {{ $name }}-{{ . }} {{ $name }}-{{ . }}.{{ include "quorate.podDomain" $ }} 9090
     {{- end }}
+  pods: {{ int .Values.replicas | quote }}
   start.sh: |
     {{- .Files.Get "files/start.sh" | trim | nindent 4 }}
   fixed.json: {{ pick .Values "founders" "replicationFactor" "clusterName" "clusterDomain" | toJson | quote }}
