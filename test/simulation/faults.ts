@@ -230,7 +230,7 @@ export class Faults {
     const { nodes } = this.#cluster.ring;
     const names = this.#cluster.names.filter((name) => nodes.includes(name));
     const first = 1 + Math.floor(detail * (names.length - 1));
-    if (detail > 0.8 && names.length > 3) {
+    if (isLeave(detail) && names.length > 3) {
       if (isLastInZone(this.#cluster.ring, names[first] ?? node)) return;
       this.#cluster.leave(node, names[first] ?? node).catch(() => undefined);
       return;
@@ -343,4 +343,9 @@ export class Faults {
 
 function fateOf(detail: number): UnsyncedFate {
   return unsyncedFates[Math.floor(detail * unsyncedFates.length)] ?? 'lost';
+}
+
+/** Whether a ring fault removes a node, provided that three remain. */
+export function isLeave(detail: number): boolean {
+  return detail > 0.8;
 }

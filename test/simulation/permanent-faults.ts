@@ -1,7 +1,7 @@
 import type { Ring } from '../../src/model/ring.ts';
 import type { SimulatedCluster } from '../support/simulated-cluster.ts';
 import type { SeededRandom } from '../support/simulated-time.ts';
-import { type Fault, isDiskFault } from './faults.ts';
+import { type Fault, isDiskFault, isLeave } from './faults.ts';
 
 /** Ways in which a node outside the healthy majority stays broken. */
 export const permanentFaults = {
@@ -68,9 +68,11 @@ export function pickUnhealthy(
   random: SeededRandom,
 ): ReadonlyMap<string, PermanentFault> {
   if (ring.hasZones) return pickZone(ring, faults, random);
-  const minority = Math.floor((ring.preferenceList(0).length - 1) / 2);
-  // A ring change may put any nodes into one replica set.
+  // A ring change may put any nodes into one replica set, and each leave may shorten the sets.
   const isChanging = faults.some(({ kind }) => kind === 'ring');
+  const leaves = faults.filter(({ kind, detail }) => kind === 'ring' && isLeave(detail)).length;
+  const nodesMin = Math.max(ring.nodes.length - leaves, Math.min(ring.nodes.length, 3));
+  const minority = Math.floor((Math.min(ring.preferenceList(0).length, nodesMin) - 1) / 2);
   const replicaSets = isChanging ? [ring.nodes] : ring.places.map(({ replicas }) => replicas);
   const candidates = [
     ...faults.filter(({ kind }) => isDiskFault(kind)).map(({ node }) => node),
