@@ -16,6 +16,7 @@ describe('a healthy majority', () => {
       755,
       [0, 1, 2, 3, 4, 5, 6, 7],
     ],
+    ['serves reads although one coordinator has congested peer links', 1961, []],
     ['reports its status while a broken node exits on an I/O error', 1275, [0, 2, 3]],
   ] as const) {
     it(behavior, async () => {

@@ -95,6 +95,10 @@ export class ClusterLinks {
     const isHealthy = (link: NodeLink) => isFree(link) && !this.stalled.has(link.name, nowMs);
     return (
       (outgoing.conditional && (replicas.find(isHealthy) ?? replicas.find(isFree))) ??
+      // A stalled node can have a low cost, because it serves other calls quickly.
+      (this.stalled.hasAny(nowMs)
+        ? cheapestLink(replicas, isHealthy, nowMs, withinMs)
+        : undefined) ??
       cheapestLink(replicas, isEligible, nowMs, withinMs) ??
       cheapestLink(this.#links, isEligible, nowMs, withinMs)
     );

@@ -4,14 +4,21 @@ const avoidMs = 30_000;
 
 /**
  * Nodes that recently held a call for a long time and then failed it. A node with congested peer
- * links answers clients promptly, so it never looks frozen, yet its lists and conditional writes
- * time out. Nodes are tracked by name because their connections are replaced after a failure.
+ * links answers clients promptly, so it never looks frozen, yet some of its calls time out. Nodes are
+ * tracked by name because their connections are replaced after a failure.
  */
 export class StalledNodes {
   readonly #untilMs = new Map<string | undefined, number>();
+  #latestUntilMs = Number.NEGATIVE_INFINITY;
 
   noteFailure(node: string | undefined, sentAtMs: number, nowMs: number): void {
-    if (nowMs - sentAtMs >= stallMsMin) this.#untilMs.set(node, nowMs + avoidMs);
+    if (nowMs - sentAtMs < stallMsMin) return;
+    this.#latestUntilMs = nowMs + avoidMs;
+    this.#untilMs.set(node, this.#latestUntilMs);
+  }
+
+  hasAny(nowMs: number): boolean {
+    return nowMs < this.#latestUntilMs;
   }
 
   has(node: string | undefined, nowMs: number): boolean {
