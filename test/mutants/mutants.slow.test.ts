@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
-import { spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { describe, it } from 'node:test';
 import { Worker } from 'node:worker_threads';
 import type { Profile } from '../simulation/profile.ts';
@@ -70,20 +71,21 @@ describe('the simulator finds a cluster that', { concurrency: 2 }, () => {
   }
 });
 
-describe('a scenario finds a cluster that', () => {
+describe('a scenario finds a cluster that', { concurrency: 2 }, () => {
   for (const { name, edits, test } of scenarioMutants) {
     const [file, words] = test;
-    it(name, () => {
+    it(name, async () => {
       const folder = brokenCopy(name, edits);
       // With this variable set, the child would report to this test runner instead of printing TAP.
       const { NODE_TEST_CONTEXT: _context, ...env } = process.env;
       const flags = ['--test-reporter=tap', `--test-name-pattern=${words}`];
-      const run = spawnSync(process.execPath, [...flags, join(folder, file)], {
+      const run = spawn(process.execPath, [...flags, join(folder, file)], {
         env,
-        encoding: 'utf8',
+        stdio: ['ignore', 'pipe', 'ignore'],
       });
+      const output = await text(run.stdout);
       removeCopy(folder);
-      assert.match(run.stdout, new RegExp(`not ok .* - .*${words}`), run.stdout);
+      assert.match(output, new RegExp(`not ok .* - .*${words}`), output);
     });
   }
 });
