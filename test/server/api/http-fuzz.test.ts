@@ -80,7 +80,13 @@ it('no request causes an internal error', async () => {
     // A stream reports errors in its last envelope.
     assert.doesNotMatch(response, /"internal"/);
   });
-  await fc.assert(property, { numRuns: 300 });
+  const malformedReflection = {
+    method: 'POST',
+    path: '/grpc.reflection.v1.ServerReflection/ServerReflectionInfo',
+    some: ['Content-Type: application/connect+proto'],
+    body: '\0\0\0\0\u0002{}',
+  };
+  await fc.assert(property, { numRuns: 300, examples: [[malformedReflection]] });
 });
 
 it('an incomplete request does not block other clients', async () => {

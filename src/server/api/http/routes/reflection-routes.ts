@@ -1,5 +1,6 @@
 import { EventEmitter } from 'node:events';
 import type { ServiceDefinition, UntypedServiceImplementation } from '@grpc/grpc-js';
+import { QuorateError } from '../../../../base/quorate-error.ts';
 import type { Logger } from '../../../../runtime/logger.ts';
 import { reflectionService } from '../../grpc/reflection.ts';
 import { toHandlerError } from '../../request/call-context.ts';
@@ -51,12 +52,20 @@ async function* serveStream(
   handle(Object.assign(stream, { write: (response: unknown) => responses.push(response) }));
   try {
     for await (const request of messagesIn(incoming, requestBytesMax)) {
-      stream.emit('data', method.requestDeserialize(request));
+      stream.emit('data', decodeRequest(method, request));
       for (const response of responses.splice(0))
         yield envelope(method.responseSerialize(response));
     }
     yield endOfStream();
   } catch (thrown: unknown) {
     yield endOfStream(errorToConnect(toHandlerError(thrown, logger)).body);
+  }
+}
+
+function decodeRequest(method: ServiceDefinition[string], bytes: Buffer): unknown {
+  try {
+    return method.requestDeserialize(bytes);
+  } catch {
+    throw QuorateError.invalid('message', 'the request is not a valid protobuf message');
   }
 }
