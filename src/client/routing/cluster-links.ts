@@ -96,7 +96,7 @@ export class ClusterLinks {
     return (
       (outgoing.conditional && (replicas.find(isHealthy) ?? replicas.find(isFree))) ??
       // A stalled node can have a low cost, because it serves other calls quickly.
-      (this.stalled.hasAny(nowMs)
+      (this.stalled.hasOne(nowMs)
         ? cheapestLink(replicas, isHealthy, nowMs, withinMs)
         : undefined) ??
       cheapestLink(replicas, isEligible, nowMs, withinMs) ??

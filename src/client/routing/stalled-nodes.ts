@@ -9,16 +9,16 @@ const avoidMs = 30_000;
  */
 export class StalledNodes {
   readonly #untilMs = new Map<string | undefined, number>();
-  #latestUntilMs = Number.NEGATIVE_INFINITY;
 
   noteFailure(node: string | undefined, sentAtMs: number, nowMs: number): void {
-    if (nowMs - sentAtMs < stallMsMin) return;
-    this.#latestUntilMs = nowMs + avoidMs;
-    this.#untilMs.set(node, this.#latestUntilMs);
+    if (nowMs - sentAtMs >= stallMsMin) this.#untilMs.set(node, nowMs + avoidMs);
   }
 
-  hasAny(nowMs: number): boolean {
-    return nowMs < this.#latestUntilMs;
+  /** Whether exactly one node is stalled. If several are, the cause is usually the load. */
+  hasOne(nowMs: number): boolean {
+    let count = 0;
+    for (const untilMs of this.#untilMs.values()) if (nowMs < untilMs) count++;
+    return count === 1;
   }
 
   has(node: string | undefined, nowMs: number): boolean {
