@@ -12,6 +12,7 @@ export const rarePaths = [
   'cas: chain starts at the baseline',
   'founding: baseline follows a rollback',
   'founding: node needs a seed',
+  'gc: full replica skips a record',
   'gc: recovery decides a round',
   'hints: dropped by an operator',
   'import: record is stored',

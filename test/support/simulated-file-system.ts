@@ -32,7 +32,7 @@ const freeBytesMax = {
   ample: Number.POSITIVE_INFINITY,
   /** Commits bypass the journal. */
   'nearly-full': 64 * mebibyte,
-  /** The node accepts only deletes. */
+  /** The node refuses new values. */
   'reserve-only': 0,
   /** The reserve is used up too, so every transaction fails. */
   exhausted: 0,
@@ -43,13 +43,13 @@ export type SpaceLevel = keyof typeof freeBytesMax;
 export class SimulatedFileSystem {
   readonly #random: SeededRandom;
   readonly #flushMs: FlushMs;
-  readonly #sizeBytes: number;
   readonly #failingAt = new Map<Operation, number>();
   #volume = new SimulatedVolume();
   #isMounted = false;
   #stalled: (() => void)[] | undefined;
   /** How many operations have begun. */
   readonly counts: Record<Operation, number> = { tables: 0, state: 0, blocking: 0 };
+  sizeBytes: number;
   spaceLevel: SpaceLevel = 'ample';
   /** Called after each asynchronous database transaction. */
   onCommit: ((changes: readonly TableChange[]) => void) | undefined;
@@ -57,7 +57,7 @@ export class SimulatedFileSystem {
   constructor(random: SeededRandom, flushMs: FlushMs, sizeBytes = 2_048 * mebibyte) {
     this.#random = random;
     this.#flushMs = flushMs;
-    this.#sizeBytes = sizeBytes;
+    this.sizeBytes = sizeBytes;
   }
 
   /** The current files, for inspection and tampering. */
@@ -108,9 +108,9 @@ export class SimulatedFileSystem {
   }
 
   space(): FileSystemSpace {
-    const unusedBytes = this.#sizeBytes - this.#volume.usedBytes;
+    const unusedBytes = this.sizeBytes - this.#volume.usedBytes;
     const freeBytes = Math.max(0, Math.min(unusedBytes, freeBytesMax[this.spaceLevel]));
-    return { sizeBytes: this.#sizeBytes, freeBytes, blockBytes: pageBytes };
+    return { sizeBytes: this.sizeBytes, freeBytes, blockBytes: pageBytes };
   }
 
   /** Counts an operation. @returns whether it fails. */

@@ -18,15 +18,16 @@ import {
 } from '../protocol/replica-messages.ts';
 import { type RangeStreamer, trackedKeysPageSize } from '../repair/range-streamer.ts';
 import type { Storage } from '../storage/records/storage.ts';
+import { copyOnFullDisk, type FullDiskCopyContext } from './full-disk-copy.ts';
 import { castVote, isDecisiveCommit } from './gc-consensus.ts';
 import { GcRecovery, type GcRecoveryContext } from './gc-recovery.ts';
 
 /** Dependencies of {@link GcParticipant}. */
-export interface GcParticipantContext extends GcRecoveryContext {
+export interface GcParticipantContext extends GcRecoveryContext, FullDiskCopyContext {
   readonly storage: Pick<Storage, 'versionOf' | 'doubtedKeys'>;
   /** The node's replica. */
   readonly replica: { readonly standing: ReplicaStatus };
-  readonly streamer: Pick<RangeStreamer, 'copyTrackedKeys'>;
+  readonly streamer: Pick<RangeStreamer, 'copyFrom' | 'copyTrackedKeys'>;
   readonly backlog: Pick<RepairBacklog, 'isClear'>;
   /** Called after GC thresholds were raised. */
   readonly onRaised: () => void;
@@ -48,6 +49,8 @@ interface Round {
   readonly trackedKeys: string[];
   /** This replica's cursor in each peer's list of tracked keys. */
   readonly cursors: Map<string, Uint8Array>;
+  /** The copy step, if it runs on a full disk. */
+  copy?: 'running' | 'done' | 'failed';
   /** Blocked writes wait on this. It resolves when the round ends or the wait times out. */
   wait: Promise<void> | undefined;
   endWait: () => void;
@@ -103,6 +106,24 @@ export class GcParticipant {
       // The disk is full or has failed, which is reported elsewhere.
       return refused('not-now');
     }
+  }
+
+  /**
+   * Starts or polls the copy step of a round while the disk is full; see {@link copyOnFullDisk}.
+   *
+   * @returns `undefined` if `id` is not a GC round, or the disk has space.
+   */
+  copyIfFull(id: bigint): ReplicaReply | undefined {
+    const round = this.#rounds.get(id);
+    if (round === undefined || this.#context.replica.standing.takesWrites) return undefined;
+    if (round.copy === 'failed') return refused('read-only');
+    if (round.copy === undefined) {
+      round.copy = 'running';
+      void copyOnFullDisk(this.#context, this.#sourcesOf(round), round).then((isCopied) => {
+        round.copy = isCopied ? 'done' : 'failed';
+      });
+    }
+    return { outcome: 'copying', isDone: round.copy === 'done' };
   }
 
   /** The clock below which writes to a token must be tracked; 0 if no round is open. */
@@ -185,7 +206,7 @@ export class GcParticipant {
   }
 
   #join(id: bigint, tokens: TokenSet, clock: bigint): boolean {
-    const { clock: time, backlog, node, replica, ring } = this.#context;
+    const { clock: time, backlog, node, replica, replicas, ring } = this.#context;
     if (this.recovery.isVoting(tokens)) return false;
     for (const round of this.#rounds.values()) {
       if (!round.tokens.common(tokens).isEmpty) this.#forget(round);
@@ -201,7 +222,9 @@ export class GcParticipant {
       canStore(standing, true) &&
       hasNoKeysInDoubt;
     if (ring.current.change !== undefined) return false;
-    if ((isReplica && !canParticipate) || !backlog.isClear(tokens, clock)) return false;
+    // The backlog of a full node cannot drain before GC has freed space.
+    const targets = ring.current.nodes.filter((target) => replicas.takesWrites(target));
+    if ((isReplica && !canParticipate) || !backlog.isClear(tokens, clock, targets)) return false;
     this.#rounds.set(id, {
       id,
       tokens,
@@ -275,11 +298,10 @@ export class GcParticipant {
 
   /** Copies the keys that the other replicas have tracked so far. */
   async #settle(round: Round): Promise<boolean> {
-    const sources = this.#replicasOf(round).filter((source) => source !== this.#context.node);
     const areCopied = await Promise.all(
-      sources.map(async (source) => {
+      this.#sourcesOf(round).map(async (source) => {
         const from = round.cursors.get(source) ?? new Uint8Array();
-        const next = await this.#context.streamer.copyTrackedKeys(source, round.id, from);
+        const next = await this.#context.streamer.copyTrackedKeys(source, round, from);
         if (next !== undefined) round.cursors.set(source, next);
         return next !== undefined;
       }),
@@ -375,6 +397,10 @@ export class GcParticipant {
   #forget(round: Round): void {
     if (this.#rounds.get(round.id) === round) this.#rounds.delete(round.id);
     round.endWait();
+  }
+
+  #sourcesOf(round: Round): readonly string[] {
+    return this.#replicasOf(round).filter((source) => source !== this.#context.node);
   }
 
   /** The replicas of the round's tokens, leader first. */

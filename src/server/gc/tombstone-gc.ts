@@ -95,6 +95,9 @@ const raiseEveryMs = 500;
  * record. Repair may restore such a record below the threshold, from a source whose threshold is at
  * least the local closed timestamp.
  *
+ * A replica with a full disk joins despite its repair backlog, and copies only the records that F
+ * affects; see WriteAdmission.isNeededByGc. It is then identical to the others once F is adopted.
+ *
  * A corrupt record blocks rounds, because streaming from its replica fails. A replica refuses to
  * join while it is rebuilding, if its disk reserve is exhausted, or if it is in-memory. The
  * protocol works with any number of replicas; a single replica has nothing to copy.
@@ -186,13 +189,27 @@ export class TombstoneGc {
       if (dropped > 0) logger.info('expired values dropped', { dropped });
       const idleMs = Math.max(idleMsMin, idlePerScan * (clock.monotonicMs() - beganMs));
       this.#nextScanMs = clock.monotonicMs() + Math.min(this.#scanIntervalMs, idleMs);
-      await this.#raiseAll(dueSoon, shortLivedAgeMs(tombstoneAgeMs));
-      await this.#raiseAll(due.without(dueSoon), tombstoneAgeMs);
+      const urgent = dueSoon.union(this.#onFullDisks());
+      await this.#raiseAll(urgent, shortLivedAgeMs(tombstoneAgeMs));
+      await this.#raiseAll(due.without(urgent), tombstoneAgeMs);
     } catch (error: unknown) {
       logger.warn('tombstone GC failed; retrying later', {
         reason: QuorateError.from(error).message,
       });
     }
+  }
+
+  /**
+   * The tokens with a full replica and an old threshold. Their tombstones are collected early, and
+   * whatever the scan found: a full leader lacks the latest records.
+   */
+  #onFullDisks(): TokenSet {
+    const { clock, floors, replicas, ring, tombstoneAgeMs } = this.#context;
+    const recent = thresholdClock(clock.realtimeMs(), 2 * shortLivedAgeMs(tombstoneAgeMs));
+    const tokens = ring.current.nodes
+      .filter((node) => replicas.takesWrites(node, true) && !replicas.takesWrites(node))
+      .flatMap((node) => ring.current.tokensHeld(node).tokens());
+    return TokenSet.of(tokens.filter((token) => floors.gcThresholdOf(token) < recent));
   }
 
   async #raiseAll(tokens: TokenSet, ageMs: number): Promise<void> {
@@ -315,6 +332,8 @@ export class TombstoneGc {
     const copy = { operation: 'copy', tokens: tokens.toBytes(), round } as const;
     for (;;) {
       const replies = await Promise.all(left.map((node) => askReplica(this.#context, node, copy)));
+      if (replies.some((reply) => reply.outcome === 'refused' && reply.reason === 'read-only'))
+        return false;
       const isDone = (reply: ReplicaReply | undefined) =>
         reply?.outcome === 'copying' && reply.isDone;
       left = left.filter((_, index) => !isDone(replies[index]));

@@ -10,6 +10,7 @@ import type { DiskStats } from '../protocol/disk-stats.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import { isMet, type Quorum } from '../protocol/quorum-tally.ts';
 import { canStore } from '../protocol/replica-messages.ts';
+import { lowDiskWarning } from '../status/low-disk-warning.ts';
 import { RecentFailures } from '../status/recent-failures.ts';
 
 interface HealthContext extends NodeContext {
@@ -108,9 +109,14 @@ export class HealthMonitor {
   }
 
   warnings(): readonly string[] {
-    const { versionLeadMs } = this.#context.clocks;
-    if (versionLeadMs < warnedLeadMsMin) return [];
+    const { clocks, ring } = this.#context;
+    const { versionLeadMs } = clocks;
+    const lowDisks = ring.current.nodes.flatMap(
+      (node) => lowDiskWarning(node, this.healthOf(node)?.disk) ?? [],
+    );
+    if (versionLeadMs < warnedLeadMsMin) return lowDisks;
     return [
+      ...lowDisks,
       `clocks were set back: write times are ${Math.round(versionLeadMs / 60_000)} min ahead and converge gradually; earlier TTLs and tombstone GC are delayed`,
     ];
   }
@@ -150,6 +156,9 @@ export class HealthMonitor {
   async #measureDisk(): Promise<void> {
     this.#measureAtMs = Number.POSITIVE_INFINITY;
     const use = await this.#context.disk.measure().catch(() => undefined);
+    const { logger, node } = this.#context;
+    const warning = lowDiskWarning(node, use);
+    if (warning !== undefined && !lowDiskWarning(node, this.#disk)) logger.warn(warning);
     this.#disk = use && {
       dataBytes: use.dataBytes,
       freeBytes: use.freeBytes,

@@ -162,16 +162,15 @@ export class HintStore {
   }
 
   /** Whether the tokens certainly have no hint older than `clock`. */
-  isClear(tokens: TokenSet, clock: bigint): boolean {
+  isClear(target: string, tokens: TokenSet, clock: bigint): boolean {
     const { partitioner } = this.#context.ring.current;
-    return [...this.#targets.values()].every(({ hints }) => {
-      if (hints.size > scannedHintsMax) return false;
-      for (const [mapKey, hint] of hints) {
-        if (hint.madeAtClock >= clock) continue;
-        if (tokens.has(partitioner.tokenOf(mapKeyToBytes(mapKey)))) return false;
-      }
-      return true;
-    });
+    const { hints } = this.#indexOf(target);
+    if (hints.size > scannedHintsMax) return false;
+    for (const [mapKey, hint] of hints) {
+      if (hint.madeAtClock >= clock) continue;
+      if (tokens.has(partitioner.tokenOf(mapKeyToBytes(mapKey)))) return false;
+    }
+    return true;
   }
 
   /** Waits until all hint writes started so far have succeeded or failed. */

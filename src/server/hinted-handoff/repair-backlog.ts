@@ -32,11 +32,12 @@ export class RepairBacklog {
     return { node: target, count: this.hintCount(target), dirtyTokens, sinceMs };
   }
 
-  /** Whether the tokens are dirty on no replica and have no hint older than `clock`. */
-  isClear(tokens: TokenSet, clock: bigint): boolean {
-    const { nodes } = this.#context.ring.current;
-    const isDirty = nodes.some((node) => !this.dirty.of(node).common(tokens).isEmpty);
-    return !isDirty && this.hints.isClear(tokens, clock);
+  /** Whether the tokens are dirty on none of the targets, which have no hint older than `clock`. */
+  isClear(tokens: TokenSet, clock: bigint, targets: readonly string[]): boolean {
+    return targets.every(
+      (target) =>
+        this.dirty.of(target).common(tokens).isEmpty && this.hints.isClear(target, tokens, clock),
+    );
   }
 
   dirtyTokens(target: string): TokenSet {

@@ -60,6 +60,8 @@ export interface Disk {
   readonly snapshots?: Snapshots;
   /** Returns disk usage; `undefined` for in-memory storage. */
   measure(): Promise<DiskStats | undefined>;
+  /** `undefined` for in-memory storage. */
+  readonly reserve: Tables['reserve'];
   /** Reports each change of the disk space, and the current state at once unless space is available. */
   onSpace(listener: (space: DiskSpace) => void): void;
   /**
@@ -161,6 +163,7 @@ export async function openDisk(
       },
     }),
     measure: async () => directory.measure?.(),
+    reserve: tables.reserve,
     onSpace: (listener) => watchSpace(tables, listener),
     close: async (isClean) => {
       await storage.close();

@@ -130,12 +130,17 @@ function createReplicaParts({ context, disk, options }: Wiring, lazy: LazyParts)
     outcomes,
     changes,
     sharedDigests: disk.sharedDigests,
+    reserve: disk.reserve,
     hybridClock: clocks.hybridClock,
     arrivals: bootstrap,
     knowsThresholds: () => lazy().thresholdExchange.knowsAll,
     hasHandedOver: () => lazy().decommission.isOver,
     copies: {
-      want: (round, tokens) => lazy().streamer.want(round, tokens),
+      want: (round, tokens) =>
+        lazy().gcParticipant.copyIfFull(round) ?? {
+          outcome: 'copying',
+          isDone: lazy().streamer.want(round, tokens),
+        },
       fetch: (key) => lazy().streamer.fetch(key),
     },
     reclaim: {
@@ -213,6 +218,7 @@ function createStreamingParts(
     floors,
     backlog,
     gcVotes,
+    reserve: disk.reserve,
     replica,
     replicas,
     tombstoneAgeMs,

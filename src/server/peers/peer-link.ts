@@ -327,6 +327,9 @@ export class PeerLink {
         { peer: this.#options.peer, reason: problem },
       );
     }
+    // Until the next heartbeat, writes would keep landing on too few replicas.
+    const isFull = reply.outcome === 'refused' && reply.reason === 'read-only';
+    if (isFull && this.#replicaStatus.takesWrites && this.#pings.size === 0) this.ping();
     this.#requests.end(id, reply);
   }
 

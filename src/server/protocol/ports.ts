@@ -1,6 +1,6 @@
 import type { Token } from '../../model/partitioner.ts';
 import type { TokenSet } from '../../model/token-set.ts';
-import type { VersionedValue } from '../../model/versioned-value.ts';
+import type { KeyedRecord, VersionedValue } from '../../model/versioned-value.ts';
 import type { ReplicaReply, ReplicaRequest } from './replica-messages.ts';
 
 /** The interfaces through which the coordinator uses the rest of the node. */
@@ -76,4 +76,22 @@ export interface ClusterRegister {
 export interface RestoredCluster {
   /** From the node's snapshot; `undefined` without one, or if it predates 0.2.0. */
   readonly lineage: string | undefined;
+}
+
+/** Tells the local replica which records of a stream to store. */
+export interface StreamAdmission {
+  /**
+   * Whether the source may supply a record of this key from below the local closed timestamp: its
+   * GC threshold is at least that high, so such a record must be one that this node has lost.
+   */
+  readonly isTrusted: (key: Uint8Array) => boolean;
+  /** Set if the stream serves only a GC round. A full replica then stores just what the round needs. */
+  readonly gc?: GcStream | undefined;
+}
+
+interface GcStream {
+  /** The GC threshold that the round is to reach. */
+  readonly threshold: bigint;
+  /** Makes the stream a dry run: receives the records instead of storage, and returns whether to continue. */
+  readonly measure?: (records: readonly KeyedRecord[]) => boolean;
 }

@@ -106,7 +106,7 @@ export function isStale(reply: ReplicaReply): boolean {
   return reply.outcome === 'refused' && reply.reason === 'stale-ring';
 }
 
-/** Whether a replica can store a write. Deletes may use the disk reserve. */
-export function canStore(status: ReplicaStatus, isDelete: boolean): boolean {
-  return status.takesWrites || (isDelete && status.takesOnlyDeletes === true);
+/** Whether a replica can store a write. */
+export function canStore(status: ReplicaStatus, mayUseReserve: boolean): boolean {
+  return status.takesWrites || (mayUseReserve && status.takesOnlyDeletes === true);
 }

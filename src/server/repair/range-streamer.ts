@@ -12,7 +12,7 @@ import { askReplica } from '../protocol/ask-replica.ts';
 import type { KeyedVersion } from '../protocol/data-messages.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import { byVersion } from '../protocol/paxos-messages.ts';
-import type { ReplicaDirectory } from '../protocol/ports.ts';
+import type { ReplicaDirectory, StreamAdmission } from '../protocol/ports.ts';
 import type { ReplicaRequest } from '../protocol/replica-messages.ts';
 import type { SliceReply } from '../protocol/slice-messages.ts';
 import type { SharedDigests } from '../storage/records/shared-digests.ts';
@@ -42,12 +42,9 @@ export interface RangeStreamerContext extends NodeContext, StreamThrottleContext
   readonly sharedDigests: SharedDigests;
 }
 
-/** Whether the source may supply a record of this key from below the local closed timestamp. */
-type IsTrusted = (key: Uint8Array) => boolean;
-
 /** The local replica, which stores streamed records. */
 interface RecordSink {
-  storeStreamed(records: readonly KeyedRecord[], isTrusted: IsTrusted): Promise<boolean>;
+  storeStreamed(records: readonly KeyedRecord[], admission: StreamAdmission): Promise<boolean>;
 }
 
 /** The progress of a stream from one source. */
@@ -63,7 +60,7 @@ export interface CopyProgress {
 /** The key at which a stream continues, if any remains. */
 type Cursor = Pick<CopyProgress, 'next'>;
 
-interface CopyOptions {
+interface CopyOptions extends Pick<StreamAdmission, 'gc'> {
   /** Inclusive; the first key by default. */
   readonly start?: Uint8Array | undefined;
   /** Exclusive; unbounded by default. */
@@ -83,10 +80,9 @@ interface CopyOptions {
 }
 
 /** A stream from one source. */
-interface Copy extends RangeComparisonInit {
+interface Copy extends RangeComparisonInit, StreamAdmission {
   readonly end: Uint8Array | undefined;
   readonly onProgress: CopyOptions['onProgress'] | undefined;
-  readonly isTrusted: IsTrusted;
   readonly isPatient: boolean;
 }
 
@@ -141,7 +137,9 @@ export class RangeStreamer {
     const ring = this.#context.ring.current;
     const replicas = ring.preferenceList(ring.partitioner.tokenOf(key));
     const others = replicas.filter((node) => node !== this.#context.node);
-    await Promise.all(others.map((source) => this.#copyKey(source, key, false)));
+    await Promise.all(
+      others.map((source) => this.#copyKey(source, key, { isTrusted: () => false })),
+    );
   }
 
   /**
@@ -150,11 +148,8 @@ export class RangeStreamer {
    * @returns false if the stream is incomplete because the source failed, refused or is
    * unreachable.
    */
-  async copyFrom(
-    source: string,
-    tokens: TokenSet,
-    { start = new Uint8Array(), end, onProgress, epoch, isPatient = false }: CopyOptions = {},
-  ): Promise<boolean> {
+  async copyFrom(source: string, tokens: TokenSet, options: CopyOptions = {}): Promise<boolean> {
+    const { start = new Uint8Array(), end, onProgress, epoch, gc, isPatient = false } = options;
     const { clock, floors, thresholdExchange, ring } = this.#context;
     const theirs = await thresholdExchange.ask(source);
     if (theirs === undefined) return false;
@@ -168,7 +163,7 @@ export class RangeStreamer {
       epoch,
       isUrgent: !isPatient,
     });
-    const copy = { source, tokens, end, epoch, onProgress, isTrusted, isPatient };
+    const copy = { source, tokens, end, epoch, onProgress, isTrusted, gc, isPatient };
     for (let key: Uint8Array | undefined = start; key !== undefined; ) {
       const beganMs = clock.monotonicMs();
       const slice = await comparison.next({ start: key, end });
@@ -192,7 +187,7 @@ export class RangeStreamer {
 
   /** Lists the source's versions in a range and fetches the newer records. */
   async #copyRange(copy: Copy, { start, end }: KeyRange): Promise<boolean> {
-    const { source, tokens, epoch, onProgress, isTrusted } = copy;
+    const { source, tokens, epoch, onProgress } = copy;
     for (let key = start; ; ) {
       const beganMs = this.#context.clock.monotonicMs();
       const listed = await askReplica(this.#context, source, {
@@ -204,7 +199,7 @@ export class RangeStreamer {
       });
       if (listed.outcome !== 'listed') return false;
       const newer = listed.keys.filter((listedKey) => this.#isNewerThanLocal(listedKey));
-      if (!(await this.#fetch(source, newer, isTrusted, epoch))) return false;
+      if (!(await this.#fetch(source, newer, copy, epoch))) return false;
       const { damaged, next } = listed;
       if (damaged.length > 0 && onProgress === undefined) return false;
       await onProgress?.({ next: next ?? end, copied: newer.length, damaged });
@@ -221,7 +216,7 @@ export class RangeStreamer {
    * have seen a write that it has not applied.
    */
   async #copyInBulk(copy: Copy, start: Uint8Array): Promise<Cursor | undefined> {
-    const { onProgress, isTrusted } = copy;
+    const { onProgress } = copy;
     let done: Cursor | undefined;
     let readAhead: Promise<SliceReply | undefined> | undefined;
     for (let from = start; ; ) {
@@ -234,7 +229,7 @@ export class RangeStreamer {
       const continuesAt =
         newer.length >= records.entries.length * bulkMissingShareMin ? next : undefined;
       readAhead = this.#readAhead(copy, continuesAt);
-      if (!(await this.#store(newer, isTrusted))) return done;
+      if (!(await this.#store(newer, copy))) return done;
       await onProgress?.({ next, copied: newer.length, damaged });
       done = { next };
       if (continuesAt === undefined || !(await this.#pause(copy, beganMs))) return done;
@@ -295,7 +290,7 @@ export class RangeStreamer {
    */
   async copyTrackedKeys(
     source: string,
-    round: bigint,
+    { id: round, clock: threshold }: { readonly id: bigint; readonly clock: bigint },
     from: Uint8Array,
   ): Promise<Uint8Array | undefined> {
     for (let key = from; !this.#isStopped; ) {
@@ -303,7 +298,8 @@ export class RangeStreamer {
       const listed = await askReplica(this.#context, source, request);
       if (listed.outcome !== 'listed' || listed.damaged.length > 0) return undefined;
       const newer = listed.keys.filter((listedKey) => this.#isNewerThanLocal(listedKey));
-      if (!(await this.#fetch(source, newer, () => true))) return undefined;
+      if (!(await this.#fetch(source, newer, { isTrusted: () => true, gc: { threshold } })))
+        return undefined;
       const { keys, next = key } = listed;
       // Keys tracked later, while the round is open, are left to the next call.
       if (keys.length < trackedKeysPageSize) return next;
@@ -361,13 +357,13 @@ export class RangeStreamer {
   async #fetch(
     source: string,
     keys: readonly KeyedVersion[],
-    isTrusted: IsTrusted,
+    admission: StreamAdmission,
     epoch?: number,
   ): Promise<boolean> {
     for (let from = 0; from < keys.length; from += fetchConcurrency) {
       const batch = keys.slice(from, from + fetchConcurrency);
       const copied = await Promise.all(
-        batch.map(({ key }) => this.#copyKey(source, key, isTrusted(key), epoch)),
+        batch.map(({ key }) => this.#copyKey(source, key, admission, epoch)),
       );
       if (copied.includes(false)) return false;
     }
@@ -398,24 +394,24 @@ export class RangeStreamer {
   async #copyKey(
     source: string,
     key: Uint8Array,
-    isTrusted: boolean,
+    admission: StreamAdmission,
     epoch?: number,
   ): Promise<boolean> {
     const request = { operation: 'read-value', epoch, key } as const;
     const found = await askReplica(this.#context, source, request);
     if (found.outcome !== 'ok') return false;
     if (found.record === undefined) return true;
-    return this.#store([{ key, record: found.record }], () => isTrusted);
+    return this.#store([{ key, record: found.record }], admission);
   }
 
   /**
    * Stores records, except those whose token has moved away since the stream began. Such a record would
    * never be updated or cleaned up, and would appear current if the token returned.
    */
-  #store(records: readonly KeyedRecord[], isTrusted: IsTrusted): Promise<boolean> {
+  #store(records: readonly KeyedRecord[], admission: StreamAdmission): Promise<boolean> {
     const { node, own } = this.#context;
     const ring = this.#context.ring.current;
     const held = records.filter(({ key }) => ring.holds(node, ring.partitioner.tokenOf(key)));
-    return own.storeStreamed(held, isTrusted);
+    return own.storeStreamed(held, admission);
   }
 }

@@ -6,6 +6,7 @@ import type { HybridClock } from '../protocol/hybrid-clock.ts';
 import type { ReplicaReply, ReplicaRequest } from '../protocol/replica-messages.ts';
 import type { RingRequest } from '../protocol/topology-messages.ts';
 import type { SharedDigests } from '../storage/records/shared-digests.ts';
+import type { SpaceAlarm } from '../storage/tables/disk-reserve.ts';
 import type { KeyAcceptorContext } from './key-acceptor.ts';
 import type { RecentChanges } from './recent-changes.ts';
 import type { ReplicaReadsContext } from './replica-reads.ts';
@@ -23,6 +24,7 @@ export interface ReplicaContext extends ReplicaReadsContext, KeyAcceptorContext 
   /** Whether this decommissioning node has handed off all its data. */
   readonly hasHandedOver: () => boolean;
   readonly sharedDigests: Pick<SharedDigests, 'answer'>;
+  readonly reserve?: Pick<SpaceAlarm, 'spareBytes'> | undefined;
   readonly ring: RingKeeper & RingAcceptor;
 }
 
@@ -52,8 +54,8 @@ export interface BootstrapProgress {
 
 /** Copies tokens from their other replicas on request. */
 interface CopyRoundService {
-  /** @returns whether a copy that started after the first request of this round has succeeded. */
-  want(round: bigint, tokens: TokenSet): boolean;
+  /** Reports whether a copy that started after the first request of this round has succeeded. */
+  want(round: bigint, tokens: TokenSet): ReplicaReply;
   /** Fetches the newest record of a key from its other replicas. */
   fetch(key: Uint8Array): Promise<void>;
 }

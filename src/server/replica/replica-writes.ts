@@ -1,4 +1,5 @@
 import { assert } from '../../base/assert.ts';
+import { reached } from '../../base/rare-paths.ts';
 import type { Token } from '../../model/partitioner.ts';
 import {
   clockToMs,
@@ -10,6 +11,7 @@ import { type KeyedRecord, madeAt, type VersionedValue } from '../../model/versi
 import { formatTime } from '../../runtime/format-time.ts';
 import { RepeatedWarnings } from '../../runtime/repeated-warnings.ts';
 import { isFromTheFuture, isTooFarAhead } from '../protocol/hybrid-clock.ts';
+import type { StreamAdmission } from '../protocol/ports.ts';
 import {
   canStore,
   type ReplicaReply,
@@ -61,18 +63,32 @@ export class ReplicaWrites {
     return isSuspect ? this.#fetchInstead(request) : this.#refusal(request);
   }
 
+  /**
+   * Whether the disk has space for a write. Half of the reserve is open to existing versions,
+   * without which a read, a Paxos round or a GC round could not complete.
+   */
+  hasSpace(kind: 'new' | 'existing' | 'delete'): boolean {
+    const hasSpare = (this.#context.reserve?.spareBytes ?? 0) > 0;
+    return canStore(this.#status(), kind === 'delete' || (kind === 'existing' && hasSpare));
+  }
+
   /** Stores streamed records in one batch; see Replica.storeStreamed. */
   async storeStreamed(
     records: readonly KeyedRecord[],
-    isTrusted: (key: Uint8Array) => boolean,
+    { isTrusted, gc }: StreamAdmission,
   ): Promise<boolean> {
     const { partitioner } = this.#context.ring.current;
-    const admitted = records.filter(({ key, record }) =>
+    const isFull = this.#status().takesOnlyDeletes === true;
+    const wanted = isFull && gc !== undefined ? this.#neededByGc(records, gc.threshold) : records;
+    if (gc?.measure !== undefined) return gc.measure(wanted);
+    const admitted = wanted.filter(({ key, record }) =>
       this.#admission.admits(partitioner.tokenOf(key), key, record, isTrusted(key)),
     );
-    const stores = this.#status().takesOnlyDeletes
-      ? admitted.filter(({ record }) => record.value === undefined)
-      : admitted;
+    // Other repairs can wait for free space, and would leave none for reads and GC.
+    const valueKind = gc === undefined ? 'new' : 'existing';
+    const stores = admitted.filter(({ record }) =>
+      this.hasSpace(record.value === undefined ? 'delete' : valueKind),
+    );
     if (stores.length === 0) return admitted.length === 0;
     // All records of a batch have the same outcome.
     const { outcome } = await new Promise<ReplicaReply>((resolve) => {
@@ -81,17 +97,28 @@ export class ReplicaWrites {
     return outcome === 'ok' && stores.length === admitted.length;
   }
 
+  #neededByGc(records: readonly KeyedRecord[], threshold: bigint): readonly KeyedRecord[] {
+    const { partitioner } = this.#context.ring.current;
+    const needed = records.filter(({ key, record }) =>
+      this.#admission.isNeededByGc(partitioner.tokenOf(key), key, record, threshold),
+    );
+    if (needed.length < records.length) reached('gc: full replica skips a record');
+    return needed;
+  }
+
   /** Why a write is refused; `undefined` if it is not. */
   #refusal(request: StoreRequest): ReplicaReply | undefined {
     const { operation, key, record, isHeld = false } = request;
     const ring = this.#context.ring.current;
     const token = ring.partitioner.tokenOf(key);
     if (!ring.holds(this.#context.node, token)) return refused('not-a-replica');
-    if (!canStore(this.#status(), record.value === undefined)) return refused('read-only');
+    const isNew = operation === 'store';
+    const valueKind = isNew ? 'new' : 'existing';
+    if (!this.hasSpace(record.value === undefined ? 'delete' : valueKind))
+      return refused('read-only');
     // This node and one that missed a ring change could form a quorum of an obsolete ring.
     if (this.#context.ring.isUncertain) return refused('rebuilding');
     const { version } = record;
-    const isNew = operation === 'store';
     if (
       isNew &&
       isTooFarAhead(

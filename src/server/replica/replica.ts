@@ -2,6 +2,7 @@ import { assert } from '../../base/assert.ts';
 import { reached } from '../../base/rare-paths.ts';
 import type { KeyedRecord } from '../../model/versioned-value.ts';
 import type { AdvisoryLeaseRequest } from '../protocol/paxos-messages.ts';
+import type { StreamAdmission } from '../protocol/ports.ts';
 import {
   type ReplicaReply,
   type ReplicaRequest,
@@ -154,15 +155,10 @@ export class Replica {
   /**
    * Stores records that this node has streamed from another replica.
    *
-   * @param isTrusted whether the source's GC threshold is at least this node's closed timestamp, so
-   * that an older record must be one that this node has lost.
-   * @returns whether every record is stored, or is so old that no replica may hold it.
+   * @returns whether every record is stored, is not wanted, or is so old that no replica may hold it.
    */
-  storeStreamed(
-    records: readonly KeyedRecord[],
-    isTrusted: (key: Uint8Array) => boolean,
-  ): Promise<boolean> {
-    return this.#writes.storeStreamed(records, isTrusted);
+  storeStreamed(records: readonly KeyedRecord[], admission: StreamAdmission): Promise<boolean> {
+    return this.#writes.storeStreamed(records, admission);
   }
 }
 

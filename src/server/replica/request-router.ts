@@ -4,7 +4,6 @@ import { RepeatedWarnings } from '../../runtime/repeated-warnings.ts';
 import type { GcRequest } from '../protocol/gc-messages.ts';
 import type { AdvisoryLeaseRequest, VoteRequest } from '../protocol/paxos-messages.ts';
 import {
-  canStore,
   type ReplicaReply,
   type ReplicaRequest,
   type ReplicaStatus,
@@ -81,10 +80,8 @@ export class RequestRouter {
         return this.#refuseIfRebuilding() ?? this.#closedTimestamps();
       case 'read-arrivals':
         return this.#refuseIfRebuilding() ?? this.#bootstrappedTokens();
-      case 'copy': {
-        const isDone = context.copies.want(request.round, TokenSet.fromBytes(request.tokens));
-        return { outcome: 'copying', isDone };
-      }
+      case 'copy':
+        return context.copies.want(request.round, TokenSet.fromBytes(request.tokens));
       case 'hand-over':
         return { outcome: 'copying', isDone: context.hasHandedOver() };
       case 'unreadable':
@@ -125,7 +122,9 @@ export class RequestRouter {
     const token = this.#ownedToken(request.key);
     if (token === undefined) return refused('not-a-replica');
     const hasNoValue = request.operation === 'prepare' || request.proposal.value === undefined;
-    if (!canStore(this.#status(), hasNoValue)) return refused('read-only');
+    // Coordinators propose no new value to a full replica, but must be able to complete an earlier one.
+    if (!this.#handlers.writes.hasSpace(hasNoValue ? 'delete' : 'existing'))
+      return refused('read-only');
     try {
       return request.operation === 'prepare'
         ? this.#handlers.acceptor.prepare(token, request)

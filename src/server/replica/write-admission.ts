@@ -65,6 +65,18 @@ export class WriteAdmission {
     return isTrusted || !reliesOnClosedAbsence || this.#wasSeenBeforeGc(key, record, held);
   }
 
+  /**
+   * Whether this replica must store a record before the token's GC threshold rises to `threshold`.
+   * A newer record is unaffected by the round, and a collectable one matters only if it shadows a
+   * local value that would otherwise survive.
+   */
+  isNeededByGc(token: Token, key: Uint8Array, record: VersionedValue, threshold: bigint): boolean {
+    if (record.version.clock >= threshold) return false;
+    if (!isAbsentBefore(record, threshold)) return true;
+    const held = this.#held(token, key);
+    return held !== undefined && !isAbsentBefore(held, threshold);
+  }
+
   /** Whether a proposal could be stored. Unlike {@link admits}, reports nothing to GC rounds. */
   wouldAdmit(token: Token, key: Uint8Array, record: VersionedValue): boolean {
     const closedTimestamp = this.#context.floors.closedTimestampOf(token);

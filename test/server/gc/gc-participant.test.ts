@@ -48,7 +48,8 @@ describe('GcParticipant', () => {
       floors,
       storage: { versionOf: ([key = 0]) => versions.get(key), doubtedKeys: () => doubted },
       streamer: {
-        copyTrackedKeys: async (source, round, from) => {
+        copyFrom: () => assert.fail('the disk is not full'),
+        copyTrackedKeys: async (source, { id: round }, from) => {
           copies.push(`${source} ${round} ${formatHex(from)}`);
           return source === 'replica2' && !isClear ? undefined : Uint8Array.of(copies.length);
         },

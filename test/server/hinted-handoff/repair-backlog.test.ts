@@ -87,12 +87,13 @@ for (const { name, open } of kinds) {
     it('reports whether any replica may be missing older writes in a set of tokens', async () => {
       keep(7, textRecord(v2));
       const isClear = (token: number, { clock } = v3) =>
-        backlog.isClear(TokenSet.of([token, 9]), clock);
+        backlog.isClear(TokenSet.of([token, 9]), clock, ['b', 'c']);
       assert.deepEqual([isClear(7), isClear(8), isClear(7, v2)], [false, true, true]);
       backlog.hints.removeHint('b', numberKey(7), v2);
       assert.equal(isClear(7), true);
       await backlog.mark('c', TokenSet.of([7]));
       assert.deepEqual([isClear(7, v1), isClear(8, v1)], [false, true]);
+      assert.equal(backlog.isClear(TokenSet.of([7]), v1.clock, ['b']), true);
       backlog.dirty.unmark('c', TokenSet.of([7]));
       // Above the scan limit, the result is conservatively false.
       for (let index = 0; index <= 10_000; index++) {

@@ -39,7 +39,7 @@ describe('KeyAcceptor', () => {
       hybridClock: new HybridClock(),
       storage,
       changes: new RecentChanges({ clock, storage, incarnation: 1n }),
-      copies: { want: () => false, fetch: async () => {} },
+      copies: { want: () => assert.fail('nothing is copied'), fetch: async () => {} },
       floors: new GcThresholdStore(tables),
       reclaim: {
         answer: () => Promise.resolve({ outcome: 'refused', reason: 'not-now' }),

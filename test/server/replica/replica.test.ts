@@ -111,15 +111,14 @@ describe('Replica', () => {
     const copies = {
       want: (round: bigint, tokens: TokenSet) => {
         wishes.push([...tokens.tokens()]);
-        return round === 6n;
+        return { outcome: 'copying', isDone: round === 6n } as const;
       },
       fetch: async (key: Uint8Array) => {
         fetches++;
         if (heldElsewhere === undefined) return;
-        const kept = replica.storeStreamed(
-          [{ key, record: textRecord(heldElsewhere) }],
-          () => false,
-        );
+        const kept = replica.storeStreamed([{ key, record: textRecord(heldElsewhere) }], {
+          isTrusted: () => false,
+        });
         await storage.flush();
         await kept;
       },
@@ -487,10 +486,9 @@ describe('Replica', () => {
 
     it('stores a streamed record below the threshold only from a trusted source', async () => {
       const copied = async (isTrusted: boolean) => {
-        const kept = replica.storeStreamed(
-          [{ key: numberKey(7), record: textRecord(below()) }],
-          () => isTrusted,
-        );
+        const kept = replica.storeStreamed([{ key: numberKey(7), record: textRecord(below()) }], {
+          isTrusted: () => isTrusted,
+        });
         await storage.flush();
         return [await kept, storage.get(numberKey(7)) !== undefined];
       };

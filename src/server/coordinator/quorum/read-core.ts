@@ -207,7 +207,15 @@ export class ReadCore {
     const [old, next] = this.#plan.quorums;
     const isHeld = next !== undefined && old !== undefined && this.#isHeldBy([old], record.version);
     const isFirst = (node: string) => next === undefined || isHeld || old?.nodes.includes(node);
-    const nodes = unsent.filter(isFirst);
+    const { readable, writable } = this.#plan;
+    const isFull = (node: string) => !writable.includes(node);
+    // A full replica has little space for write-backs, so it gets one only if no reply can replace it.
+    const unasked = readable.find((node) => isFull(node) && !this.#asked.has(node));
+    if (unasked !== undefined) return { kind: 'ask', node: unasked };
+    const isLastResort = behind
+      .filter(isFirst)
+      .every((node) => isFull(node) && this.#held.has(node));
+    const nodes = unsent.filter((node) => isFirst(node) && (isLastResort || !isFull(node)));
     return nodes.length === 0 ? { kind: 'wait' } : { kind: 'write-back', record, nodes, isHeld };
   }
 

@@ -10,10 +10,12 @@ export interface PageUsage {
   readonly reusableBytes: number;
 }
 
-/** Tells a node when to accept only deletes. */
+/** Tells a node when to refuse new values. */
 export interface SpaceAlarm {
   /** Whether only the reserve is left. */
   readonly isRaised: boolean;
+  /** Available space beyond the half of the reserve that only deletes may use. */
+  readonly spareBytes: number;
   onChange(listener: () => void): void;
 }
 
@@ -26,7 +28,7 @@ const checkpointBytes = 96 * mebibyte;
 const checkIntervalMs = 1_000;
 
 /**
- * Keeps enough space for deletes when a disk fills up.
+ * Keeps enough space for deletes, and for the writes that reads and GC need, when a disk fills up.
  *
  * A copy-on-write database needs new pages even to delete. The reserve, an eighth of the file system and at most
  * 64 MiB, is preallocated at the end of the data file, where no other process can take it. The alarm is raised when
@@ -41,6 +43,7 @@ export class DiskReserve implements SpaceAlarm {
   readonly #listeners: (() => void)[] = [];
   #timer: Timer | undefined;
   #isRaised = false;
+  #spareBytes = 0;
   #isNearlyFull = false;
 
   constructor(
@@ -56,6 +59,10 @@ export class DiskReserve implements SpaceAlarm {
 
   get isRaised(): boolean {
     return this.#isRaised;
+  }
+
+  get spareBytes(): number {
+    return this.#spareBytes;
   }
 
   /** Whether the next checkpoint might need the reserve. */
@@ -97,6 +104,7 @@ export class DiskReserve implements SpaceAlarm {
     // Reusable pages do not count here: they may be too fragmented for large values.
     this.#isNearlyFull = sizeBytes > 0 && growthBytes < reserveBytes + checkpointBytes;
     this.#isRaised = growthBytes + reusableBytes < reserveBytes * (this.#isRaised ? 1.5 : 1.25);
+    this.#spareBytes = Math.max(0, growthBytes + reusableBytes - reserveBytes / 2);
     const missingBytes = Math.min(reserveBytes - preallocatedBytes, freeBytes);
     if (missingBytes > 0 && freeBytes < preallocateBelowBytes) {
       // An append cannot overwrite the pages of a concurrent commit.

@@ -60,8 +60,10 @@ export function flushFolder(path: string): void {
   }
 }
 
-function spaceOf({ blocks, bavail, bsize }: fs.StatsFs): FileSystemSpace {
-  return { sizeBytes: blocks * bsize, freeBytes: bavail * bsize, blockBytes: bsize };
+/** Blocks are counted in `frsize`, which only recent Node.js versions report. It differs on virtiofs. */
+export function spaceOf(stats: fs.StatsFs & { readonly frsize?: number }): FileSystemSpace {
+  const { blocks, bavail, bsize, frsize: blockBytes = bsize } = stats;
+  return { sizeBytes: blocks * blockBytes, freeBytes: bavail * blockBytes, blockBytes };
 }
 
 class SystemFile implements OpenFile {
