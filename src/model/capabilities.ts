@@ -37,21 +37,33 @@ export interface Release {
 /** The only release that speaks this peer protocol without announcing itself. */
 export const unannouncedRelease: Release = { version: '0.1.0', capabilities: [] };
 
+/** Keeps the capabilities that peers last announced across restarts. */
+export interface CapabilityStore {
+  capabilitiesOf(node: string): readonly string[];
+  rememberCapabilities(node: string, capabilities: readonly string[]): void;
+}
+
 /**
- * Tracks the release of each ring member, as of its latest handshake with this process. A rollback
+ * Tracks the release of each ring member, as of its latest handshake. A rollback
  * withdraws capabilities, so callers check on every use instead of caching the result.
  */
 export class CapabilityGate {
   readonly #ring: RingView;
   readonly #releases = new Map<string, Release>();
+  /** Announcements from before this process started, so that a dead node switches nothing off. */
+  readonly #earlier: Map<string, readonly string[]>;
 
-  constructor(ring: RingView) {
+  constructor(ring: RingView, store?: Pick<CapabilityStore, 'capabilitiesOf'>) {
     this.#ring = ring;
+    this.#earlier = new Map(
+      ring.current.nodes.map((node) => [node, store?.capabilitiesOf(node) ?? []]),
+    );
   }
 
-  /** Whether a node announced a capability. False for a node not seen since this process started. */
+  /** Whether a node last announced a capability. False for a node that was never seen. */
   supports(node: string, capability: Capability): boolean {
-    return this.#releases.get(node)?.capabilities.includes(capability) === true;
+    const announced = this.#releases.get(node)?.capabilities ?? this.#earlier.get(node);
+    return announced?.includes(capability) === true;
   }
 
   /** Whether every ring member, including those that are down or own no tokens, announced it. */
@@ -59,7 +71,7 @@ export class CapabilityGate {
     return this.#ring.current.nodes.every((node) => this.supports(node, capability));
   }
 
-  /** Whether a ring member has announced a release without the capability. */
+  /** Whether a ring member has announced a release without the capability to this process. */
   anyLacks(capability: Capability): boolean {
     const { nodes } = this.#ring.current;
     return nodes.some((node) => this.#releases.has(node) && !this.supports(node, capability));
@@ -78,5 +90,6 @@ export class CapabilityGate {
   /** Forgets a node that left the ring: another node may join under its name. */
   forget(node: string): void {
     this.#releases.delete(node);
+    this.#earlier.delete(node);
   }
 }

@@ -4,6 +4,7 @@ import { QuorateError } from '../../src/base/quorate-error.ts';
 import { type Attempt, parseAttempt } from '../../src/model/attempt.ts';
 import type { ConditionalRequest } from '../../src/model/request.ts';
 import { formatVersion, parseExpectedVersion } from '../../src/model/version.ts';
+import { ownRelease } from '../../src/server/peers/handshake.ts';
 import { SimulatedCluster, textOf, textValue } from '../support/simulated-cluster.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 
@@ -49,6 +50,28 @@ describe('queued increments', () => {
       );
     }
   });
+
+  for (const [outcome, capabilities, rounds] of [
+    ['still share a round', ownRelease.capabilities, 2],
+    ['share no round if it had rolled back', [], 5],
+  ] as const) {
+    it(`after a restart while a node is dead, ${outcome}`, async () => {
+      let release = ownRelease;
+      const releaseOf = (node: string) => (node === 'replica2' ? release : undefined);
+      const cluster = await SimulatedCluster.start({ nodes: 3, isDurable: true, releaseOf });
+      const restart = async (node: string) => {
+        cluster.kill(node);
+        await Promise.all([cluster.boot(node), cluster.time.advance(3_000)]);
+      };
+      release = { ...ownRelease, capabilities };
+      await restart('replica2');
+      cluster.kill('replica2');
+      await restart('replica0');
+      const adds = Array.from({ length: 5 }, () => add(cluster, 1n));
+      const results = await cluster.time.settle(Promise.all(adds));
+      assert.equal(results.at(-1)?.rounds, rounds);
+    });
+  }
 
   it('fail individually where a partial sum overflows', async () => {
     const cluster = await SimulatedCluster.start();

@@ -1,5 +1,3 @@
-import type { DataOrigin } from './codecs/frames.ts';
-
 /**
  * Detects nodes that return with missing or rolled-back data. Such a node has lost acknowledged
  * writes and must not count towards quorums, or reads could return stale values.
@@ -20,6 +18,8 @@ import type { DataOrigin } from './codecs/frames.ts';
  * mark out of the list. A copy taken since the latest mark, at most an hour ago, is
  * indistinguishable from the original.
  */
+import type { CapabilityStore } from '../../model/capabilities.ts';
+import type { DataOrigin } from './codecs/frames.ts';
 
 /** The last known identity of a peer's data. */
 export interface KnownData {
@@ -30,11 +30,11 @@ export interface KnownData {
 }
 
 /** Stores the identity of each peer's data alongside this node's data. */
-export interface PeerDataStore {
+export interface PeerDataStore extends CapabilityStore {
   knownOf(node: string): KnownData | undefined;
   /** Persists the entry synchronously. */
   remember(node: string, known: KnownData): void;
-  /** Removes the entry of a node that joins or rejoins the ring with new data. */
+  /** Removes the entries of a node that joins or rejoins the ring with new data. */
   forget(node: string): void;
 }
 

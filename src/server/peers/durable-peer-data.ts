@@ -6,50 +6,71 @@ import type { Tables } from '../storage/tables/tables.ts';
 import type { KnownData, PeerDataStore } from './data-history.ts';
 
 /**
- * Stores the identities of peers' data in the `meta` table. While the disk is full, updates are
+ * Stores the identities of peers' data, and their capabilities, in the `meta` table. While the disk is full, updates are
  * buffered in memory, so a full disk never causes a peer to be refused.
  */
 export class DurablePeerData implements PeerDataStore {
   readonly #tables: Tables;
-  /** Buffered updates. `undefined` is a pending deletion. */
-  readonly #unwritten = new Map<string, KnownData | undefined>();
+  /** Buffered updates by row name. `undefined` is a pending deletion. */
+  readonly #unwritten = new Map<string, string | undefined>();
 
   constructor(tables: Tables) {
     this.#tables = tables;
     tables.onState((state) => {
       if (state !== 'open') return;
-      for (const [node, known] of [...this.#unwritten]) this.#write(node, known);
+      for (const [row, text] of [...this.#unwritten]) this.#write(row, text);
     });
   }
 
   knownOf(node: string): KnownData | undefined {
-    if (this.#unwritten.has(node)) return this.#unwritten.get(node);
-    const bytes = readMeta(this.#tables, keyOf(node));
-    return bytes && decode(decodeText(bytes) ?? '');
+    const text = this.#read(node);
+    return text === undefined ? undefined : decode(text);
   }
 
   remember(node: string, known: KnownData): void {
-    this.#write(node, known);
+    this.#write(node, encode(known));
+  }
+
+  capabilitiesOf(node: string): readonly string[] {
+    return this.#read(capabilitiesRow(node))?.split(' ').slice(1) ?? [];
+  }
+
+  rememberCapabilities(node: string, capabilities: readonly string[]): void {
+    // Earlier releases expect every peer row to begin with a number and a space.
+    const text = `0 ${capabilities.join(' ')}`;
+    if (text !== this.#read(capabilitiesRow(node))) this.#write(capabilitiesRow(node), text);
   }
 
   forget(node: string): void {
     this.#write(node, undefined);
+    if (this.capabilitiesOf(node).length > 0) this.#write(capabilitiesRow(node), undefined);
   }
 
-  #write(node: string, known: KnownData | undefined): void {
-    const value = known && encode(known);
+  #read(row: string): string | undefined {
+    if (this.#unwritten.has(row)) return this.#unwritten.get(row);
+    const bytes = readMeta(this.#tables, keyOf(row));
+    return bytes && (decodeText(bytes) ?? '');
+  }
+
+  #write(row: string, text: string | undefined): void {
+    const value = text === undefined ? undefined : encodeText(text);
     try {
-      this.#tables.writeNow(metaChanges(keyOf(node), value));
-      this.#unwritten.delete(node);
+      this.#tables.writeNow(metaChanges(keyOf(row), value));
+      this.#unwritten.delete(row);
     } catch (error: unknown) {
       if (!(error instanceof StorageError)) throw error;
-      this.#unwritten.set(node, known);
+      this.#unwritten.set(row, text);
     }
   }
 }
 
-function encode({ id, mark, replaced }: KnownData): Uint8Array {
-  return encodeText([mark.toString(16), id, ...replaced].join(' '));
+/** Node names contain no spaces. */
+function capabilitiesRow(node: string): string {
+  return `${node} capabilities`;
+}
+
+function encode({ id, mark, replaced }: KnownData): string {
+  return [mark.toString(16), id, ...replaced].join(' ');
 }
 
 /** The latest mark, the id, and the former ids. */
@@ -58,6 +79,6 @@ function decode(text: string): KnownData {
   return { id, replaced, mark: BigInt(`0x${mark}`) };
 }
 
-function keyOf(node: string): Uint8Array {
-  return Buffer.concat([metaKeys.peerPrefix, encodeText(node)]);
+function keyOf(row: string): Uint8Array {
+  return Buffer.concat([metaKeys.peerPrefix, encodeText(row)]);
 }

@@ -85,7 +85,7 @@ export class LinkSet {
   constructor(context: LinkSetContext) {
     this.#context = context;
     this.#release = context.release ?? ownRelease;
-    this.capabilities = new CapabilityGate(context.ring);
+    this.capabilities = new CapabilityGate(context.ring, context.peerData);
     this.capabilities.record(context.node, this.#release);
     this.#syncLinks();
     for (const peer of this.#links.keys()) this.#unknown.add(peer);
@@ -393,6 +393,7 @@ export class LinkSet {
     if (ownData.origin.isRebuilding) ownData.addReplaced(replaced);
     this.#accepted.set(node, incarnation);
     this.capabilities.record(node, release);
+    peerData.rememberCapabilities(node, release?.capabilities ?? []);
     membership.reportIncarnation(node, incarnation);
     this.#joining.look();
   }

@@ -80,6 +80,8 @@ describe('LinkSet', () => {
       news: () => sampleStats,
       ownData: own,
       peerData: {
+        capabilitiesOf: () => [],
+        rememberCapabilities: () => undefined,
         knownOf: (node) => known.get(node),
         forget: (node) => known.delete(node),
         remember: (node, data) => known.set(node, data),
