@@ -116,6 +116,8 @@ function StatusTag({ node }: { readonly node: NodeState }) {
   const { liveness, servesReads, takesWrites } = node;
   if (liveness === 'down') return <span class="tag bad">down</span>;
   if (liveness === 'unknown') return <span class="tag">no contact yet</span>;
+  const storageProblem = node.health?.storageProblem;
+  if (storageProblem) return <span class="tag bad">storage {storageProblem}</span>;
   if (!takesWrites) return <span class="tag warning">disk full</span>;
   if (!servesReads) return <span class="tag healing">rebuilding</span>;
   if (node.health?.failing.length) return <span class="tag bad">requests fail</span>;

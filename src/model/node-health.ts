@@ -7,6 +7,26 @@ export interface NodeHealth {
   readonly versionLeadMs: number;
   /** `undefined` for an in-memory node. */
   readonly disk: DiskUse | undefined;
+  /** A {@link StorageProblem}; newer releases may add others. */
+  readonly storageProblem?: string | undefined;
+}
+
+/**
+ * Failures of storage that raise no error.
+ *
+ * - `stalled`: a write has not completed for several seconds.
+ * - `slow`: writes take over a second each.
+ * - `replaced`: the data directory no longer contains the files that the node opened.
+ */
+export const storageProblems = ['stalled', 'slow', 'replaced'] as const;
+
+export type StorageProblem = (typeof storageProblems)[number];
+
+/** Describes a node's storage problem in a sentence without a full stop. */
+export function describeStorageProblem(node: string, problem: string): string {
+  return problem === 'replaced'
+    ? `The data files of ${node} were deleted or replaced`
+    : `The disk of ${node} is ${problem}`;
 }
 
 export interface FailingRequests {

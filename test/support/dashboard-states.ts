@@ -64,6 +64,9 @@ export const situations = {
       replica2: down,
     },
   },
+  'disk-stalled': {
+    nodes: { replica2: { takesWrites: false, health: { ...healthy, storageProblem: 'stalled' } } },
+  },
   new: { seconds: 4, isIdle: true },
   'one-down': { nodes: { replica2: { ...down, missedWrites: 1_284 } } },
   refused: {

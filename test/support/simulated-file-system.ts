@@ -51,6 +51,8 @@ export class SimulatedFileSystem {
   readonly counts: Record<Operation, number> = { tables: 0, state: 0, blocking: 0 };
   sizeBytes: number;
   spaceLevel: SpaceLevel = 'ample';
+  /** Added to every flush. */
+  slownessMs = 0;
   /** Called after each asynchronous database transaction. */
   onCommit: ((changes: readonly TableChange[]) => void) | undefined;
 
@@ -103,6 +105,7 @@ export class SimulatedFileSystem {
   heal(): void {
     this.resume();
     this.spaceLevel = 'ample';
+    this.slownessMs = 0;
     this.onCommit = undefined;
     this.#failingAt.clear();
   }
@@ -121,6 +124,12 @@ export class SimulatedFileSystem {
   /** Waits for one flush. A paused process learns of its completion only when it resumes. */
   async delay(clock: Clock, kind: FileKind): Promise<void> {
     await sleep(clock, this.#flushMs(kind));
+    await this.faultDelay(clock);
+  }
+
+  /** Waits for the part of a flush that is due to a stall or a slow disk. */
+  async faultDelay(clock: Clock): Promise<void> {
+    if (this.slownessMs > 0) await sleep(clock, this.slownessMs);
     if (this.#stalled === undefined) return;
     await new Promise<void>((resolve) => this.#stalled?.push(() => clock.schedule(0, resolve)));
   }
@@ -131,6 +140,7 @@ class Mount implements FileSystem, DatabaseDevice {
   readonly #system: SimulatedFileSystem;
   readonly #clock: Clock;
   readonly volume: SimulatedVolume;
+  readonly #seenFiles: object[] = [];
   readonly isWriteThroughDurable = true;
   /** Just enough for the largest frames, so that short runs fill the journal and wrap around. */
   readonly journalBytes = 512 * 1024;
@@ -163,6 +173,12 @@ class Mount implements FileSystem, DatabaseDevice {
 
   async measure(file: string) {
     return { ...this.space(), fileBytes: this.size(file) };
+  }
+
+  async identify(path: string): Promise<string | undefined> {
+    const file = this.volume.find(path);
+    if (file !== undefined && !this.#seenFiles.includes(file)) this.#seenFiles.push(file);
+    return file && `${this.#seenFiles.indexOf(file)}`;
   }
 
   list(folder: string): readonly string[] {
@@ -231,7 +247,7 @@ class Mount implements FileSystem, DatabaseDevice {
 
   /** Mounting ends the previous process, so the lock is always free. */
   async lock() {
-    return { release: () => undefined };
+    return { release: () => undefined, rewrite: () => this.#system.faultDelay(this.#clock) };
   }
 
   async readAhead(): Promise<void> {}

@@ -440,7 +440,11 @@ export interface NodeHealth {
   /** How many milliseconds new versions are ahead of the wall clock, after clocks were set back. */
   versionLeadMs: number;
   /** Unset for an in-memory node. */
-  disk: NodeHealth_DiskUse | undefined;
+  disk:
+    | NodeHealth_DiskUse
+    | undefined;
+  /** Why the node's storage is unhealthy: "stalled", "slow" or "replaced". Unset if it is healthy. */
+  storageProblem?: string | undefined;
 }
 
 /** A kind of request that is failing. */
@@ -2311,7 +2315,7 @@ export const NodeDescription: MessageFns<NodeDescription> = {
 };
 
 function createBaseNodeHealth(): NodeHealth {
-  return { failing: [], uptimeMs: 0, versionLeadMs: 0, disk: undefined };
+  return { failing: [], uptimeMs: 0, versionLeadMs: 0, disk: undefined, storageProblem: undefined };
 }
 
 export const NodeHealth: MessageFns<NodeHealth> = {
@@ -2327,6 +2331,9 @@ export const NodeHealth: MessageFns<NodeHealth> = {
     }
     if (message.disk !== undefined) {
       NodeHealth_DiskUse.encode(message.disk, writer.uint32(34).fork()).join();
+    }
+    if (message.storageProblem !== undefined) {
+      writer.uint32(42).string(message.storageProblem);
     }
     return writer;
   },
@@ -2376,6 +2383,14 @@ export const NodeHealth: MessageFns<NodeHealth> = {
             message.disk = NodeHealth_DiskUse.decode(reader, reader.uint32());
             continue;
           }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.storageProblem = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2399,6 +2414,7 @@ export const NodeHealth: MessageFns<NodeHealth> = {
     message.disk = (object.disk !== undefined && object.disk !== null)
       ? NodeHealth_DiskUse.fromPartial(object.disk)
       : undefined;
+    message.storageProblem = object.storageProblem ?? undefined;
     return message;
   },
 };

@@ -179,7 +179,7 @@ export class Coordinator {
       const plan = this.#plan(request, request.value === undefined);
       const queriesVersions = plan.isLinearizable && request.version === undefined;
       if (queriesVersions) requireReplicas(plan, plan.readable);
-      requireWritable(plan);
+      requireWritable(this.#context, plan);
       requireCapacity(this.#context, plan, plan.writable, bytes);
       requireTrustedClock(this.#context, plan);
       this.#admission.onWriteStart();
@@ -232,7 +232,7 @@ export class Coordinator {
     const { change } = request;
     const plan = this.#plan(request, change.kind === 'write' && change.value === undefined);
     const acceptors = acceptorsOf(plan);
-    requireWritable(plan);
+    requireWritable(this.#context, plan);
     requireReplicas(plan, acceptors);
     requireCapacity(this.#context, plan, acceptors, conditionalBytes(request));
     requireTrustedClock(this.#context, plan);

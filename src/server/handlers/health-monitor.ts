@@ -1,13 +1,21 @@
 import { QuorateError, type QuorateErrorCode } from '../../base/quorate-error.ts';
 import { type ConsistencyLevel, isLinearizable } from '../../model/consistency-level.ts';
-import { type NodeHealth, type RequestKind, requestKinds } from '../../model/node-health.ts';
+import {
+  describeStorageProblem,
+  type NodeHealth,
+  type RequestKind,
+  requestKinds,
+  type StorageProblem,
+} from '../../model/node-health.ts';
 import type { Ring } from '../../model/ring.ts';
 import { readClock, type Timer } from '../../runtime/clock.ts';
+import { RepeatedWarnings } from '../../runtime/repeated-warnings.ts';
 import { quorumsOf } from '../coordinator/plan/replica-plan.ts';
 import type { LinkSet } from '../peers/link-set.ts';
 import type { ClockMonitor } from '../protocol/clock-monitor.ts';
 import type { DiskStats } from '../protocol/disk-stats.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
+import type { StorageHealth } from '../protocol/ports.ts';
 import { isMet, type Quorum } from '../protocol/quorum-tally.ts';
 import { canStore } from '../protocol/replica-messages.ts';
 import { lowDiskWarning } from '../status/low-disk-warning.ts';
@@ -16,6 +24,7 @@ import { RecentFailures } from '../status/recent-failures.ts';
 interface HealthContext extends NodeContext {
   readonly clocks: { readonly monitor: ClockMonitor; readonly versionLeadMs: number };
   readonly disk: { measure(): Promise<DiskStats | undefined> };
+  readonly watchdog: { readonly problem: StorageProblem | undefined };
   readonly links: Pick<LinkSet, 'isLive' | 'linkTo' | 'replicaStatusOf'>;
 }
 
@@ -29,19 +38,23 @@ const readKinds: readonly RequestKind[] = ['get', 'list', 'watch'];
  * of replicas and clocks, so that an idle node reports them too, and adds the errors that clients
  * actually received, so that an unforeseen cause cannot hide.
  */
-export class HealthMonitor {
+export class HealthMonitor implements StorageHealth {
   readonly #context: HealthContext;
   readonly #startedAtMs: number;
   readonly #failures = new RecentFailures();
   readonly #lastLiveMs = new Map<string, number>();
   readonly #quorums = new WeakMap<Ring, Map<ConsistencyLevel, readonly Quorum[]>>();
   #conditions = '';
-  #disk: NodeHealth['disk'];
+  #diskStats: DiskStats | undefined;
+  readonly #warnings: RepeatedWarnings;
+  #isRefusing = false;
+  readonly #refusalListeners: (() => void)[] = [];
   #measureAtMs = 0;
   #timer: Timer | undefined;
 
   constructor(context: HealthContext) {
     this.#context = context;
+    this.#warnings = new RepeatedWarnings(context);
     this.#startedAtMs = context.clock.monotonicMs();
   }
 
@@ -51,15 +64,46 @@ export class HealthMonitor {
     const live = ring.current.nodes.filter((node) => links.isLive(node));
     for (const node of live) this.#lastLiveMs.set(node, now.monotonicMs);
     // Errors from before a node failed or recovered do not describe the present.
-    const conditions = `${live} ${clocks.monitor.isTrusted(now)} ${clocks.versionLeadMs > 0}`;
+    const storage = live.map((node) => this.storageProblemOf(node));
+    const conditions = `${live} ${storage} ${clocks.monitor.isTrusted(now)} ${clocks.versionLeadMs > 0}`;
     if (conditions !== this.#conditions) this.#failures.clear();
     this.#conditions = conditions;
+    if (this.#isRefusing !== (this.writeRefusal() !== undefined)) {
+      this.#isRefusing = !this.#isRefusing;
+      for (const listener of this.#refusalListeners) listener();
+    }
     if (now.monotonicMs >= this.#measureAtMs) void this.#measureDisk();
     this.#timer = clock.schedule(checkEveryMs, () => this.start());
   }
 
   stop(): void {
     this.#timer?.cancel();
+  }
+
+  /** The latest measurement; `undefined` for in-memory storage. */
+  get diskStats(): DiskStats | undefined {
+    return this.#diskStats;
+  }
+
+  /** A slow node refuses writes only if another node can take them, since all disks may be slow. */
+  writeRefusal(): QuorateError | undefined {
+    const { links, node, ring, watchdog } = this.#context;
+    const { problem } = watchdog;
+    if (problem === undefined) return undefined;
+    const isHealthy = (peer: string) => links.isLive(peer) && !this.storageProblemOf(peer);
+    if (problem === 'slow' && !ring.current.nodes.some(isHealthy)) return undefined;
+    const message = `${describeStorageProblem(node, problem)}: send writes to another node`;
+    return new QuorateError('NODE_NOT_READY', { node, mayHaveApplied: false }, message);
+  }
+
+  /** Calls back within a second after {@link writeRefusal} has changed. */
+  onRefusalChange(listener: () => void): void {
+    this.#refusalListeners.push(listener);
+  }
+
+  storageProblemOf(name: string): string | undefined {
+    const { node, watchdog } = this.#context;
+    return name === node ? watchdog.problem : this.healthOf(name)?.storageProblem;
   }
 
   /** Records an error that a client received. */
@@ -71,6 +115,8 @@ export class HealthMonitor {
 
   /** Why some requests at a level cannot succeed through this node; `undefined` if all can. */
   unavailability(level: ConsistencyLevel): QuorateError | undefined {
+    const refusal = this.writeRefusal();
+    if (refusal !== undefined) return refusal;
     const predict = this.#predictor(level);
     const kinds = requestKinds.filter((kind) => predict(kind) !== undefined);
     const code = kinds[0] && predict(kinds[0]);
@@ -82,6 +128,8 @@ export class HealthMonitor {
     const nowMs = this.#context.clock.monotonicMs();
     const predict = this.#predictor('QUORUM');
     const failing: NodeHealth['failing'] = [];
+    const stats = this.#diskStats;
+    const { problem } = this.#context.watchdog;
     for (const kind of requestKinds) {
       const code = predict(kind) ?? this.#failures.codeOf(kind, nowMs);
       if (code !== undefined) failing.push({ kind, code });
@@ -90,7 +138,12 @@ export class HealthMonitor {
       failing,
       uptimeMs: Math.round(nowMs - this.#startedAtMs),
       versionLeadMs: Math.round(this.#context.clocks.versionLeadMs),
-      disk: this.#disk,
+      disk: stats && {
+        dataBytes: stats.dataBytes,
+        freeBytes: stats.freeBytes,
+        sizeBytes: stats.sizeBytes,
+      },
+      ...(problem && { storageProblem: problem }),
     };
   }
 
@@ -130,6 +183,13 @@ export class HealthMonitor {
     }
     const hasSpace = isMet(quorums, (node) => links.replicaStatusOf(node).takesWrites);
     const mayDelete = isMet(quorums, (node) => canStore(links.replicaStatusOf(node), true));
+    const hasDisks = isMet(
+      quorums,
+      (node) =>
+        links.replicaStatusOf(node).takesWrites ||
+        (links.isLive(node) && !this.storageProblemOf(node)),
+    );
+    const isRefusing = this.writeRefusal() !== undefined;
     const now = readClock(clock);
     const verdict = clocks.monitor.verdict(now);
     const isTrusted = clocks.monitor.isTrusted(now);
@@ -138,8 +198,10 @@ export class HealthMonitor {
       !clocks.monitor.isAheadOfAll();
     return (kind) => {
       if (readKinds.includes(kind)) return undefined;
+      if (isRefusing) return 'NODE_NOT_READY';
       if (!mayWrite || (kind === 'ttl' && !isTrusted)) return 'CLOCK_SKEW';
-      return (kind === 'delete' ? mayDelete : hasSpace) ? undefined : 'DISK_FULL';
+      if (kind === 'delete' ? mayDelete : hasSpace) return undefined;
+      return hasDisks ? 'DISK_FULL' : 'NOT_ENOUGH_REPLICAS';
     };
   }
 
@@ -155,15 +217,15 @@ export class HealthMonitor {
 
   async #measureDisk(): Promise<void> {
     this.#measureAtMs = Number.POSITIVE_INFINITY;
-    const use = await this.#context.disk.measure().catch(() => undefined);
-    const { logger, node } = this.#context;
-    const warning = lowDiskWarning(node, use);
-    if (warning !== undefined && !lowDiskWarning(node, this.#disk)) logger.warn(warning);
-    this.#disk = use && {
-      dataBytes: use.dataBytes,
-      freeBytes: use.freeBytes,
-      sizeBytes: use.sizeBytes,
-    };
+    const { disk, logger, node } = this.#context;
+    try {
+      const stats = await disk.measure();
+      const warning = lowDiskWarning(node, stats);
+      if (warning !== undefined && !lowDiskWarning(node, this.#diskStats)) logger.warn(warning);
+      this.#diskStats = stats;
+    } catch (error: unknown) {
+      this.#warnings.warn('measuring the disk failed', { reason: String(error) });
+    }
     this.#measureAtMs = this.#context.clock.monotonicMs() + measureEveryMs;
   }
 }

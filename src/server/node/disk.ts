@@ -60,6 +60,8 @@ export interface Disk {
   readonly snapshots?: Snapshots;
   /** Returns disk usage; `undefined` for in-memory storage. */
   measure(): Promise<DiskStats | undefined>;
+  /** See DataDirectory.check; `undefined` for in-memory storage. */
+  readonly check?: () => Promise<string | undefined>;
   /** `undefined` for in-memory storage. */
   readonly reserve: Tables['reserve'];
   /** Reports each change of the disk space, and the current state at once unless space is available. */
@@ -95,6 +97,7 @@ export interface OpenDirectory {
   readonly isRebuilding: boolean;
   finishRebuild(): Promise<void>;
   measure?(): Promise<DiskStats>;
+  check?(): Promise<string | undefined>;
   writeSnapshot?(path: string, snapshotState: () => SnapshotState): Promise<void>;
   snapshotBytes?(path: string): number;
   close(): Promise<void>;
@@ -163,6 +166,7 @@ export async function openDisk(
       },
     }),
     measure: async () => directory.measure?.(),
+    ...(directory.check && { check: directory.check.bind(directory) }),
     reserve: tables.reserve,
     onSpace: (listener) => watchSpace(tables, listener),
     close: async (isClean) => {

@@ -27,6 +27,7 @@ import { ClockSupervisor } from './clock-supervisor.ts';
 import type { Disk } from './disk.ts';
 import type { EngineContext, EngineOptions } from './engine-options.ts';
 import { NodeReplicaDirectory } from './replica-directory.ts';
+import { StorageWatchdog } from './storage-watchdog.ts';
 
 /** The components of an engine, constructed but not started. */
 export interface EngineParts
@@ -48,6 +49,7 @@ interface ReplicaParts {
 interface ClusterParts {
   readonly links: LinkSet;
   readonly replicas: ReplicaDirectory;
+  readonly watchdog: StorageWatchdog;
   readonly healthMonitor: HealthMonitor;
   readonly ringChanges: RingChanges;
   readonly baselineRollback: BaselineRollback;
@@ -178,10 +180,11 @@ function createClusterParts(
     onNews: (stats) => clocks.advanceVersionClock(stats.versionTimeMsMin ?? 0),
   });
   const replicas = new NodeReplicaDirectory(context.node, replica, links);
-  const healthMonitor = new HealthMonitor({ ...context, clocks, disk, links });
+  const watchdog = new StorageWatchdog(context, disk);
+  const healthMonitor = new HealthMonitor({ ...context, clocks, disk, links, watchdog });
   const ringChanges = new RingChanges({ ...context, ring, replicas });
   const baselineRollback = new BaselineRollback({ ...context, ring, links, ringChanges });
-  return { links, replicas, healthMonitor, ringChanges, baselineRollback };
+  return { links, replicas, watchdog, healthMonitor, ringChanges, baselineRollback };
 }
 
 function createStreamingParts(
@@ -293,7 +296,7 @@ function createRepairParts(
 function createRequestParts(
   { context, disk, options, onDeparting }: Wiring,
   { clocks, changes, bootstrap }: ReplicaParts,
-  { links, replicas }: ClusterParts,
+  { links, replicas, healthMonitor }: ClusterParts,
 ): RequestParts {
   const { ring, storage, floors, backlog, writeGuard } = disk;
   const { monitor: clockMonitor, hybridClock } = clocks;
@@ -308,6 +311,7 @@ function createRequestParts(
     mode: options.mode,
     capabilities: links.capabilities,
     hints: backlog,
+    storageHealth: healthMonitor,
   });
   const decommission = new Decommission(
     { ...context, ring, backlog, coordinator, arrivals: bootstrap },

@@ -62,6 +62,7 @@ export class Engine {
   readonly #parts: EngineParts;
   readonly #options: EngineOptions;
   readonly #disk: Disk;
+  #space: DiskSpace = 'available';
   /** One per node, including this one: the local replica misses writes while its disk is full. */
   readonly #repairSchedulers = new Map<string, RepairScheduler>();
   #activity: readonly Activity[] = [];
@@ -106,6 +107,7 @@ export class Engine {
     this.reclaim = parts.tombstoneGc;
     this.watches = parts.watches;
     disk.onSpace((space) => this.#onSpace(space));
+    parts.watchdog.onChange(() => this.#updateWritability());
   }
 
   /** Starts all components. Resolves, typically within 2 s, when {@link open} may be called. */
@@ -128,6 +130,7 @@ export class Engine {
     this.#parts.baselineRollback.start();
     this.#parts.decommission.start();
     this.#parts.clocks.start(this.links, this.#options.onClockVerdict);
+    this.#parts.watchdog.start();
     this.healthMonitor.start();
     this.rebuild?.start();
     this.corruptionRepair.start();
@@ -171,8 +174,8 @@ export class Engine {
       watches: this.watches.count,
       writeBacks,
       readRepairs: this.#parts.readRepair.sent,
-      takesWrites: this.#parts.replica.standing.takesWrites,
-      disk: await this.#disk.measure(),
+      takesWrites: this.#space === 'available',
+      disk: this.healthMonitor.diskStats,
     };
   }
 
@@ -203,6 +206,7 @@ export class Engine {
     this.#parts.changes.answerAll();
     this.coordinator.accept(false);
     this.#parts.clocks.stop();
+    this.#parts.watchdog.stop();
     this.healthMonitor.stop();
     this.#markTimer?.cancel();
     const schedulersStopped = [...this.#repairSchedulers.values()].map((scheduler) =>
@@ -256,13 +260,22 @@ export class Engine {
 
   #onSpace(space: DiskSpace): void {
     const { logger } = this.context;
-    const takesWrites = space === 'available';
-    const takesOnlyDeletes = space === 'reserve-only';
-    if (takesWrites) logger.info('disk space is available again: this node accepts writes');
+    this.#space = space;
+    if (space === 'available')
+      logger.info('disk space is available again: this node accepts writes');
     else
       logger.error(
-        `the disk is full: this node serves reads${takesOnlyDeletes ? ' and deletes' : ''} only`,
+        `the disk is full: this node serves reads${space === 'reserve-only' ? ' and deletes' : ''} only`,
       );
+    this.#updateWritability();
+  }
+
+  /** A slow replica keeps accepting writes, because a quorum may need it. */
+  #updateWritability(): void {
+    const { problem } = this.#parts.watchdog;
+    const isDurable = problem === undefined || problem === 'slow';
+    const takesWrites = isDurable && this.#space === 'available';
+    const takesOnlyDeletes = isDurable && this.#space === 'reserve-only';
     this.#parts.replica.setStatus({ takesWrites, takesOnlyDeletes });
     if (takesWrites) this.#wakeRepairSchedulers();
   }

@@ -88,6 +88,7 @@ export class QuorateNode {
       this.#onDataRefused(message, onOutdated),
     );
     this.#reportMembership();
+    parts.engine.healthMonitor.onRefusalChange(() => this.#reportHealth());
   }
 
   #reportMembership(): void {
@@ -220,6 +221,7 @@ export class QuorateNode {
   }
 
   #reportHealth(): void {
-    this.#service.report({ isReady: this.#status === 'ready' && !this.#isClockSkewed });
+    const takesWrites = !this.#isClockSkewed && !this.#engine.healthMonitor.writeRefusal();
+    this.#service.report({ isReady: this.#status === 'ready' && takesWrites });
   }
 }

@@ -1,3 +1,4 @@
+import type { QuorateError } from '../../base/quorate-error.ts';
 import type { Token } from '../../model/partitioner.ts';
 import type { TokenSet } from '../../model/token-set.ts';
 import type { KeyedRecord, VersionedValue } from '../../model/versioned-value.ts';
@@ -94,4 +95,12 @@ interface GcStream {
   readonly threshold: bigint;
   /** Makes the stream a dry run: receives the records instead of storage, and returns whether to continue. */
   readonly measure?: (records: readonly KeyedRecord[]) => boolean;
+}
+
+/** What the coordinator needs to know about unhealthy disks. */
+export interface StorageHealth {
+  /** The error for client writes while this node's storage cannot serve them. */
+  writeRefusal(): QuorateError | undefined;
+  /** The storage problem that a reachable node reports, if any. */
+  storageProblemOf(node: string): string | undefined;
 }

@@ -1,4 +1,5 @@
 import { requiredAcks } from '../../model/consistency-level.ts';
+import { describeStorageProblem } from '../../model/node-health.ts';
 import { tokenCount } from '../../model/partitioner.ts';
 import type { HeldRange } from '../../model/ring.ts';
 import { zoneTolerance } from '../../model/zone-tolerance.ts';
@@ -11,6 +12,7 @@ export function summarizeHealth(sight: ObservedCluster): HealthSummary {
   return (
     notReady(sight) ??
     outage(sight) ??
+    storageProblem(sight) ??
     clockSkew(sight) ??
     failureSummary(sight) ??
     degraded(sight) ??
@@ -125,13 +127,27 @@ function causes(sight: ObservedCluster): string {
   if (isIsolated(sight)) return `${node} reaches no other node`;
   const up = nodes.filter(({ liveness }) => liveness === 'up');
   const rebuilding = up.filter((each) => !each.servesReads);
-  const full = up.filter((each) => !each.takesWrites);
+  const full = up.filter(isFull);
+  const unhealthy = up.filter(({ health }) => health?.storageProblem);
   const clauses = [
     down.length > 0 && `${list(down)} ${are(down)} down`,
     rebuilding.length > 0 && `${list(rebuilding)} ${are(rebuilding)} rebuilding`,
     full.length > 0 && `${list(full)} ${full.length === 1 ? 'has a full disk' : 'have full disks'}`,
+    ...unhealthy.map(({ name, health }) => `${name} has ${health?.storageProblem} storage`),
   ].filter((clause) => clause !== false);
   return clauses.join(', ');
+}
+
+function isFull({ liveness, takesWrites, health }: ObservedNode): boolean {
+  return liveness === 'up' && !takesWrites && !health?.storageProblem;
+}
+
+function storageProblem(sight: ObservedCluster): HealthSummary | undefined {
+  const { name, health } = sight.nodes.find((node) => node.health?.storageProblem) ?? {};
+  if (name === undefined || health?.storageProblem === undefined) return undefined;
+  const state = describeStorageProblem(name, health.storageProblem);
+  const effect = 'writes through it are refused or delayed';
+  return { tone: 'warning', state, effect, advice: remedy(sight) };
 }
 
 /** Clock skew is rare and harmful enough to take priority over a node being down. */
@@ -175,11 +191,11 @@ function degraded(sight: ObservedCluster): HealthSummary | undefined {
   return { tone, state, effect: 'reads and writes at QUORUM go on', advice };
 }
 
-/** What to do about nodes that are down or have a full disk; `undefined` if none is. */
+/** What to do about nodes that are down or have a disk problem; `undefined` if none is. */
 function remedy(sight: ObservedCluster): string | undefined {
   const { node, nodes } = sight;
   const down = absentNodes(sight);
-  const full = nodes.filter(({ liveness, takesWrites }) => liveness === 'up' && !takesWrites);
+  const full = nodes.filter(isFull);
   const steps: string[] = [];
   if (isIsolated(sight)) {
     steps.push(`Check whether the other nodes are running; if so, fix the network of ${node}.`);
@@ -189,6 +205,11 @@ function remedy(sight: ObservedCluster): string | undefined {
     steps.push('Start them again or fix their network.');
   }
   if (full.length > 0) steps.push(`Free some space for ${list(full)}.`);
+  for (const { name, health } of nodes) {
+    if (health?.storageProblem === 'replaced')
+      steps.push(`Put the files of ${name} back, or restart it with --rebuild.`);
+    else if (health?.storageProblem) steps.push(`Check the disk of ${name}.`);
+  }
   if (steps.length === 0) return undefined;
   if (spareNodes(sight) === 0) steps.push('Until then, no other node may fail.');
   return steps.join(' ');

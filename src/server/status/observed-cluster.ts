@@ -44,7 +44,7 @@ export interface ObservedNode {
   readonly liveness: 'up' | 'down' | 'unknown';
   /** False while the node rebuilds a lost disk. */
   readonly servesReads: boolean;
-  /** False while the node's disk is full. */
+  /** False while the node's disk is full, stalled or replaced. */
   readonly takesWrites: boolean;
   /** The number of hints stored for the node. */
   readonly missedWrites: number;
@@ -53,5 +53,5 @@ export interface ObservedNode {
   /** How far its clock is ahead of the observer's; `undefined` if not known. */
   readonly clockAheadMs: number | undefined;
   /** The node's report on itself, if known. */
-  readonly health?: Pick<NodeHealth, 'failing'> | undefined;
+  readonly health?: Pick<NodeHealth, 'failing' | 'storageProblem'> | undefined;
 }

@@ -1,5 +1,5 @@
 import { consistencyLevels } from '../../../model/consistency-level.ts';
-import { type NodeHealth, requestKinds } from '../../../model/node-health.ts';
+import { type NodeHealth, requestKinds, storageProblems } from '../../../model/node-health.ts';
 import type { EngineService } from '../request/engine.ts';
 import type { PrometheusText, Sample } from './prometheus-text.ts';
 
@@ -22,6 +22,11 @@ export function writeHealth(
     requestKinds.map(
       (kind): Sample => [health?.failing.some((each) => each.kind === kind), { kind }],
     ),
+  );
+  text.gauge(
+    'quorate_storage_unhealthy',
+    'Whether the disk is stalled or very slow, or the data files were deleted or replaced.',
+    storageProblems.map((problem): Sample => [health?.storageProblem === problem, { problem }]),
   );
   text.gauge(
     'quorate_version_clock_lead_seconds',

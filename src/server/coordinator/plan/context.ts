@@ -4,7 +4,12 @@ import type { Deadlines } from '../../../runtime/deadlines.ts';
 import type { ClockMonitor } from '../../protocol/clock-monitor.ts';
 import type { HybridClock } from '../../protocol/hybrid-clock.ts';
 import type { NodeContext } from '../../protocol/node-context.ts';
-import type { HintSink, ReplicaDirectory, WriteGuard } from '../../protocol/ports.ts';
+import type {
+  HintSink,
+  ReplicaDirectory,
+  StorageHealth,
+  WriteGuard,
+} from '../../protocol/ports.ts';
 import type { ReadRepair } from '../read-repair/read-repair.ts';
 import type { HedgingDelay } from './hedging-delay.ts';
 
@@ -19,6 +24,7 @@ export interface CoordinatorContext extends NodeContext {
   readonly hints: HintSink;
   readonly writeGuard: WriteGuard;
   readonly readRepair: ReadRepair;
+  readonly storageHealth?: StorageHealth;
 }
 
 /** State that the coordinator shares with its operations. */

@@ -44,18 +44,24 @@ export function requireReplicas(plan: ReplicaPlan, able: readonly string[]): voi
   });
 }
 
-/** @throws QuorateError DISK_FULL or NOT_ENOUGH_REPLICAS if too few replicas accept writes. */
-export function requireWritable(plan: ReplicaPlan): void {
+/**
+ * @throws QuorateError NODE_NOT_READY if the local storage is unhealthy; DISK_FULL or
+ * NOT_ENOUGH_REPLICAS if too few replicas accept writes.
+ */
+export function requireWritable({ storageHealth }: OperationContext, plan: ReplicaPlan): void {
+  const refusal = storageHealth?.writeRefusal();
+  if (refusal !== undefined) throw refusal;
   const { quorums, required, readable, writable } = plan;
   if (isMet(quorums, (node) => writable.includes(node))) return;
-  // Nodes that can be read but not written have full disks.
-  const isUp = (node: string) => readable.includes(node) || writable.includes(node);
-  const isDiskFull = isMet(quorums, isUp);
+  const full = readable.filter(
+    (node) => !writable.includes(node) && storageHealth?.storageProblemOf(node) === undefined,
+  );
+  const isDiskFull = isMet(quorums, (node) => full.includes(node) || writable.includes(node));
   if (!isDiskFull) return requireReplicas(plan, writable);
   throw new QuorateError('DISK_FULL', {
     required,
     alive: writable.length,
     mayHaveApplied: false,
-    full: readable.filter((node) => !writable.includes(node)).join(' '),
+    full: full.join(' '),
   });
 }

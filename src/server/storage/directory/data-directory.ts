@@ -17,7 +17,14 @@ import {
   type HeldLock,
   systemFileSystem,
 } from './file-system.ts';
-import { dataFileName, firstOtherFile, hasOwnFiles } from './files.ts';
+import {
+  dataFileName,
+  firstOtherFile,
+  hasOwnFiles,
+  journalFileName,
+  ringFileName,
+  stateFileName,
+} from './files.ts';
 import { type DataDirectoryOptions, type DirectoryFiles, openOrCreate } from './open-directory.ts';
 import * as refusal from './refusal.ts';
 import { type SnapshotState, snapshotBytes, writeSnapshot } from './snapshot.ts';
@@ -49,6 +56,8 @@ export class DataDirectory {
   readonly #closing = new AbortController();
   readonly #readingAhead: Promise<unknown>;
   #isRebuilding: boolean;
+  /** The identities of the files when they were opened. */
+  readonly #fileIds: Promise<readonly (string | undefined)[]>;
 
   private constructor(
     components: DiskComponents,
@@ -65,6 +74,9 @@ export class DataDirectory {
     this.stateFile = stateFile;
     this.ringFile = ringFile;
     this.#isRebuilding = tables.get('meta', metaKeys.rebuilding) !== undefined;
+    this.#fileIds = this.#identifyFiles();
+    // `check` reports a failure.
+    this.#fileIds.catch(() => undefined);
     // Read-ahead is best effort. A real read of the same page reports any I/O error.
     this.#readingAhead = components.files
       .readAhead(join(path, dataFileName), this.#closing.signal)
@@ -185,6 +197,23 @@ export class DataDirectory {
     return { dataBytes: fileBytes, freeBytes, sizeBytes, commits: this.tables.commits };
   }
 
+  /**
+   * Checks that the next start would open the same files, and that the disk completes a write.
+   *
+   * @returns the name of a file that was deleted or replaced, if any.
+   */
+  async check(): Promise<string | undefined> {
+    const [opened, current] = await Promise.all([this.#fileIds, this.#identifyFiles()]);
+    const replaced = openFileNames.find((_, index) => current[index] !== opened[index]);
+    if (replaced === undefined) await this.#lock.rewrite();
+    return replaced;
+  }
+
+  #identifyFiles(): Promise<readonly (string | undefined)[]> {
+    const { files } = this.#components;
+    return Promise.all(openFileNames.map((name) => files.identify(join(this.#path, name))));
+  }
+
   async #copyTo(path: string): Promise<void> {
     // Flush conditional writes that were acknowledged but are not yet applied.
     await this.tables.write([]).catch(() => undefined);
@@ -203,6 +232,7 @@ export class DataDirectory {
   }
 }
 
+const openFileNames = [dataFileName, journalFileName, stateFileName, ringFileName];
 const rebuildingMessage =
   'The node is rebuilding its data: take the snapshot after `quorate status` shows that it has finished';
 const busyMessage = 'The node is already writing a snapshot: wait for it to finish';

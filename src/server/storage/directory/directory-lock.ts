@@ -9,6 +9,7 @@ import {
   symlinkSync,
   writeSync,
 } from 'node:fs';
+import { open } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { type Clock, sleep } from '../../../runtime/clock.ts';
@@ -48,8 +49,10 @@ export class DirectoryLock {
   readonly #folder: string;
   readonly #generation: number;
   readonly #descriptor: number;
+  readonly #description: string;
 
-  private constructor(folder: string, generation: number, descriptor: number) {
+  private constructor(folder: string, generation: number, descriptor: number, description: string) {
+    this.#description = description;
     this.#folder = folder;
     this.#generation = generation;
     this.#descriptor = descriptor;
@@ -86,13 +89,29 @@ export class DirectoryLock {
       if (typeof outcome !== 'number') closeSync(descriptor);
     }
     if (typeof outcome === 'string') return outcome;
+    const description = `process ${process.pid} (${owner} on ${hostname()})`;
     try {
       ftruncateSync(descriptor);
-      writeSync(descriptor, `process ${process.pid} (${owner} on ${hostname()})`);
+      writeSync(descriptor, description);
     } catch {
       // The disk is full, and the description is only for messages.
     }
-    return new DirectoryLock(folder, outcome, descriptor);
+    return new DirectoryLock(folder, outcome, descriptor, description);
+  }
+
+  /** Writes the holder's description again and fsyncs it. */
+  async rewrite(): Promise<void> {
+    // A separate descriptor stays valid if the lock is released meanwhile.
+    const file = await open(join(this.#folder, holderFileName), 'r+');
+    try {
+      await file.write(this.#description, 0);
+      await file.datasync();
+    } catch (error: unknown) {
+      // A full disk is reported by the reserve.
+      if ((error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error;
+    } finally {
+      await file.close();
+    }
   }
 
   release(): void {

@@ -35,6 +35,8 @@ export interface Database extends Tables {
 }
 
 export interface HeldLock {
+  /** Rewrites the lock file and fsyncs it, to test the disk without touching data. */
+  rewrite(): Promise<void>;
   release(): void;
 }
 

@@ -15,6 +15,8 @@ export interface FileAccess {
   space(path: string): FileSystemSpace;
   /** Returns a file's size and a folder's space without blocking the event loop. */
   measure(file: string, folder: string): Promise<FileSystemSpace & { readonly fileBytes: number }>;
+  /** Identifies the file that a path names now, by device and inode; `undefined` if there is none. */
+  identify(path: string): Promise<string | undefined>;
   list(folder: string): readonly string[];
   read(path: string): Uint8Array;
   /** Writes and fsyncs a whole file. With `wx`, fails if the file exists. */

@@ -23,6 +23,16 @@ export const systemFileAccess: FileAccess = {
     const [{ size }, stats] = await Promise.all([stat(file), statfs(folder)]);
     return { ...spaceOf(stats), fileBytes: size };
   },
+  async identify(path) {
+    try {
+      const { dev, ino } = await stat(path, { bigint: true });
+      return `${dev}:${ino}`;
+    } catch (error: unknown) {
+      const { code = '' } = error as NodeJS.ErrnoException;
+      if (['ENOENT', 'ENOTDIR', 'ESTALE'].includes(code)) return undefined;
+      throw error;
+    }
+  },
   list: (folder) => fs.readdirSync(folder),
   read: (path) => fs.readFileSync(path),
   write: (path, contents, flag) => fs.writeFileSync(path, contents, { flag, flush: true }),
