@@ -40,6 +40,16 @@ export class Clients {
     }
   }
 
+  read(by: string, key: Uint8Array): Promise<Call> {
+    return this.#call({ client: 'reader', kind: 'get', by, key, timeoutMs: 2_000 });
+  }
+
+  /** Makes a plain put, unless the key is a counter. */
+  async overwrite(by: string, key: Uint8Array): Promise<void> {
+    if (counterKeys.includes(Number(decodeText(key)))) return;
+    await this.#call({ client: 'overwriter', kind: 'put', by, key, timeoutMs: 2_000 });
+  }
+
   /** Increments a counter, or reads another key and replaces it with a conditional write. */
   async update(by: string, key: Uint8Array): Promise<Call> {
     const wanted = { client: 'updater', by, key, timeoutMs: 2_000 };

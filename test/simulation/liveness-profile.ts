@@ -12,6 +12,8 @@ export interface LivenessProfile extends Profile {
   readonly endsInGcRound: boolean;
   /** How long the permanent faults have lasted at the final probes. */
   readonly outageMs: number;
+  /** Whether the disks of the healthy nodes fill up at the end. */
+  readonly fillsDisks: boolean;
 }
 
 const hourMs = 3_600_000;
@@ -42,6 +44,7 @@ export function livenessProfileOf(seed: number, wanted: Partial<Profile> = {}): 
     restartShare: random.pick([0, 0.5, 1]),
     endsInGcRound: random.fraction() < 0.3,
     outageMs: random.pick([0, 0, hourMs / 4, 4 * hourMs, 14 * 24 * hourMs]),
+    fillsDisks: random.fraction() < 0.2,
     ...wanted,
   };
 }

@@ -8,19 +8,35 @@ describe('a healthy majority', () => {
   it('serves every operation while the other nodes stay broken', (context) =>
     checkSeeds(seedsFrom(0, 10), context, 'liveness'));
 
-  for (const [behavior, seed, keptFaults] of [
-    ['lists keys whose proposals a ring change has just copied', 1413, [0, 1, 2, 4, 5, 6]],
-    ['lists keys although one coordinator has congested peer links', 1703, []],
+  for (const [behavior, seed, keptFaults, permanentFault] of [
+    ['lists keys whose proposals a ring change has just copied', 1413, [0, 1, 2, 4, 5, 6], 'dead'],
+    [
+      'lists keys although one coordinator has congested peer links',
+      1703,
+      [],
+      'behind a congested link',
+    ],
     [
       'lists keys through a node whose disk is too full to bootstrap',
       755,
       [0, 1, 2, 3, 4, 5, 6, 7],
+      'out of disk space',
     ],
-    ['serves reads although one coordinator has congested peer links', 1961, []],
-    ['reports its status while a broken node exits on an I/O error', 1275, [0, 2, 3]],
+    [
+      'reports its status while a broken node exits on an I/O error',
+      1275,
+      [0, 2, 3],
+      'cut off from one peer',
+    ],
+    [
+      'serves reads although one coordinator has congested peer links',
+      1961,
+      [],
+      'behind a congested link',
+    ],
   ] as const) {
     it(behavior, async () => {
-      assert.deepEqual((await runLivenessSeed({ seed, keptFaults })).problems, []);
+      assert.deepEqual((await runLivenessSeed({ seed, keptFaults, permanentFault })).problems, []);
     });
   }
 

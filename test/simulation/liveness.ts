@@ -9,6 +9,7 @@
  * 2. Inject random faults under load, while the next GC round is due.
  * 3. Heal the majority and restart some of it. Every probe must succeed within a bound, with retries.
  * 4. Up to two weeks later, every probe must succeed at its first try, and status must be truthful.
+ * 5. In some runs, fill the majority's disks under load. Reads and deletes must continue.
  */
 import { everything } from '../../src/model/key-range.ts';
 import { problemsOf } from '../checkers/check-history.ts';
@@ -17,9 +18,15 @@ import { type SimulatedCluster, textValue } from '../support/simulated-cluster.t
 import { SeededRandom } from '../support/simulated-time.ts';
 import { Clients, keysOf } from './clients.ts';
 import { type Fault, Faults, isDiskFault, planFaults } from './faults.ts';
+import { probeFullDisks } from './full-disks.ts';
 import { keyOnToken } from './key-on-token.ts';
 import { type LivenessProfile, livenessProfileOf } from './liveness-profile.ts';
-import { intermittentFaults, permanentFaults, pickUnhealthy } from './permanent-faults.ts';
+import {
+  intermittentFaults,
+  type PermanentFault,
+  permanentFaults,
+  pickUnhealthy,
+} from './permanent-faults.ts';
 import { FailedRequest, Prober } from './prober.ts';
 import { Releases } from './releases.ts';
 import { clusterOf, type RunOptions, type RunOutcome } from './run-seed.ts';
@@ -32,12 +39,17 @@ const gcDueMs = 11 * 60_000;
 const reconnectMs = 4_000;
 const phaseMsMax = 300_000;
 
-export function runLivenessSeed(options: RunOptions): Promise<RunOutcome> {
+interface LivenessOptions extends RunOptions {
+  /** Replaces the random permanent faults. */
+  readonly permanentFault?: PermanentFault | undefined;
+}
+
+export function runLivenessSeed(options: LivenessOptions): Promise<RunOutcome> {
   return new LivenessRun(options).run();
 }
 
 class LivenessRun {
-  readonly #options: RunOptions;
+  readonly #options: LivenessOptions;
   readonly #profile: LivenessProfile;
   readonly #random: SeededRandom;
   readonly #releases: Releases;
@@ -47,7 +59,7 @@ class LivenessRun {
   readonly #prober: Prober;
   readonly #trace = new TraceHash();
 
-  constructor(options: RunOptions) {
+  constructor(options: LivenessOptions) {
     this.#options = options;
     this.#profile = livenessProfileOf(options.seed, options.profile);
     this.#random = new SeededRandom(options.seed);
@@ -61,11 +73,11 @@ class LivenessRun {
   }
 
   async run(): Promise<RunOutcome> {
-    const { seed, keptFaults } = this.#options;
+    const { seed, keptFaults, permanentFault } = this.#options;
     const cluster = this.#cluster;
     const { time, network } = cluster;
     const planned = planFaults(seed, cluster.names, this.#profile);
-    const unhealthy = pickUnhealthy(cluster.ring, planned, this.#random);
+    const unhealthy = pickUnhealthy(cluster.ring, planned, this.#random, permanentFault);
     const healthy = () => cluster.names.filter((node) => !unhealthy.has(node));
     network.onArrival = (from, to) => this.#trace.add(`${time.nowMs}${from}${to}`);
     await this.#age();
@@ -90,6 +102,11 @@ class LivenessRun {
       await time.advance(reconnectMs);
       const stable = cluster.names.filter((node) => !intermittentFaults.has(unhealthy.get(node)));
       await time.settle(this.#probeSteadyState(healthy(), stable), phaseMsMax);
+    }
+    if (problems.length === 0 && this.#profile.fillsDisks) {
+      const context = { cluster, clients: this.#clients, prober: this.#prober };
+      const work = probeFullDisks(context, this.#serving(healthy()), keysOf(this.#profile));
+      await time.settle(work, phaseMsMax);
     }
     const { calls } = this.#clients.recorder;
     problems.push(

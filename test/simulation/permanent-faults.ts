@@ -1,5 +1,6 @@
 import type { Ring } from '../../src/model/ring.ts';
 import type { SimulatedCluster } from '../support/simulated-cluster.ts';
+import { dataPath } from '../support/simulated-disk.ts';
 import type { SeededRandom } from '../support/simulated-time.ts';
 import { type Fault, isDiskFault, isLeave } from './faults.ts';
 
@@ -27,6 +28,12 @@ export const permanentFaults = {
   'down to its disk reserve': (cluster, node) => {
     cluster.disk(node).fileSystem.spaceLevel = 'reserve-only';
   },
+  'on a hung disk': (cluster, node) => cluster.disk(node).fileSystem.stall(),
+  'on a slow disk': (cluster, node) => {
+    cluster.disk(node).fileSystem.slownessMs = cluster.random.pick([1_500, 4_000]);
+  },
+  'without its journal': (cluster, node) =>
+    cluster.disk(node).fileSystem.volume.remove(`${dataPath}/journal`),
   'on a wrong clock': (cluster, node) => {
     cluster.host(node).skewMs = cluster.random.pick([-3_600_000, -2_000, 2_000, 3_600_000]);
   },
@@ -66,6 +73,7 @@ export function pickUnhealthy(
   ring: Ring,
   faults: readonly Fault[],
   random: SeededRandom,
+  wanted?: PermanentFault,
 ): ReadonlyMap<string, PermanentFault> {
   if (ring.hasZones) return pickZone(ring, faults, random);
   // A ring change may put any nodes into one replica set, and each leave may shorten the sets.
@@ -83,7 +91,8 @@ export function pickUnhealthy(
   for (const node of candidates) {
     const isLost = (replica: string) => replica === node || unhealthy.has(replica);
     if (replicaSets.some((replicas) => replicas.filter(isLost).length > minority)) continue;
-    unhealthy.set(node, random.fraction() < 0.3 ? 'dead' : random.pick(kinds));
+    const drawn = random.fraction() < 0.3 ? 'dead' : random.pick(kinds);
+    unhealthy.set(node, wanted ?? drawn);
   }
   return unhealthy;
 }
