@@ -8,7 +8,13 @@ describe('health checks of real nodes', () => {
     runCli(['status', '-s', cluster.address('replica0'), ...args]);
   const get = (path: string) => fetch(`http://${cluster.address('replica0')}${path}`);
   const readiness = () => {
-    const queries = ['', '?consistency=ONE', '?consistency=quorum', '?consistency=ALL'];
+    const queries = [
+      '',
+      '?consistency=ONE',
+      '?consistency=quorum',
+      '?consistency=ALL',
+      '?consistency=QUORUM&relative=true',
+    ];
     return Promise.all(queries.map(async (query) => (await get(`/readyz${query}`)).status));
   };
   const kill = async (node: string) => {
@@ -30,21 +36,22 @@ describe('health checks of real nodes', () => {
 
   it('reject bad arguments', async () => {
     assert.equal((await get('/readyz?consistency=MOST')).status, 400);
+    assert.equal((await get('/readyz?relative=yes')).status, 400);
     assert.equal((await status('--wait', 'soon')).code, 2);
     assert.equal((await status('5s')).code, 2);
   });
 
   it('follow the loss of one node and then of the quorum', async () => {
     assert.equal((await status('--wait')).code, 0);
-    assert.deepEqual(await readiness(), [200, 200, 200, 200]);
+    assert.deepEqual(await readiness(), [200, 200, 200, 200, 200]);
 
     await kill('replica2');
     assert.equal((await status('--check')).code, 1);
-    assert.deepEqual(await readiness(), [200, 200, 200, 503]);
+    assert.deepEqual(await readiness(), [200, 200, 200, 503, 200]);
 
     await kill('replica1');
     assert.equal((await status('--wait', '100ms')).code, 3);
-    assert.deepEqual(await readiness(), [200, 200, 503, 503]);
+    assert.deepEqual(await readiness(), [200, 200, 503, 503, 503]);
     const plain = await status();
     assert.equal(plain.code, 0);
     assert.match(

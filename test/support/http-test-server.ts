@@ -60,6 +60,10 @@ export class SingleReplicaEngine implements EngineService {
     return undefined;
   }
 
+  relativeUnavailability(): undefined {
+    return undefined;
+  }
+
   exchangeActivity(): readonly [] {
     return [];
   }

@@ -6,6 +6,7 @@ import {
 } from './cluster-handlers.ts';
 import { keyHandlers } from './key-handlers.ts';
 import { rangeHandlers } from './range-handlers.ts';
+import { ReadinessProbe } from './readiness-probe.ts';
 import { reportingFailures } from './reporting-failures.ts';
 
 /** The in-process implementation of the engine interface that the API server calls. */
@@ -13,6 +14,7 @@ export class NodeEngineService implements EngineService {
   readonly node: string;
   readonly handlers: Handlers;
   readonly unavailability: EngineService['unavailability'];
+  readonly relativeUnavailability: EngineService['relativeUnavailability'];
   readonly numbers: EngineService['numbers'];
   readonly exchangeActivity: EngineService['exchangeActivity'];
   readonly #listeners: ((health: EngineHealth) => void)[] = [];
@@ -26,6 +28,8 @@ export class NodeEngineService implements EngineService {
     this.numbers = components.numbers;
     this.exchangeActivity = components.exchangeActivity;
     this.unavailability = (level) => components.healthMonitor.unavailability(level);
+    const probe = new ReadinessProbe(components);
+    this.relativeUnavailability = (level) => probe.check(level);
     this.handlers = reportingFailures(components.healthMonitor, {
       ...keyHandlers(components.coordinator),
       ...rangeHandlers(components),

@@ -36,6 +36,7 @@ export class Metrics {
         return engine.health;
       },
       unavailability: (level) => engine.unavailability(level),
+      relativeUnavailability: (level) => engine.relativeUnavailability(level),
       numbers: () => engine.numbers(),
       exchangeActivity: (recent) => engine.exchangeActivity(recent),
       onHealth: (listener) => engine.onHealth(listener),

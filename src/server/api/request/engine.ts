@@ -17,6 +17,8 @@ export interface EngineService {
   readonly health: EngineHealth;
   /** Why some requests at a level cannot succeed through this node; `undefined` if all can. */
   unavailability(level: ConsistencyLevel): QuorateError | undefined;
+  /** Why a load balancer should avoid this node, given its peers; `undefined` if it should not. */
+  relativeUnavailability(level: ConsistencyLevel): QuorateError | undefined;
   /** Statistics that no handler exposes. */
   numbers(): Promise<EngineStats>;
   /** Publishes this node's recent traffic to its peers and returns their latest reports. */

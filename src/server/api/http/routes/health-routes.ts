@@ -1,12 +1,12 @@
 import { QuorateError } from '../../../../base/quorate-error.ts';
 import type { EngineService } from '../../request/engine.ts';
 import { errorResponse } from '../core/errors.ts';
-import { levelIn } from '../core/query.ts';
+import { booleanIn, levelIn } from '../core/query.ts';
 import type { Route } from '../core/route.ts';
 
 /** Liveness and readiness probes. Supervisors and load balancers may use any host name. */
 export function healthRoutes(
-  engine: Pick<EngineService, 'health' | 'unavailability'>,
+  engine: Pick<EngineService, 'health' | 'unavailability' | 'relativeUnavailability'>,
 ): readonly Route[] {
   const shared = {
     method: 'GET',
@@ -25,11 +25,14 @@ export function healthRoutes(
     {
       ...shared,
       path: '/readyz',
-      summary: 'whether the node accepts requests; with ?consistency=, for every key at that level',
+      summary:
+        'whether the node accepts requests; with ?consistency=, for every key at that level; with &relative=true, as well as its peers do',
       handle: ({ query }) => {
-        const level = query.has('consistency') ? levelIn(query) : undefined;
+        const isRelative = booleanIn(query, 'relative');
+        const level = isRelative || query.has('consistency') ? levelIn(query) : undefined;
         const error = engine.health.isReady
-          ? level && engine.unavailability(level)
+          ? level &&
+            (isRelative ? engine.relativeUnavailability(level) : engine.unavailability(level))
           : new QuorateError('NODE_NOT_READY');
         return error === undefined ? okResponse : { ...errorResponse(error), status: 503 };
       },
