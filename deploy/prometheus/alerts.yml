@@ -21,6 +21,29 @@ groups:
           summary: "{{ $labels.instance }} is down; other replicas serve its keys."
           action: Restart it within 3 hours, before its hints expire and it needs anti-entropy repair.
 
+      # Service discovery drops a pod that has no address, so its `up` series disappears instead of
+      # becoming 0. QuorateNodeDown and QuorateNodesCannotMeet cover the excluded cases.
+      - alert: QuorateNodeMissing
+        expr: |
+          count by (namespace, peer) (quorate_peer_up == 0)
+            unless on (namespace, peer) label_replace(quorate_info, "peer", "$1", "node", "(.+)")
+            unless on (namespace) up{job="quorate"} == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.peer }} is in the ring, but is neither reachable nor a scrape target."
+          action: Restore it within 3 hours, before its hints expire. On Kubernetes, `kubectl describe pod {{ $labels.peer }}` shows why it is pending.
+
+      - alert: QuorateAllNodesMissing
+        expr: absent(up{job="quorate"})
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: Prometheus discovers no Quorate node.
+          action: Check whether the pods are pending, then check the scrape configuration.
+
       - alert: QuorateCallsFail
         expr: |
           sum by (instance) (rate(quorate_failed_requests_total[5m]))
@@ -42,7 +65,7 @@ groups:
           action: Correct the clock and check NTP, for example with `chronyc tracking`.
 
       - alert: QuorateNodeNotReady
-        expr: quorate_ready == 0 unless quorate_clock_apart == 1
+        expr: quorate_ready == 0 unless quorate_clock_apart == 1 unless on (instance) quorate_storage_unhealthy == 1
         for: 5m
         labels:
           severity: warning
@@ -61,6 +84,15 @@ groups:
           summary: "{{ $labels.instance }} cannot reach {{ $labels.peer }}, although both are running."
           action: Run `quorate status -s {{ $labels.instance }}` for the reason, then check the network and the firewall between the two.
 
+      - alert: QuorateStorageUnhealthy
+        expr: quorate_storage_unhealthy == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The storage of {{ $labels.instance }} is {{ $labels.problem }}, so the node refuses client requests."
+          action: Check its log and its disk. The node recovers by itself from a stalled or slow disk; if its data directory was replaced, restore the volume and restart it.
+
       - alert: QuorateDiskFull
         expr: quorate_disk_full == 1
         labels:
@@ -71,7 +103,7 @@ groups:
 
       - alert: QuorateDiskFillsUp
         expr: |
-          quorate_disk_free_bytes < 0.05 * quorate_disk_size_bytes
+          quorate_disk_free_bytes < 0.15 * quorate_disk_size_bytes
             or (quorate_disk_free_bytes < 0.2 * quorate_disk_size_bytes
               and predict_linear(quorate_disk_free_bytes[6h], 24 * 3600) < 0)
         for: 15m
@@ -185,3 +217,34 @@ groups:
         annotations:
           summary: "Tombstone GC is suspended while a node is down, and the disk of {{ $labels.instance }} will fill within a day."
           action: Restore the missing node, or remove it from the ring.
+
+  # The backup CronJob of the Helm chart. These rules need kube-state-metrics, and are silent without it.
+  - name: quorate-backup-job
+    rules:
+      # Before the first success, the creation of the CronJob stands in.
+      - record: cronjob:backup_success_timestamp_seconds:max
+        expr: |
+          max by (namespace, cronjob) (kube_cronjob_status_last_successful_time{cronjob=~".*quorate.*-backup"})
+            or max by (namespace, cronjob) (kube_cronjob_created{cronjob=~".*quorate.*-backup"})
+
+      # Kubernetes keeps a failed Job after later ones succeed, so compare the times.
+      - alert: QuorateBackupJobFailed
+        expr: |
+          max by (namespace, cronjob) (label_replace(
+            kube_job_status_start_time and on (namespace, job_name) kube_job_failed{condition="true"} == 1,
+            "cronjob", "$1", "job_name", "(.+)-[0-9]+"
+          )) > cronjob:backup_success_timestamp_seconds:max
+        labels:
+          severity: warning
+        annotations:
+          summary: "The latest Job of {{ $labels.namespace }}/{{ $labels.cronjob }} failed."
+          action: Run `kubectl -n {{ $labels.namespace }} logs -l app.kubernetes.io/component=backup` to find the cause.
+
+      # Raise the limit if backup.schedule is less frequent than daily.
+      - alert: QuorateBackupJobOverdue
+        expr: time() - cronjob:backup_success_timestamp_seconds:max > 26 * 3600
+        labels:
+          severity: warning
+        annotations:
+          summary: "No Job of {{ $labels.namespace }}/{{ $labels.cronjob }} has succeeded for 26 hours."
+          action: Check whether the CronJob is suspended or its pod is pending.
