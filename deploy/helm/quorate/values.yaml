@@ -30,8 +30,16 @@ resources:
   requests: { cpu: 500m, memory: 1Gi }
   limits: { memory: 1Gi }
 
-# A pod is ready while it can serve every key at this level. With "", once it accepts requests.
+# The level at which readiness is judged. With "", a pod is ready once it accepts requests.
 readinessConsistency: QUORUM
+# true: a degraded pod stays ready unless it can read nothing or another pod would serve better.
+# false: a pod must serve every request for every key. Quorate 0.2.0 always behaves this way.
+readinessRelative: true
+
+# With OnDelete, a pod keeps its old template until you delete it.
+updateStrategy: RollingUpdate
+# Pause after each pod of a rollout. Kubernetes 1.33 ignores it.
+minReadySeconds: 35
 
 # Use "::" on IPv6 clusters.
 listenAddress: 0.0.0.0

@@ -25,4 +25,13 @@ if [ -f "$config/rebuild-$POD_NAME" ]; then
   fi
 fi
 
+# Compaction needs a stopped node, so the operator requests it for the next start. The request is
+# removed first, so that a compaction that fails or outlasts the startup probe is not repeated.
+if [ -e /var/lib/quorate/compact ]; then
+  rm /var/lib/quorate/compact
+  quorate compact "$QUORATE_DATA_DIR" || echo 'compaction failed; starting the node anyway' >&2
+fi
+# Frees the partial copy of a killed compaction. After --temp-dir, data.mdb may link to a copy.
+[ -L "$QUORATE_DATA_DIR/data.mdb" ] || rm -f "$QUORATE_DATA_DIR"/*.compacted*
+
 exec quorate replica "$POD_NAME" 9090 "$@"

@@ -16,8 +16,26 @@
 {{- end }}
 
 {{- define "quorate.image" -}}
-image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+{{- /* Helm reads numbers in values files as floats, which print with an exponent except as JSON. */ -}}
+image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion | toJson | trimAll "\"" }}"
 imagePullPolicy: {{ .Values.image.pullPolicy }}
+{{- end }}
+
+{{/* With --reuse-values, settings that the installed chart did not have are absent. */}}
+{{- define "quorate.readinessPath" -}}
+/readyz
+{{- with .Values.readinessConsistency }}?consistency={{ . }}
+{{- if ne (toString $.Values.readinessRelative) "false" }}&relative=true{{ end }}
+{{- end }}
+{{- end }}
+
+{{- define "quorate.updateStrategy" -}}
+{{ .Values.updateStrategy | default "RollingUpdate" }}
+{{- end }}
+
+{{/* Changes whenever an upgrade can start a rollout. */}}
+{{- define "quorate.rolloutChecksum" -}}
+{{ list (include "quorate.podTemplate" . | fromYaml) (include "quorate.updateStrategy" .) | toJson | sha256sum }}
 {{- end }}
 
 {{- define "quorate.podSettings" -}}

@@ -1,118 +1,31 @@
 {{- $name := include "quorate.name" . }}
 {{- $labels := include "quorate.labels" (list . "node") }}
-{{- $scheme := empty .Values.tls.secretName | ternary "HTTP" "HTTPS" }}
-{{- $secrets := dict "tls" .Values.tls.secretName "users" .Values.users.secretName }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $name }}
   labels: {{ $labels }}
+  annotations:
+    quorate/rollout-checksum: {{ include "quorate.rolloutChecksum" . | quote }}
 spec:
   serviceName: {{ $name }}-peers
   replicas: {{ .Values.replicas }}
   # OrderedReady would deadlock: pod 0 cannot become ready alone.
   podManagementPolicy: Parallel
-  # Outlasts CoreDNS's cache, so peers know a restarted pod's address before the next pod stops.
-  minReadySeconds: 35
+  minReadySeconds: {{ hasKey .Values "minReadySeconds" | ternary .Values.minReadySeconds 35 }}
+  updateStrategy:
+    {{- if eq (include "quorate.updateStrategy" .) "OnDelete" }}
+    type: OnDelete
+    rollingUpdate: null
+    {{- else }}
+    type: RollingUpdate
+    # Without a partition, the controller recreates a deleted pod from its previous template.
+    rollingUpdate: { partition: 0 }
+    {{- end }}
   selector:
     matchLabels: {{ $labels }}
   template:
-    metadata:
-      labels: {{ $labels }}
-      annotations: {{ toJson .Values.podAnnotations }}
-    spec:
-      {{- include "quorate.podSettings" . | nindent 6 }}
-      terminationGracePeriodSeconds: 30
-      topologySpreadConstraints:
-        {{- range $key, $policy := dict "topology.kubernetes.io/zone" .Values.spread.zones "kubernetes.io/hostname" .Values.spread.hosts }}
-        - topologyKey: {{ $key }}
-          maxSkew: 1
-          whenUnsatisfiable: {{ $policy }}
-          labelSelector:
-            matchLabels: {{ $labels }}
-        {{- end }}
-      containers:
-        - name: quorate
-          {{- include "quorate.image" . | nindent 10 }}
-          {{- include "quorate.containerSecurity" . | nindent 10 }}
-          command: [sh, /run/quorate/config/start.sh]
-          args:
-            - {{ print "--cluster-name=" .Values.clusterName | quote }}
-            - --replication-factor={{ .Values.replicationFactor }}
-            - {{ print "--allowed-hosts=" (include "quorate.allowedHosts" .) | quote }}
-            {{- if .Values.tls.secretName }}
-            - --certificate=/run/quorate/tls/$(POD_NAME).pem
-            {{- end }}
-            {{- if .Values.users.secretName }}
-            - --users=/run/quorate/users/users.txt
-            {{- end }}
-            {{- if .Values.zookeeper.enabled }}
-            - --zookeeper={{ $name }}-zookeeper.{{ include "quorate.domain" . }}:2181
-            {{- else if .Values.zookeeper.servers }}
-            - {{ print "--zookeeper=" .Values.zookeeper.servers | quote }}
-            {{- end }}
-          env:
-            - name: POD_NAME
-              valueFrom:
-                fieldRef: { fieldPath: metadata.name }
-            - name: POD_HOST
-              value: $(POD_NAME).{{ include "quorate.podDomain" . }}
-            - name: SEED
-              value: {{ $name }}-ready.{{ include "quorate.domain" . }}:9090
-            - name: QUORATE_HOST
-              value: {{ quote .Values.listenAddress }}
-            - name: QUORATE_DATA_DIR
-              value: /var/lib/quorate/data
-            # For commands run with kubectl exec.
-            - name: QUORATE_SERVER
-              value: $(POD_HOST):9090
-            {{- range .Values.extraEnv }}
-            - {{ toJson . }}
-            {{- end }}
-          ports:
-            - { name: client, containerPort: 9090 }
-            - { name: peer, containerPort: 19090 }
-          # /healthz does not depend on peers, so losing a quorum restarts nothing.
-          startupProbe:
-            httpGet: { path: /healthz, port: client, scheme: {{ $scheme }} }
-            periodSeconds: 2
-            timeoutSeconds: 2
-            failureThreshold: 450
-          livenessProbe:
-            httpGet: { path: /healthz, port: client, scheme: {{ $scheme }} }
-            timeoutSeconds: 5
-            failureThreshold: 6
-          readinessProbe:
-            httpGet:
-              path: /readyz{{ with .Values.readinessConsistency }}?consistency={{ . }}{{ end }}
-              port: client
-              scheme: {{ $scheme }}
-            periodSeconds: 3
-            timeoutSeconds: 3
-          lifecycle:
-            # Keeps serving until the Services have removed this pod.
-            preStop:
-              sleep: { seconds: 5 }
-          resources: {{ toJson .Values.resources }}
-          volumeMounts:
-            - { name: data, mountPath: /var/lib/quorate }
-            - { name: tmp, mountPath: /tmp }
-            - { name: config, mountPath: /run/quorate/config, readOnly: true }
-            {{- range $volume, $secret := $secrets }}
-            {{- if $secret }}
-            - { name: {{ $volume }}, mountPath: /run/quorate/{{ $volume }}, readOnly: true }
-            {{- end }}
-            {{- end }}
-      volumes:
-        - { name: tmp, emptyDir: {} }
-        - name: config
-          configMap: { name: {{ $name }} }
-        {{- range $volume, $secret := $secrets }}
-        {{- if $secret }}
-        - name: {{ $volume }}
-          secret: { secretName: {{ quote $secret }}, defaultMode: 0440 }
-        {{- end }}
-        {{- end }}
+    {{- include "quorate.podTemplate" . | nindent 4 }}
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim

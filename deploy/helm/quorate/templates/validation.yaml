@@ -27,3 +27,23 @@
 {{- end }}
 {{- end }}
 {{- end }}
+{{- /*
+The controller replaces pods from the highest down, even if a lower pod is unready and the quorum
+depends on the others. If no pod is ready, there is no quorum to protect.
+*/}}
+{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- $readyCount := dig "status" "readyReplicas" 0 $set | int }}
+{{- $podCount := dig "spec" "replicas" 0 $set | int }}
+{{- $isChanged := ne (dig "metadata" "annotations" "quorate/rollout-checksum" "" $set) (include "quorate.rolloutChecksum" .) }}
+{{- if and $isChanged (eq (include "quorate.updateStrategy" .) "RollingUpdate") (gt $readyCount 0) (lt $readyCount $podCount) }}
+{{- range until (sub (min $podCount .Values.replicas) 1 | int) }}
+{{- $pod := printf "%s-%d" $name . }}
+{{- $isReady := false }}
+{{- range dig "status" "conditions" list (lookup "v1" "Pod" $.Release.Namespace $pod) }}
+{{- if and (eq .type "Ready") (eq .status "True") }}{{ $isReady = true }}{{ end }}
+{{- end }}
+{{- if not $isReady }}
+{{- fail (printf "%s is not ready, and this upgrade would restart another pod first, which can lose the quorum. Wait until it is ready, or add --set updateStrategy=OnDelete and delete %s yourself; see docs/kubernetes.md" $pod $pod) }}
+{{- end }}
+{{- end }}
+{{- end }}
