@@ -1,36 +1,21 @@
 import assert from 'node:assert/strict';
-import { type ChildProcess, spawn } from 'node:child_process';
-import { generateKeyPairSync, randomUUID } from 'node:crypto';
-import { writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { checkout, outputOf } from '../support/installation.ts';
-import { temporaryFolder, until } from '../support/processes.ts';
-import { chart, podSpecOf, render, secureValues, setFlags } from './chart.ts';
+import { temporaryFolder } from '../support/processes.ts';
+import { chart, podSpecOf, render, secureValues } from './chart.ts';
+import { ControlPlane, kubernetesVersion } from './control-plane.ts';
 
-const folder = temporaryFolder().path;
-const server = 'https://127.0.0.1:6443';
-const token = randomUUID();
-const ca = join(folder, 'apiserver.crt');
-const servers: ChildProcess[] = [];
+const plane = new ControlPlane('store');
+const request = plane.request.bind(plane);
+const install = plane.install.bind(plane);
 const allFeatures = [
   ...secureValues,
   'replicas=5,zookeeper.enabled=true,rebuild.quorate-4=1,spread.zones=DoNotSchedule',
   'serviceMonitor.enabled=true,serviceMonitor.secretName=scraper,persistence.size=10Gi',
   'extraEnv[0].name=QUORATE_LOG_LEVEL,extraEnv[0].value=warn',
 ];
-
-function request(path: string, body?: object): Promise<string> {
-  const post = body ? ['-H', 'content-type: application/json', '-d', JSON.stringify(body)] : [];
-  const access = ['--cacert', ca, '--oauth2-bearer', token];
-  return outputOf(folder, ['curl', '-sS', '--fail-with-body', ...access, ...post, server + path]);
-}
-
-function install(values: readonly string[], ...flags: readonly string[]): Promise<string> {
-  const access = [`--kube-apiserver=${server}`, `--kube-token=${token}`, `--kube-ca-file=${ca}`];
-  const args = ['--install', '--namespace=store', 'quorate', chart, ...access, ...setFlags(values)];
-  return outputOf(checkout, ['helm', 'upgrade', ...args, ...flags], { KUBECACHEDIR: folder });
-}
 
 /** Pod security is enforced on pods only, so this creates them as the controllers would. */
 async function createPods(values: readonly string[]): Promise<number> {
@@ -42,34 +27,6 @@ async function createPods(values: readonly string[]): Promise<number> {
     await request('/api/v1/namespaces/store/pods?fieldValidation=Strict', pod);
   }
   return specs.length;
-}
-
-async function startApiServer(): Promise<void> {
-  const { privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
-  writeFileSync(join(folder, 'accounts.key'), privateKey.export({ type: 'pkcs1', format: 'pem' }));
-  writeFileSync(join(folder, 'tokens.csv'), `${token},admin,admin,system:masters\n`);
-  const flags = [
-    '--bind-address=127.0.0.1',
-    '--advertise-address=127.0.0.1',
-    '--endpoint-reconciler-type=none',
-    '--etcd-servers=http://127.0.0.1:2379',
-    '--cert-dir=.',
-    '--token-auth-file=tokens.csv',
-    `--service-account-issuer=${server}`,
-    '--service-account-key-file=accounts.key',
-    '--service-account-signing-key-file=accounts.key',
-  ];
-  const apiServer = spawn('kube-apiserver', flags, { cwd: folder });
-  servers.push(apiServer, spawn('etcd', { cwd: folder, stdio: 'ignore' }));
-  let log = '';
-  apiServer.stderr.on('data', (chunk) => {
-    log = `${log}${chunk}`.slice(-2000);
-  });
-  await until(
-    () => log,
-    () => request('/readyz').then(Boolean, () => false),
-    120_000,
-  );
 }
 
 /** Registers the Prometheus Operator's kind, without its schema. */
@@ -88,17 +45,12 @@ function defineServiceMonitor(): Promise<string> {
   });
 }
 
-describe('kube-apiserver with the restricted policy', () => {
+describe(`kube-apiserver ${await kubernetesVersion()} with the restricted policy`, () => {
   before(async () => {
-    await startApiServer();
+    await plane.start();
     await defineServiceMonitor();
-    const labels = { 'pod-security.kubernetes.io/enforce': 'restricted' };
-    await request('/api/v1/namespaces', { metadata: { name: 'store', labels } });
-    await request('/api/v1/namespaces/store/serviceaccounts', { metadata: { name: 'default' } });
   });
-  after(() => {
-    for (const child of servers) child.kill('SIGKILL');
-  });
+  after(() => plane.stop());
 
   it('installs the defaults and admits the pod', async () => {
     await outputOf(checkout, ['helm', 'lint', '--strict', chart]);
@@ -119,6 +71,47 @@ describe('kube-apiserver with the restricted policy', () => {
     await install(['rebuild.quorate-2=a'], '--reset-then-reuse-values');
     assert.match(await config(), /rebuild-quorate-2/);
   });
+
+  it('renders a numeric image tag from a values file', async () => {
+    const file = join(temporaryFolder().path, 'values.yaml');
+    writeFileSync(file, 'image: { tag: 20261225 }');
+    assert.match(await install([], '--dry-run=server', '-f', file), /image: "quorate:20261225"/);
+  });
+
+  it('renders each readiness probe', async () => {
+    const pathWith = async (value: string) => {
+      const set = (await render([value])).find(({ kind }) => kind === 'StatefulSet');
+      return podSpecOf(set)?.containers[0].readinessProbe.httpGet.path;
+    };
+    assert.equal(
+      await pathWith('readinessConsistency=ONE'),
+      '/readyz?consistency=ONE&relative=true',
+    );
+    assert.equal(await pathWith('readinessRelative=false'), '/readyz?consistency=QUORUM');
+    assert.equal(await pathWith('readinessConsistency='), '/readyz');
+  });
+
+  for (const isServerSide of [false, true]) {
+    it(`upgrades chart 0.2.0 with its values, installed with --server-side=${isServerSide}`, async () => {
+      const released = join(temporaryFolder().path, 'released');
+      mkdirSync(released);
+      await outputOf(checkout, [
+        'sh',
+        '-c',
+        `git archive fbc268d:${chart} | tar -xC "$0"`,
+        released,
+      ]);
+      const name = `quorate-${isServerSide}`;
+      await plane.helm('install', name, released, `--server-side=${isServerSide}`);
+      // Server-side apply cannot remove the default rollingUpdate, which chart 0.2.0 left unowned.
+      const flags = ['--reuse-values', '--set=updateStrategy=OnDelete', '--server-side=false'];
+      await plane.helm('upgrade', name, chart, ...flags);
+      const set = await plane.kubectl('get', 'statefulset', name, '-o=yaml');
+      for (const text of ['type: OnDelete', 'minReadySeconds: 35', '&relative=true'])
+        assert.ok(set.includes(text), set);
+      await plane.helm('rollback', name);
+    });
+  }
 
   it('rejects a pod that runs as root', async () => {
     await assert.rejects(createPods(['podSecurityContext.runAsUser=0']), /violates PodSecurity/);

@@ -13,6 +13,8 @@ export type Probe = (typeof probes)[number];
 
 interface Container
   extends Record<Probe, { httpGet: { path: string; port: string; scheme: string } }> {
+  readonly image: string;
+  readonly resources: { limits: { memory: string } };
   readonly command: string[];
   readonly args?: string[];
   readonly env: { name: string; value?: string; valueFrom?: { fieldRef: { fieldPath: string } } }[];

@@ -5,9 +5,11 @@ import { join } from 'node:path';
 import { temporaryFolder } from '../support/processes.ts';
 import { buildImage } from './image.ts';
 
+const controlPlaneTools = ['helm', 'kubectl', 'kube-apiserver', 'etcd', 'curl'];
 const toolsOfCheck: Record<string, readonly string[]> = {
-  'api-server': ['helm', 'kube-apiserver', 'etcd', 'curl'],
+  'api-server': [...controlPlaneTools, 'git'],
   compose: ['docker-compose', 'java', 'setpriv'],
+  controller: [...controlPlaneTools, 'kube-controller-manager', 'setpriv'],
   pods: ['helm', 'curl', 'setpriv'],
 };
 const checks = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(toolsOfCheck);

@@ -1,5 +1,13 @@
 import assert from 'node:assert/strict';
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { QuorateClient } from '../../src/client/index.ts';
@@ -11,6 +19,7 @@ import { createNetwork, hostsFile, image, scratch, volume } from './sandbox.ts';
 const service = `quorate.${domain}:9090`;
 const certificate = join(scratch, 'certificates/users/backup.pem');
 const keys = Array.from({ length: 100 }, (_, index) => `key:${index}`);
+const missingTempDirectory = 'extraEnv[0].name=QUORATE_TEMP_DIR,extraEnv[0].value=/missing';
 const release = new Release(secureValues);
 
 function quorate(...args: readonly string[]): Promise<string> {
@@ -164,6 +173,32 @@ describe("the chart's pods with TLS and users", () => {
 
   it("rebuild a founder's lost volume, once", () => replaceVolume(0));
   it("rebuild a later pod's lost volume, once", () => replaceVolume(3));
+
+  it('compact on request at the next start, and start even if that fails', async () => {
+    const folder = volume('data-quorate-1');
+    const request = () => release.pod(1).exec(['touch', '/var/lib/quorate/compact']);
+    const inode = () => statSync(join(folder, 'data/data.mdb')).ino;
+    const [stored, original] = [await storedKeys(1), inode()];
+    await request();
+    await underLoad(() => restart(1));
+    assert.notEqual(inode(), original, release.pod(1).log);
+    assert.deepEqual(await storedKeys(1), stored);
+
+    const leftover = join(folder, 'data/interrupted.compacted');
+    writeFileSync(leftover, '');
+    await request();
+    await release.stop(1);
+    const failing = new Release([...secureValues, 'replicas=4', missingTempDirectory]);
+    await failing.apply();
+    const pod = failing.start(1);
+    await pod.until(() => failing.passes(1, 'livenessProbe'));
+    assert.match(pod.log, /compaction failed/);
+    assert.ok(!existsSync(leftover) && !existsSync(join(folder, 'compact')));
+    await failing.stop(1);
+    release.start(1);
+    await release.untilReady(1);
+    await expectEveryKey();
+  });
 
   it('start cold with one founder missing', async () => {
     await Promise.all([0, 1, 2, 3].map((ordinal) => release.stop(ordinal)));

@@ -1,10 +1,8 @@
 /** Stands in for the kubelet and cluster DNS: runs the pods of a rendered chart in sandboxes. */
 import assert from 'node:assert/strict';
-import { rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { execute } from '../support/installation.ts';
 import { type Manifest, type PodSpec, type Probe, podSpecOf, probes, render } from './chart.ts';
-import { publish, Sandbox, scratch, volume } from './sandbox.ts';
+import { passesProbe, runPod, writeConfigMap } from './pod.ts';
+import { publish, type Sandbox } from './sandbox.ts';
 
 export const domain = 'default.svc.cluster.local';
 
@@ -25,11 +23,7 @@ export class Release {
     assert.equal(this.#statefulSet?.podManagementPolicy, 'Parallel');
     if (before !== undefined) assert.deepEqual(this.#statefulSet?.template, before);
     for (const { data, metadata } of this.#manifests) {
-      if (data === undefined) continue;
-      rmSync(volume(metadata.name), { recursive: true });
-      for (const [file, text] of Object.entries(data)) {
-        writeFileSync(join(volume(metadata.name), file), text);
-      }
+      if (data !== undefined) writeConfigMap(metadata.name, data);
     }
   }
 
@@ -40,30 +34,13 @@ export class Release {
     return pod;
   }
 
-  /** Starts the pod template of a workload. Secrets are the folders of that name in `certificates`. */
+  /** Starts the pod template of a workload. */
   run(kind: string, podName: string): Sandbox {
-    const { containers, volumes } = this.#podSpec(kind);
-    const [{ command, args = [], env: variables, volumeMounts }] = containers;
-    const env: Record<string, string> = {};
-    const expand = (text: string) => text.replace(/\$\((\w+)\)/g, (all, name) => env[name] ?? all);
-    for (const { name, value, valueFrom } of variables) {
-      if (value === undefined) assert.equal(valueFrom?.fieldRef.fieldPath, 'metadata.name');
-      env[name] = expand(value ?? podName);
-    }
-    const mounts = volumeMounts.map(({ name, mountPath: target }) => {
-      const { configMap, secret } = volumes.find((each) => each.name === name) ?? {};
-      if (secret) return { source: join(scratch, 'certificates', secret.secretName), target };
-      return { source: volume(configMap?.name ?? `${name}-${podName}`), target };
-    });
-    return new Sandbox({ command: [...command, ...args].map(expand), env, mounts });
+    return runPod(this.#podSpec(kind), podName);
   }
 
-  async passes(ordinal: number, probe: Probe): Promise<boolean> {
-    const [container] = this.#podSpec('StatefulSet').containers;
-    const { path, port, scheme } = container[probe].httpGet;
-    const number = container.ports.find(({ name }) => name === port)?.containerPort;
-    const url = `${scheme}://${this.pod(ordinal).address}:${number}${path}`;
-    return (await execute(scratch, ['curl', '--http1.1', '-fskm3', url])).code === 0;
+  passes(ordinal: number, probe: Probe): Promise<boolean> {
+    return passesProbe(this.#podSpec('StatefulSet'), this.pod(ordinal), probe);
   }
 
   async untilReady(...ordinals: readonly number[]): Promise<void> {

@@ -52,6 +52,8 @@ function shell(script: string): void {
 interface SandboxOptions {
   readonly command: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
+  /** The file to use as /etc/hosts; the shared one by default. */
+  readonly hosts?: string;
   readonly mounts: readonly { readonly source: string; readonly target: string }[];
 }
 
@@ -114,7 +116,7 @@ export class Sandbox {
   }
 
   #enter(command: readonly string[]): string[] {
-    const { env, mounts } = this.#options;
+    const { env, hosts = hostsFile, mounts } = this.#options;
     // /tmp comes last because it hides the sources.
     const binds = mounts
       .toSorted((left, right) => Number(left.target === '/tmp') - Number(right.target === '/tmp'))
@@ -122,7 +124,7 @@ export class Sandbox {
         ({ source, target }) => `if [ -d '${source}' ]; then mkdir -p ${target}
           else install -D /dev/null ${target}; fi; mount --bind '${source}' ${target}`,
       );
-    const script = `mount --bind '${hostsFile}' /etc/hosts; mount --bind '${image.root}/opt' /opt
+    const script = `mount --bind '${hosts}' /etc/hosts; mount --bind '${image.root}/opt' /opt
       mount -t tmpfs -o mode=755 none /run; mount -t tmpfs -o mode=755 none /var/lib
       ${binds.join('\n')}
       mount -o remount,bind,ro /; cd ${image.workdir}
