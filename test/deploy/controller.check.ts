@@ -60,7 +60,10 @@ describe(`the StatefulSet controller ${await kubernetesVersion()}`, () => {
     kubelet.canRun = (_, { image }) => image.startsWith('pushed:');
     kubelet.start();
   });
-  beforeEach(() => void kubelet.deleted.splice(0));
+  beforeEach(() => {
+    kubelet.deleted.length = 0;
+    kubelet.dnsDelayMs = () => 0;
+  });
   after(() => kubelet.stop().finally(() => plane.stop()));
 
   it('repairs a failed first install once the stuck pods are deleted', async () => {
@@ -82,7 +85,6 @@ describe(`the StatefulSet controller ${await kubernetesVersion()}`, () => {
       await set('image.tag=next');
       await untilPods({ ready: 3, updated: 3 });
     });
-    kubelet.dnsDelayMs = () => 0;
     assert.deepEqual(kubelet.deleted, ['quorate-2', 'quorate-1', 'quorate-0']);
   });
 

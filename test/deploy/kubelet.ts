@@ -16,7 +16,7 @@ const podDomain = `quorate-peers.${namespace}.svc.cluster.local`;
 const syncEveryMs = 500;
 
 interface Pod {
-  readonly metadata: { name: string; uid: string; deletionTimestamp?: string };
+  readonly metadata: { name: string; deletionTimestamp?: string };
   readonly spec: PodSpec & { nodeName?: string };
 }
 
@@ -48,8 +48,11 @@ export class Kubelet {
 
   async stop(): Promise<void> {
     this.#isStopped = true;
-    await this.#loop;
-    for (const { sandbox } of this.#running.values()) sandbox.kill();
+    try {
+      await this.#loop;
+    } finally {
+      for (const { sandbox } of this.#running.values()) sandbox.kill();
+    }
   }
 
   /** The addresses that the Service would route to. */
