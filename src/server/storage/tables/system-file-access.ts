@@ -71,7 +71,7 @@ export function flushFolder(path: string): void {
 }
 
 /** Blocks are counted in `frsize`, which only recent Node.js versions report. It differs on virtiofs. */
-export function spaceOf(stats: fs.StatsFs & { readonly frsize?: number }): FileSystemSpace {
+function spaceOf(stats: fs.StatsFs & { readonly frsize?: number }): FileSystemSpace {
   const { blocks, bavail, bsize, frsize: blockBytes = bsize } = stats;
   return { sizeBytes: blocks * blockBytes, freeBytes: bavail * blockBytes, blockBytes };
 }
