@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { everything } from '../../src/model/key-range.ts';
 import { clockAtMs, versionAfter } from '../../src/model/version.ts';
+import type { ReplicaReply } from '../../src/server/protocol/replica-messages.ts';
 import { SimulatedCluster, textOf, textValue } from '../support/simulated-cluster.ts';
 
 const mebibyte = 1024 * 1024;
@@ -134,6 +135,45 @@ describe('a single full replica', () => {
     await cluster.time.until(() => cluster.names.every(isCollected), 150_000, 1_000);
     assert.equal(await cluster.get('replica0', 7, 'ALL'), undefined);
     assert.equal(cluster.held('replica0', 8), 'stays');
+  });
+
+  it('does not keep an older value that arrives after it has skipped the successor', async () => {
+    const cluster = await start();
+    const { time } = cluster;
+    await fill(cluster, 'replica0');
+    // The writes then fall between the thresholds of two rounds.
+    await time.advance(15_000);
+    const { version } = await cluster.put('replica1', 7, 'shadowed');
+    await cluster.putFor(1_000, 'replica1', 7, 'expires');
+    const { streamer } = cluster.engine('replica0');
+    const link = cluster.engine('replica1').links.linkTo('replica0');
+    const copyTrackedKeys = streamer.copyTrackedKeys.bind(streamer);
+    const copyFrom = streamer.copyFrom.bind(streamer);
+    let threshold = 0n;
+    streamer.copyFrom = (source, tokens, options) => {
+      if (tokens.has(7)) threshold = options?.gc?.threshold ?? 0n;
+      return copyFrom(source, tokens, options);
+    };
+    const hint = {
+      operation: 'spread',
+      key,
+      record: { version, value: textValue('shadowed') },
+    } as const;
+    let outcome = '';
+    streamer.copyTrackedKeys = async (source, round, from, gc) => {
+      const coversKey = gc?.threshold === threshold && threshold > version.clock;
+      if (coversKey && outcome === '') {
+        outcome = 'sent';
+        const reply = new Promise<ReplicaReply>((resolve) =>
+          link?.send(hint, cluster.host('replica1').monotonicMs() + 1_000, resolve),
+        );
+        ({ outcome } = await reply);
+      }
+      return copyTrackedKeys(source, round, from, gc);
+    };
+    await time.advance(100_000);
+    assert.equal(outcome, 'ok');
+    assert.equal(await cluster.get('replica0', 7, 'ALL'), undefined);
   });
 });
 

@@ -27,7 +27,7 @@ export interface GcParticipantContext extends GcRecoveryContext, FullDiskCopyCon
   readonly storage: Pick<Storage, 'versionOf' | 'doubtedKeys'>;
   /** The node's replica. */
   readonly replica: { readonly standing: ReplicaStatus };
-  readonly streamer: Pick<RangeStreamer, 'copyFrom' | 'copyTrackedKeys'>;
+  readonly streamer: Pick<RangeStreamer, 'copyFrom' | 'copyKeys' | 'copyTrackedKeys'>;
   readonly backlog: Pick<RepairBacklog, 'isClear'>;
   /** Called after GC thresholds were raised. */
   readonly onRaised: () => void;
@@ -298,12 +298,19 @@ export class GcParticipant {
 
   /** Copies the keys that the other replicas have tracked so far. */
   async #settle(round: Round): Promise<boolean> {
+    const { floors, streamer } = this.#context;
+    const gc = round.copy && { threshold: round.clock };
+    // A record that a full replica skipped may shadow an older one that has arrived since.
+    const rechecks = gc !== undefined && round.state === 'sealed';
+    if (rechecks) await floors.flushBarrier();
+    const ownKeys = rechecks ? round.trackedKeys.map((key) => mapKeyToBytes(key)) : [];
     const areCopied = await Promise.all(
       this.#sourcesOf(round).map(async (source) => {
         const from = round.cursors.get(source) ?? new Uint8Array();
-        const next = await this.#context.streamer.copyTrackedKeys(source, round, from);
-        if (next !== undefined) round.cursors.set(source, next);
-        return next !== undefined;
+        const next = await streamer.copyTrackedKeys(source, round.id, from, gc);
+        if (next === undefined) return false;
+        round.cursors.set(source, next);
+        return !rechecks || streamer.copyKeys(source, ownKeys, { isTrusted: () => true, gc });
       }),
     );
     return areCopied.every(Boolean) && this.#rounds.get(round.id) === round;

@@ -198,8 +198,8 @@ export class RangeStreamer {
         tokens: tokens.toBytes(),
       });
       if (listed.outcome !== 'listed') return false;
-      const newer = listed.keys.filter((listedKey) => this.#isNewerThanLocal(listedKey));
-      if (!(await this.#fetch(source, newer, copy, epoch))) return false;
+      const newer = this.#newerKeys(listed.keys);
+      if (!(await this.copyKeys(source, newer, copy, epoch))) return false;
       const { damaged, next } = listed;
       if (damaged.length > 0 && onProgress === undefined) return false;
       await onProgress?.({ next: next ?? end, copied: newer.length, damaged });
@@ -290,16 +290,16 @@ export class RangeStreamer {
    */
   async copyTrackedKeys(
     source: string,
-    { id: round, clock: threshold }: { readonly id: bigint; readonly clock: bigint },
+    round: bigint,
     from: Uint8Array,
+    gc?: StreamAdmission['gc'],
   ): Promise<Uint8Array | undefined> {
     for (let key = from; !this.#isStopped; ) {
       const request = { operation: 'list-reclaim', round, key } as const;
       const listed = await askReplica(this.#context, source, request);
       if (listed.outcome !== 'listed' || listed.damaged.length > 0) return undefined;
-      const newer = listed.keys.filter((listedKey) => this.#isNewerThanLocal(listedKey));
-      if (!(await this.#fetch(source, newer, { isTrusted: () => true, gc: { threshold } })))
-        return undefined;
+      const newer = this.#newerKeys(listed.keys);
+      if (!(await this.copyKeys(source, newer, { isTrusted: () => true, gc }))) return undefined;
       const { keys, next = key } = listed;
       // Keys tracked later, while the round is open, are left to the next call.
       if (keys.length < trackedKeysPageSize) return next;
@@ -354,16 +354,17 @@ export class RangeStreamer {
     return new Map(sources.filter(([, shared]) => !shared.isEmpty));
   }
 
-  async #fetch(
+  /** Copies some keys from a peer, unless the local records are newer. @returns whether all succeeded. */
+  async copyKeys(
     source: string,
-    keys: readonly KeyedVersion[],
+    keys: readonly Uint8Array[],
     admission: StreamAdmission,
     epoch?: number,
   ): Promise<boolean> {
     for (let from = 0; from < keys.length; from += fetchConcurrency) {
       const batch = keys.slice(from, from + fetchConcurrency);
       const copied = await Promise.all(
-        batch.map(({ key }) => this.#copyKey(source, key, admission, epoch)),
+        batch.map((key) => this.#copyKey(source, key, admission, epoch)),
       );
       if (copied.includes(false)) return false;
     }
@@ -379,6 +380,10 @@ export class RangeStreamer {
       if (error instanceof QuorateError && error.code === 'RECORD_DAMAGED') return true;
       throw error;
     }
+  }
+
+  #newerKeys(listed: readonly KeyedVersion[]): readonly Uint8Array[] {
+    return listed.filter((one) => this.#isNewerThanLocal(one)).map(({ key }) => key);
   }
 
   #isNewerThanLocal({ key, version }: KeyedVersion): boolean {

@@ -49,7 +49,8 @@ describe('GcParticipant', () => {
       storage: { versionOf: ([key = 0]) => versions.get(key), doubtedKeys: () => doubted },
       streamer: {
         copyFrom: () => assert.fail('the disk is not full'),
-        copyTrackedKeys: async (source, { id: round }, from) => {
+        copyKeys: () => assert.fail('the disk is not full'),
+        copyTrackedKeys: async (source, round, from) => {
           copies.push(`${source} ${round} ${formatHex(from)}`);
           return source === 'replica2' && !isClear ? undefined : Uint8Array.of(copies.length);
         },
