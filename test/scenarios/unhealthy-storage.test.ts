@@ -87,10 +87,12 @@ describe('a cluster', () => {
     assert.equal(await cluster.get('replica1', 7), 'before');
   });
 
-  it('keeps accepting writes if every disk is slow', async () => {
+  it('keeps accepting writes if every disk is slow, even after a stall', async () => {
     const cluster = await start();
-    for (const node of cluster.names) slowBy(1_200)(cluster.disk(node).fileSystem);
-    await cluster.time.advance(noticeMsMax);
+    for (const slownessMs of [8_000, 1_200]) {
+      for (const node of cluster.names) slowBy(slownessMs)(cluster.disk(node).fileSystem);
+      await cluster.time.advance(noticeMsMax);
+    }
     await cluster.put('replica0', 7, 'x', 'QUORUM', 10_000);
     assert.match((await summaryOf(cluster, 'replica0')).state, /is slow/);
   });

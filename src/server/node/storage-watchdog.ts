@@ -58,16 +58,24 @@ export class StorageWatchdog {
   async #check(): Promise<void> {
     this.#ticks = 0;
     this.#schedule(tickMs, () => this.#tick());
-    const replaced = await this.#disk.check?.().catch((error: unknown) => {
-      if (!this.#isStopped) this.#warnings.warn('checking the disk failed', { reason: `${error}` });
-      return undefined;
-    });
+    const { replaced, hasFailed } = await this.#inspect();
     if (this.#isStopped) return;
     const isSlow = this.#ticks >= slowTicks;
     this.#earlierTicks = isSlow ? this.#earlierTicks + this.#ticks : 0;
     if (replaced !== undefined) this.#report('replaced', { file: replaced });
-    else if (!isSlow) this.#report(undefined);
+    // A failed check does not show that a problem is over.
+    else if (!hasFailed && this.#ticks < problemTicks)
+      this.#report(this.#earlierTicks >= problemTicks ? 'slow' : undefined);
     this.#schedule(isSlow ? 0 : checkEveryMs, () => void this.#check());
+  }
+
+  async #inspect(): Promise<{ readonly replaced?: string | undefined; readonly hasFailed?: true }> {
+    try {
+      return { replaced: await this.#disk.check?.() };
+    } catch (error: unknown) {
+      if (!this.#isStopped) this.#warnings.warn('checking the disk failed', { reason: `${error}` });
+      return { hasFailed: true };
+    }
   }
 
   #tick(): void {
