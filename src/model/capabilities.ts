@@ -66,6 +66,11 @@ export class CapabilityGate {
     return announced?.includes(capability) === true;
   }
 
+  /** Whether a node announced a capability to this process. Irreversible changes require that. */
+  isConfirmed(node: string, capability: Capability): boolean {
+    return this.#releases.has(node) && this.supports(node, capability);
+  }
+
   /** Whether every ring member, including those that are down or own no tokens, announced it. */
   allSupport(capability: Capability): boolean {
     return this.#ring.current.nodes.every((node) => this.supports(node, capability));

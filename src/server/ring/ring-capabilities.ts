@@ -60,13 +60,13 @@ export function missingRingSupport(
 export function requireRingSupport(
   ring: Ring,
   next: Ring,
-  gate: Pick<CapabilityGate, 'supports'>,
+  gate: Pick<CapabilityGate, 'isConfirmed'>,
 ): void {
   const { leaver, without = [] } = next.change ?? {};
   const nodes = ring.nodes.filter((node) => node !== leaver && !without.includes(node));
   for (const { capability, field, name, isUsedBy } of features) {
     if (isUsedBy(ring) || !isUsedBy(next)) continue;
-    const missing = nodes.filter((node) => !gate.supports(node, capability));
+    const missing = nodes.filter((node) => !gate.isConfirmed(node, capability));
     if (missing.length === 0) continue;
     const message = `every node must run a release that supports ${name}: upgrade or start ${missing.join(', ')} first`;
     throw QuorateError.invalid(field, message);
