@@ -17,6 +17,7 @@ export type Condition =
  * version, which stands in for any tombstone that was purged.
  * @param judgedAtMs the wall-clock time for evaluating expiry; `undefined` if no clock is trusted,
  * for example because of clock skew.
+ * @param isLeaseRunning if set, decides instead of the wall clock whether the key can be taken over.
  * @returns `undefined` if the result depends on expiry and no time is given.
  */
 export function holds(
@@ -24,7 +25,9 @@ export function holds(
   version: Version | undefined,
   record: VersionedValue | undefined,
   judgedAtMs: number | undefined,
+  isLeaseRunning?: boolean,
 ): boolean | undefined {
+  if (condition.kind === 'absent' && isLeaseRunning !== undefined) return !isLeaseRunning;
   if (condition.kind === 'version') return compareVersions(condition.version, version) === 0;
   if (condition.kind === 'older') {
     return (record === undefined ? (version?.clock ?? 0n) : madeAt(record)) < condition.than;

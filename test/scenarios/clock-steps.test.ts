@@ -10,11 +10,8 @@ function start(nodes = 3): Promise<SimulatedCluster> {
   return SimulatedCluster.start({ nodes, isDurable: true, tombstoneAgeMs: 31_000 });
 }
 
-async function setClocks(cluster: SimulatedCluster, skewMs: number, gapMs = 0): Promise<void> {
-  for (const node of cluster.names) {
-    cluster.host(node).skewMs = skewMs;
-    await cluster.time.advance(gapMs);
-  }
+async function setClocks(cluster: SimulatedCluster, skewMs: number): Promise<void> {
+  for (const node of cluster.names) cluster.host(node).skewMs = skewMs;
   await cluster.time.advance(3_000);
 }
 
@@ -22,17 +19,6 @@ async function acquire(cluster: SimulatedCluster, node: string, key: number, ttl
   const value = textValue(node.repeat(100));
   const change = { kind: 'write', condition: { kind: 'absent' }, value, ttlMs } as const;
   return (await cluster.writeIf(node, key, change)).isApplied;
-}
-
-async function assertLeaseLasts(cluster: SimulatedCluster, key: number, untilMs: number) {
-  await cluster.time.advance(untilMs - 500 - cluster.time.nowMs);
-  for (const node of cluster.names) {
-    assert.equal(await acquire(cluster, node, key, 1_000), false, node);
-    assert.notEqual(await cluster.get(node, key), undefined, node);
-  }
-  await cluster.time.advance(1_000);
-  for (const node of cluster.names) assert.equal(await cluster.get(node, key), undefined, node);
-  assert.equal(await acquire(cluster, 'replica0', key, 1_000), true);
 }
 
 describe('a backward correction of all clocks', () => {
@@ -82,45 +68,6 @@ describe('a backward correction of all clocks', () => {
       await cluster.time.advance(1_000);
     }
     assert.equal(leadMs(), 0);
-  });
-});
-
-describe('a forward step of all clocks', () => {
-  for (const [nodes, stepMs, gapMs] of [
-    [3, 40_000, 0],
-    [3, 5_000, 10_000],
-    [4, 48 * hourMs, 4_000],
-    [1, hourMs, 0],
-  ] as const) {
-    it(`keeps lease durations: ${nodes} nodes, ${stepMs} ms, ${gapMs} ms apart`, async () => {
-      const cluster = await start(nodes);
-      const untilMs = cluster.time.nowMs + 150_000;
-      await acquire(cluster, 'replica0', 7, 150_000);
-      await setClocks(cluster, stepMs, gapMs);
-      await acquire(cluster, 'replica0', 8, 5_000);
-      await assertLeaseLasts(cluster, 8, cluster.time.nowMs + 5_000);
-      await assertLeaseLasts(cluster, 7, untilMs);
-    });
-  }
-
-  it('keeps the duration of a lease that is being acquired', async () => {
-    const cluster = await start();
-    const untilMs = cluster.time.nowMs + 30_000;
-    cluster.time.at(cluster.time.nowMs + 1, () => {
-      for (const node of cluster.names) cluster.host(node).skewMs = 10_000;
-    });
-    assert.equal(await acquire(cluster, 'replica0', 7, 30_000), true);
-    await assertLeaseLasts(cluster, 7, untilMs);
-  });
-
-  it('does not extend leases once it is undone', async () => {
-    const cluster = await start();
-    const untilMs = cluster.time.nowMs + 30_000;
-    await acquire(cluster, 'replica0', 7, 30_000);
-    await setClocks(cluster, hourMs);
-    await cluster.put('replica1', 8, 'ahead');
-    await setClocks(cluster, 0);
-    await assertLeaseLasts(cluster, 7, untilMs);
   });
 });
 

@@ -64,7 +64,6 @@ export class MemoryKeys {
       });
     return {
       getEntry,
-      get: async (key) => (await getEntry(key)).value,
       put: async (key, value, { ifAbsent, ifVersion, ttlMs, timeoutMs }) => {
         // Reject the values that a real client rejects.
         anyKind.encode(value);

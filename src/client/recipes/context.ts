@@ -18,7 +18,6 @@ export interface RecipeContext {
 
 /** The client methods that recipes use. */
 export interface ConditionalKeys {
-  get(key: string): Promise<unknown>;
   getEntry(key: string): Promise<KeyEntry<unknown>>;
   put(
     key: string,

@@ -22,8 +22,8 @@ export interface HeldLock {
  * A key that one process holds and renews while it works. A TTL frees the key if the holder dies.
  *
  * The holder judges the lease's validity by its own monotonic clock only. Validity is measured from
- * before the write was sent and is shorter than the TTL, because the clocks of the nodes that
- * enforce expiry may differ by 500 ms. A process that is paused past that deadline has lost the
+ * before the write was sent and is shorter than the TTL, because clocks drift, and because earlier
+ * releases enforce expiry with wall clocks that may differ by 500 ms. A process that is paused past that deadline has lost the
  * lease, whatever responses it finds on resuming.
  *
  * No timeout can stop a process that is paused between checking the signal and writing. The fencing
@@ -124,8 +124,20 @@ export class Lease implements HeldLock {
     this.#expiryTimer?.cancel();
     this.#expiryTimer = clock.schedule(leftMs, () => this.#lose());
     const renewInMs = Math.max(0, leftMs - this.#validityMs * (2 / 3));
-    this.#nextRenewal = clock.schedule(renewInMs, () => {
-      this.#renewal = this.#renew();
+    this.#scheduleRenewal(clock.monotonicMs() + renewInMs, clock.realtimeMs() + renewInMs);
+  }
+
+  /**
+   * Renews when either clock says so. The monotonic clock stops while the host is suspended, so only
+   * the wall clock shows that the lease may have been taken over.
+   */
+  #scheduleRenewal(monotonicMs: number, realtimeMs: number): void {
+    const { clock } = this.#context;
+    const leftMs = monotonicMs - clock.monotonicMs();
+    this.#nextRenewal = clock.schedule(Math.max(0, Math.min(leftMs, wallCheckMs)), () => {
+      const isDue = leftMs <= wallCheckMs || clock.realtimeMs() >= realtimeMs;
+      if (isDue) this.#renewal = this.#renew();
+      else this.#scheduleRenewal(monotonicMs, realtimeMs);
     });
   }
 
@@ -199,6 +211,7 @@ export class Lease implements HeldLock {
 export const leaseMsMin = 2_000;
 /** Maximum skew between the clocks of the nodes that enforce expiry. */
 const clockSkewMsMax = 500;
+const wallCheckMs = 1_000;
 const renewalMsMax = 2_000;
 const triesMax = 5;
 

@@ -35,6 +35,8 @@ export class LockContender {
   readonly #queue: LockQueue | undefined;
   readonly #release: ReleaseWatch;
   readonly #waiters = new Set<LockWaiter>();
+  /** The holder's latest version, and when this client first read it. */
+  #seen: { readonly version: string; readonly sinceMs: number } | undefined;
   #respondedAtMs = 0;
   #failures = 0;
 
@@ -84,17 +86,26 @@ export class LockContender {
     const startMs = clock.monotonicMs();
     // Most locks are free at the first attempt. Later, a get does not delay the holder's renewals
     // as a failing conditional write would.
-    const mayBeFree = isFirst || (await keys.get(this.#key)) === undefined;
+    const held = isFirst ? undefined : await keys.getEntry(this.#key);
+    const mayBeFree = held?.value === undefined;
     if (mayBeFree) await queue?.read();
     const [first] = this.#waiters;
     if (first === undefined) return;
     const isReserved = mayBeFree && queue !== undefined && queue.reservedMs(first) > 0;
-    if (mayBeFree && !isReserved) await this.#tryLock(first);
+    if (mayBeFree ? !isReserved : this.#isUnrenewed(held.version, first))
+      await this.#tryLock(first);
     if (this.#waiters.size === 0) return;
     const recheckMs = await this.#publish();
     if (!isReserved) return this.#release.wait(recheckMs);
     // The first step has not read the lock, so it cannot tell whether the queue is stalled.
     if (!isFirst) await this.#yieldToEarlier(queue, first, startMs);
+  }
+
+  /** After clocks are set back, an abandoned lease reads as held long after it can be taken over. */
+  #isUnrenewed(version: string, { ttlMs }: LockWaiter): boolean {
+    const nowMs = this.#context.clock.monotonicMs();
+    if (this.#seen?.version !== version) this.#seen = { version, sinceMs: nowMs };
+    return nowMs - this.#seen.sinceMs >= ttlMs;
   }
 
   /** @returns how long the next step may be delayed. */

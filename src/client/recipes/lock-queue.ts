@@ -1,4 +1,5 @@
 import { QuorateError } from '../../base/quorate-error.ts';
+import { waitersSuffix } from '../../model/lease.ts';
 import type { KeyEntry, WriteOutcome } from '../transport/responses.ts';
 import type { RecipeContext } from './context.ts';
 
@@ -19,8 +20,6 @@ export interface TicketOwner {
   ticket?: Ticket | undefined;
 }
 
-/** A suffix, so that a role that grants the lock's key also grants its queue. */
-const keySuffix = '#quorate-waiters';
 const ttlMs = 15_000;
 const renewAfterMs = 4_000;
 /** How long a free lock is reserved for the first waiter. */
@@ -58,7 +57,7 @@ export class LockQueue {
 
   constructor(context: RecipeContext, lockKey: string) {
     this.#context = context;
-    this.#key = lockKey + keySuffix;
+    this.#key = lockKey + waitersSuffix;
     this.#client = context.random.uint64().toString(36);
   }
 

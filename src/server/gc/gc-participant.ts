@@ -1,6 +1,7 @@
 import { bytesToMapKey, decodeText, encodeText, mapKeyToBytes } from '../../base/bytes.ts';
 import { requestLifeMsMax } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
+import { reached } from '../../base/rare-paths.ts';
 import type { Token } from '../../model/partitioner.ts';
 import { TokenSet } from '../../model/token-set.ts';
 import { clockAtMs, laterClock } from '../../model/version.ts';
@@ -17,6 +18,7 @@ import {
   refused,
 } from '../protocol/replica-messages.ts';
 import { type RangeStreamer, trackedKeysPageSize } from '../repair/range-streamer.ts';
+import type { LeaseTimers } from '../replica/lease-timers.ts';
 import type { Storage } from '../storage/records/storage.ts';
 import { copyOnFullDisk, type FullDiskCopyContext } from './full-disk-copy.ts';
 import { castVote, isDecisiveCommit } from './gc-consensus.ts';
@@ -29,6 +31,7 @@ export interface GcParticipantContext extends GcRecoveryContext, FullDiskCopyCon
   readonly replica: { readonly standing: ReplicaStatus };
   readonly streamer: Pick<RangeStreamer, 'copyFrom' | 'copyKeys' | 'copyTrackedKeys'>;
   readonly backlog: Pick<RepairBacklog, 'isClear'>;
+  readonly leases: Pick<LeaseTimers, 'isAnyRunningBelow'>;
   /** Called after GC thresholds were raised. */
   readonly onRaised: () => void;
   /** Compares the local GC thresholds with those of all reachable peers. */
@@ -221,7 +224,7 @@ export class GcParticipant {
       standing.servesReads &&
       canStore(standing, true) &&
       hasNoKeysInDoubt;
-    if (ring.current.change !== undefined) return false;
+    if (ring.current.change !== undefined || this.#wouldCollectLease(tokens, clock)) return false;
     // The backlog of a full node cannot drain before GC has freed space.
     const targets = ring.current.nodes.filter((target) => replicas.takesWrites(target));
     if ((isReplica && !canParticipate) || !backlog.isClear(tokens, clock, targets)) return false;
@@ -237,6 +240,12 @@ export class GcParticipant {
       endWait: () => undefined,
     });
     return true;
+  }
+
+  #wouldCollectLease(tokens: TokenSet, clock: bigint): boolean {
+    const isRunning = this.#context.leases.isAnyRunningBelow(tokens, clock);
+    if (isRunning) reached('gc: round waits for a lease');
+    return isRunning;
   }
 
   async #open(round: Round, before: GcThresholds): Promise<boolean> {
@@ -318,7 +327,8 @@ export class GcParticipant {
 
   async #closeTimestamp(round: Round, hasVote: boolean): Promise<boolean> {
     const { clock, floors, gcVotes } = this.#context;
-    if (round.state !== 'open') return false;
+    // Check again: a lease may have arrived since the round began.
+    if (round.state !== 'open' || this.#wouldCollectLease(round.tokens, round.clock)) return false;
     round.state = 'sealed';
     round.wait = new Promise((resolve) => {
       round.endWait = () => {

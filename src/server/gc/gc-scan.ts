@@ -14,6 +14,7 @@ import type { ClockMonitor } from '../protocol/clock-monitor.ts';
 import type { KeyedVersion } from '../protocol/data-messages.ts';
 import { clockDriftMsMax } from '../protocol/hybrid-clock.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
+import type { LeaseTimers } from '../replica/lease-timers.ts';
 import type { RecordStore } from '../storage/records/storage.ts';
 import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
 import { shortLivedAgeMs, thresholdClock } from './gc-participant.ts';
@@ -24,6 +25,7 @@ export interface GcScanContext extends NodeContext {
   /** The GC threshold and closed timestamp of each token. */
   readonly floors: GcThresholdStore;
   readonly storage: RecordStore;
+  readonly leases: Pick<LeaseTimers, 'isRunning'>;
   readonly tombstoneAgeMs: number;
 }
 
@@ -100,7 +102,7 @@ function skipPermanent(storage: Pick<RecordStore, 'skim'>, start: Uint8Array) {
 
 /** Finds the records to delete and the records whose values can be dropped. */
 function classify(context: GcScanContext, slice: readonly KeyedRecord[], due: DueTokens) {
-  const { floors, ring } = context;
+  const { floors, leases, ring } = context;
   const droppedUntilMs = droppedUntil(context);
   const collectable: KeyedVersion[] = [];
   const expired: KeyedVersion[] = [];
@@ -110,7 +112,8 @@ function classify(context: GcScanContext, slice: readonly KeyedRecord[], due: Du
     if (isAbsentBefore(record, floors.gcThresholdOf(token))) collectable.push({ key, version });
     else {
       due.add(token, record);
-      if (isWorthDropping(record, droppedUntilMs)) expired.push({ key, version });
+      const isDroppable = isWorthDropping(record, droppedUntilMs) && !leases.isRunning(key, record);
+      if (isDroppable) expired.push({ key, version });
     }
   }
   return { collectable, expired };
@@ -146,9 +149,7 @@ function isShortLived({ value, origin }: VersionedValue): boolean {
 function droppedUntil({ clock, clockMonitor }: GcScanContext): number {
   const now = readClock(clock);
   if (!clockMonitor.isConfirmedByMajority(now)) return Number.NEGATIVE_INFINITY;
-  return (
-    now.realtimeMs - clockMonitor.forwardSteps(now).totalMs - requestLifeMsMax - clockDriftMsMax
-  );
+  return now.realtimeMs - requestLifeMsMax - clockDriftMsMax;
 }
 
 function isWorthDropping({ value }: VersionedValue, untilMs: number): boolean {

@@ -7,27 +7,18 @@ import { noTokens, TokenSet } from '../../model/token-set.ts';
 import { readClock, type Timer } from '../../runtime/clock.ts';
 import { Pause } from '../process/pause.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
-import type { ClockMonitor } from '../protocol/clock-monitor.ts';
 import { GcThresholds, noThresholds } from '../protocol/gc-thresholds.ts';
-import type { NodeContext } from '../protocol/node-context.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
 import type { ReplicaReply, ReplicaRequest } from '../protocol/replica-messages.ts';
-import type { RecordStore } from '../storage/records/storage.ts';
-import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
 import { proposeCommit } from './gc-consensus.ts';
 import { shortLivedAgeMs, thresholdClock } from './gc-participant.ts';
 import type { GcRecovery } from './gc-recovery.ts';
-import { gcScan } from './gc-scan.ts';
+import { type GcScanContext, gcScan } from './gc-scan.ts';
 
 /** Dependencies of {@link TombstoneGc}. */
-export interface TombstoneGcContext extends NodeContext {
+export interface TombstoneGcContext extends GcScanContext {
   readonly ring: RingKeeper;
-  readonly clockMonitor: ClockMonitor;
   readonly replicas: ReplicaDirectory;
-  /** The GC threshold and closed timestamp of each token. */
-  readonly floors: GcThresholdStore;
-  readonly storage: RecordStore;
-  readonly tombstoneAgeMs: number;
   readonly capabilities: Pick<CapabilityGate, 'allSupport'>;
   readonly recovery: Pick<GcRecovery, 'start' | 'stop'>;
 }
@@ -239,10 +230,7 @@ export class TombstoneGc {
     const { clock, clockMonitor, logger } = this.#context;
     for (let attempt = 0; attempt < attemptsMax && !this.#pause.isEnded; attempt++) {
       if (!clockMonitor.isConfirmedByMajority(readClock(clock))) return false;
-      // Leases outlive their stored expiry times by the size of a forward clock step.
-      const steppedMs = clockMonitor.forwardSteps(readClock(clock)).totalMs;
-      const threshold = thresholdClock(clock.realtimeMs(), Math.max(ageMs, steppedMs));
-      const outcome = await this.#round(tokens, threshold);
+      const outcome = await this.#round(tokens, thresholdClock(clock.realtimeMs(), ageMs));
       if (outcome === 'blocked') return false;
       if (outcome === 'raised') {
         logger.info('tombstone GC threshold raised', {

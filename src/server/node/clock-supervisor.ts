@@ -2,7 +2,6 @@ import { clockToMs, laterClock } from '../../model/version.ts';
 import { readClock, sleep, type Timer } from '../../runtime/clock.ts';
 import type { LinkSet } from '../peers/link-set.ts';
 import { ClockMonitor, type ClockVerdict } from '../protocol/clock-monitor.ts';
-import { ForwardClockSteps } from '../protocol/forward-clock-steps.ts';
 import { clockDriftMsMax, HybridClock } from '../protocol/hybrid-clock.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { Disk } from './disk.ts';
@@ -36,7 +35,7 @@ export class ClockSupervisor {
   /** Covers the records of earlier runs. */
   readonly #storedClock: bigint;
   #versionBaseMs = Number.NEGATIVE_INFINITY;
-  #reported = { verdict: 'uncompared', isAlarming: false, steppedMs: 0 };
+  #reported = { verdict: 'uncompared', isAlarming: false };
   #timer: Timer | undefined;
 
   constructor(context: NodeContext, disk: Disk) {
@@ -48,8 +47,7 @@ export class ClockSupervisor {
     // A put below the baseline could fall between a version and its conditional successor.
     this.hybridClock.raiseTo(ring.current.versionBaseline);
     disk.ring.onChange(({ versionBaseline }) => this.hybridClock.raiseTo(versionBaseline));
-    const steps = new ForwardClockSteps((realtimeMs) => this.hybridClock.timeAt(realtimeMs));
-    this.monitor = new ClockMonitor(readClock(clock), ring.current.nodes.length - 1, steps);
+    this.monitor = new ClockMonitor(readClock(clock), ring.current.nodes.length - 1);
   }
 
   start(links: Links, onVerdict?: (verdict: ClockVerdict) => void): void {
@@ -129,23 +127,17 @@ export class ClockSupervisor {
   }
 
   #report(onVerdict: ((verdict: ClockVerdict) => void) | undefined): void {
-    const { clock, logger } = this.#context;
+    const { logger } = this.#context;
     const { verdict } = this;
     const isAlarming = this.monitor.isAlarming();
-    const steppedMs = this.monitor.forwardSteps(readClock(clock)).totalMs;
     const before = this.#reported;
-    this.#reported = { verdict, isAlarming, steppedMs };
+    this.#reported = { verdict, isAlarming };
     if (verdict !== before.verdict) {
       logger[verdict === 'apart' ? 'error' : 'info']('clock skew status changed', { verdict });
       onVerdict?.(verdict);
     }
     if (isAlarming && !before.isAlarming) {
       logger.warn('clock skew with the only peer exceeds the limit; check NTP on both nodes');
-    }
-    if (steppedMs > before.steppedMs) {
-      logger.warn('clocks stepped forward; existing leases keep their duration', {
-        stepMs: steppedMs - before.steppedMs,
-      });
     }
   }
 }

@@ -15,6 +15,7 @@ import { Rebuild } from '../repair/rebuild.ts';
 import { Scrubber } from '../repair/scrubber.ts';
 import { SplitDetector } from '../repair/split-detector.ts';
 import { ThresholdExchange } from '../repair/threshold-exchange.ts';
+import { LeaseTimers } from '../replica/lease-timers.ts';
 import { RecentChanges } from '../replica/recent-changes.ts';
 import { Replica } from '../replica/replica.ts';
 import { BaselineRollback } from '../topology/baseline-rollback.ts';
@@ -41,6 +42,7 @@ export interface EngineParts
 interface ReplicaParts {
   readonly clocks: ClockSupervisor;
   readonly changes: RecentChanges;
+  readonly leases: LeaseTimers;
   readonly bootstrap: Bootstrap;
   readonly replica: Replica;
 }
@@ -113,6 +115,7 @@ function createReplicaParts({ context, disk, options }: Wiring, lazy: LazyParts)
   const { incarnation } = options;
   const clocks = new ClockSupervisor(context, disk);
   const changes = new RecentChanges({ clock: context.clock, storage, incarnation });
+  const leases = new LeaseTimers({ ...context, storage });
   const bootstrap = new Bootstrap({
     ...context,
     ring,
@@ -131,6 +134,7 @@ function createReplicaParts({ context, disk, options }: Wiring, lazy: LazyParts)
     promises,
     outcomes,
     changes,
+    leases,
     sharedDigests: disk.sharedDigests,
     reserve: disk.reserve,
     hybridClock: clocks.hybridClock,
@@ -153,7 +157,7 @@ function createReplicaParts({ context, disk, options }: Wiring, lazy: LazyParts)
       raiseTo: (token, floor) => lazy().gcParticipant.raiseTo(token, floor),
     },
   });
-  return { clocks, changes, bootstrap, replica };
+  return { clocks, changes, leases, bootstrap, replica };
 }
 
 function createClusterParts(
@@ -189,7 +193,7 @@ function createClusterParts(
 
 function createStreamingParts(
   { context, disk, options, onOutdated, requestRate }: Wiring,
-  { clocks, bootstrap, replica }: ReplicaParts,
+  { clocks, leases, bootstrap, replica }: ReplicaParts,
   { links, replicas }: ClusterParts,
   lazy: LazyParts,
 ): StreamingParts {
@@ -221,6 +225,7 @@ function createStreamingParts(
     floors,
     backlog,
     gcVotes,
+    leases,
     reserve: disk.reserve,
     replica,
     replicas,
@@ -237,6 +242,7 @@ function createStreamingParts(
     storage,
     floors,
     replicas,
+    leases,
     tombstoneAgeMs,
     clockMonitor: clocks.monitor,
     capabilities: links.capabilities,
@@ -247,7 +253,7 @@ function createStreamingParts(
 
 function createRepairParts(
   { context, disk, options }: Wiring,
-  { clocks, changes, replica }: ReplicaParts,
+  { clocks, changes, leases, replica }: ReplicaParts,
   { links, replicas }: ClusterParts,
   { streamer }: StreamingParts,
 ): RepairParts {
@@ -275,6 +281,7 @@ function createRepairParts(
     replicas,
     backlog,
     changes,
+    leases,
     acceptsLoss,
   });
   const splits = new SplitDetector({ ...context, storage, floors, replicas });

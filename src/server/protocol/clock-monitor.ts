@@ -1,5 +1,4 @@
 import type { ClockReading } from '../../model/clock-reading.ts';
-import { ForwardClockSteps } from './forward-clock-steps.ts';
 
 /**
  * Compares this node's wall clock with its peers' clocks, using ping samples. Pure: callers pass
@@ -38,8 +37,6 @@ interface Assessment {
   readonly hasMajority: boolean;
   /** Whether enough reachable nodes agree to form a quorum of one key's replicas. */
   readonly hasReplicaQuorum: boolean;
-  /** Offset of the time on which a majority agrees, with or without this node. */
-  readonly majorityAheadMs: number | undefined;
 }
 
 export class ClockMonitor {
@@ -47,19 +44,13 @@ export class ClockMonitor {
   #replicaCount: number;
   /** The best recent sample of each peer since the last local step. */
   readonly #samples = new Map<string, Sample>();
-  readonly #forwardSteps: ForwardClockSteps;
   #hasStepped = false;
   #stepBaseMs: number;
   #samplingSinceMs: number;
   #assessment: Assessment | undefined;
 
   /** @param otherNodes number of other nodes in the ring. */
-  constructor(
-    start: ClockReading,
-    otherNodes: number,
-    steps: ForwardClockSteps = new ForwardClockSteps(),
-  ) {
-    this.#forwardSteps = steps;
+  constructor(start: ClockReading, otherNodes: number) {
     this.#stepBaseMs = baseMs(start);
     this.#samplingSinceMs = start.monotonicMs;
     this.#nodeCount = otherNodes + 1;
@@ -100,7 +91,6 @@ export class ClockMonitor {
     if (previous?.isLive && isMorePrecise(previous, sample)) return true;
     this.#samples.set(node, sample);
     this.#assessment = undefined;
-    this.#observeAgreedTime(received);
     return true;
   }
 
@@ -148,12 +138,6 @@ export class ClockMonitor {
     return isResampling || this.aheadOfOthersMs() > 2 * clockSkewMsMax;
   }
 
-  /** The forward steps of the cluster's time that this node has observed up to `now`. */
-  forwardSteps(now: ClockReading): ForwardClockSteps {
-    this.#observeAgreedTime(now);
-    return this.#forwardSteps;
-  }
-
   /** How far the local clock is ahead of the peers' median; negative if behind. */
   aheadOfOthersMs(): number {
     return -median([...this.#samples.values()].map(({ aheadMs }) => aheadMs));
@@ -169,13 +153,6 @@ export class ClockMonitor {
   isAlarming(): boolean {
     const live = [...this.#samples.values()].filter(({ isLive }) => isLive);
     return live.length === 1 && countNear(live, 0) === 0;
-  }
-
-  /** Follows the majority's time even while the local clock is wrong. */
-  #observeAgreedTime(now: ClockReading): void {
-    const aheadMs = this.isTrusted(now) ? 0 : this.#assess(now).majorityAheadMs;
-    if (aheadMs !== undefined)
-      this.#forwardSteps.observe(now.realtimeMs + aheadMs, now.monotonicMs);
   }
 
   #noticeStep(now: ClockReading): void {
@@ -200,7 +177,6 @@ export class ClockMonitor {
       isApart: Math.abs(medianMs) > clockSkewMsMax,
       hasMajority: isMajorityNear(0) || isMajorityNear(medianMs),
       hasReplicaQuorum: countNear(live, 0) > Math.max(this.#replicaCount, live.length) / 2,
-      majorityAheadMs: isMajorityNear(medianMs) ? medianMs : undefined,
     };
     return this.#assessment;
   }

@@ -102,6 +102,8 @@ export type PaxosReply =
       readonly record: VersionedValue | undefined;
       /** `false` if a large value was omitted; see `isValueWanted`. */
       readonly isWhole: boolean;
+      /** See `LeaseTimers.isRunning`. Earlier releases never set it. */
+      readonly isLeaseRunning?: boolean | undefined;
       /** The accepted proposal, which may already be chosen. */
       readonly proposal: Proposal | undefined;
       /** Set if the request named an earlier attempt. */

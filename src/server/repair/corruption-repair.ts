@@ -11,6 +11,7 @@ import type { NodeContext } from '../protocol/node-context.ts';
 import { byVersion, type Proposal } from '../protocol/paxos-messages.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
 import type { ReplicaReply } from '../protocol/replica-messages.ts';
+import type { LeaseTimers } from '../replica/lease-timers.ts';
 import type { CorruptionRegistry } from '../storage/records/storage.ts';
 
 /** Dependencies of {@link CorruptionRepair}. */
@@ -18,6 +19,7 @@ export interface CorruptionRepairContext extends NodeContext {
   readonly storage: CorruptionRegistry;
   readonly replicas: ReplicaDirectory;
   readonly backlog: Pick<RepairBacklog, 'mark'>;
+  readonly leases: Pick<LeaseTimers, 'note'>;
   /** Notifies watches of repaired records. */
   readonly changes: { note(key: Uint8Array, version: Version): void };
   /** Whether to treat a peer's corrupt record as absent (`--accept-lost-records`). */
@@ -147,6 +149,7 @@ export class CorruptionRepair {
     );
     // Mark first: once the record is gone, nothing is left to show that a key is missing.
     if (newest === undefined) await this.#markOwnTokens();
+    else this.#context.leases.note(key, newest);
     await storage.heal(key, newest, latestOf(accepted));
     if (newest !== undefined) this.#context.changes.note(key, newest.version);
     return true;

@@ -29,6 +29,7 @@ import type { Storage } from '../storage/records/storage.ts';
 import { visibleVersion } from '../storage/records/visible-version.ts';
 import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
 import { StorageError } from '../storage/tables/storage-error.ts';
+import type { LeaseTimers } from './lease-timers.ts';
 import type { ReplicaReads } from './replica-reads.ts';
 import type { WriteAdmission } from './write-admission.ts';
 
@@ -40,6 +41,7 @@ export interface KeyAcceptorContext extends NodeContext {
   readonly promises: PromisedBallots;
   readonly outcomes: OutcomeCache;
   readonly hybridClock: HybridClock;
+  readonly leases: Pick<LeaseTimers, 'isRunning' | 'note'>;
   readonly arrivals: { isWhole(token: Token): boolean };
 }
 
@@ -85,20 +87,23 @@ export class KeyAcceptor {
    * @throws QuorateError RECORD_DAMAGED.
    */
   prepare(token: Token, request: PrepareRequest): ReplicaReply | Promise<ReplicaReply> {
-    const { floors, promises, storage } = this.#context;
+    const { floors, leases, promises, storage } = this.#context;
     const { key, ballot, condition, judgedAtMs, attempt } = request;
     const { version, record } = this.#reads.read(token, { operation: 'read-value', key });
+    const isLeaseRunning = leases.isRunning(key, record);
     const reply = {
       outcome: 'prepared',
       isPromised: false,
       version,
       ...(request.isValueWanted ? { record, isWhole: true } : abridged(record)),
+      ...(isLeaseRunning !== undefined && { isLeaseRunning }),
       proposal: undefined,
       known: undefined,
     } as const;
     // After a crash the record may be older than one already read, so it must not fail a condition.
     if (condition && storage.isDoubted(key)) return refused('not-now');
-    if (condition && holds(condition, version, record, judgedAtMs) === false) return reply;
+    if (condition && holds(condition, version, record, judgedAtMs, isLeaseRunning) === false)
+      return reply;
     if (isTooFarAhead(ballot.clock, this.#versionTimeMs())) return refused('clock-ahead');
     const proposal = storage.proposalOf(key);
     const promised = this.#promisedOf(key, proposal);
@@ -219,7 +224,7 @@ export class KeyAcceptor {
 /**
  * Whether a proposal belongs to the earlier attempt. If the GC threshold passed it while it was
  * uncommitted, no replica has stored it and none will: before a threshold rises, each replica
- * receives every record that the others hold below it.
+ * receives every surviving record that the others hold below it.
  */
 function isOfAttempt(proposal: Proposal | undefined, attempt: EarlierAttempt | undefined): boolean {
   const { version, origin } = proposal?.record ?? {};

@@ -227,6 +227,7 @@ export class ReplicaWrites {
       this.#context.hybridClock.observe(record.version.clock, realtimeMs);
       // A conditional record is stored only after Paxos has chosen it.
       if (record.origin !== undefined) this.#context.outcomes.noteChosen(key, record);
+      this.#context.leases.note(key, record);
     }
     this.#context.storage.applyBatch(stores).then(
       (versions) => {

@@ -8,7 +8,7 @@ import { compareVersions } from '../../model/version.ts';
 import type { Timer } from '../../runtime/clock.ts';
 import { type Deadline, Deadlines } from '../../runtime/deadlines.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';
-import { hadExpired, leaseExtensionMs } from '../coordinator/plan/expiry.ts';
+import { hadExpired } from '../coordinator/plan/expiry.ts';
 import { quorumsOf } from '../coordinator/plan/replica-plan.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
 import type { ClockMonitor } from '../protocol/clock-monitor.ts';
@@ -297,8 +297,7 @@ export class Feed {
 
   #settle(read: Settled, change: KeyedResult, nowMs: number): void {
     const { mapKey } = read;
-    const { record, expireTimeMs: storedMs } = change;
-    const expireTimeMs = storedMs && storedMs + leaseExtensionMs(this.#context, record, storedMs);
+    const { record, expireTimeMs } = change;
     const found = { version: record?.version, isPresent: record?.value !== undefined };
     const audience = this.#core.settle(read, found, nowMs);
     this.#expireLater(mapKey, found.isPresent ? expireTimeMs : undefined);

@@ -45,6 +45,7 @@ describe('GcParticipant', () => {
       isDurable,
       gcVotes: new GcVotes(disk.tables),
       arrivals: noArrivals,
+      leases: { isAnyRunningBelow: () => false },
       floors,
       storage: { versionOf: ([key = 0]) => versions.get(key), doubtedKeys: () => doubted },
       streamer: {

@@ -34,6 +34,7 @@ describe('KeyAcceptor', () => {
     const tables = new MemoryTables({ clock });
     storage = new DurableStorage(tables);
     replica = new Replica({
+      leases: { isRunning: () => undefined, note: () => {} },
       arrivals: noArrivals,
       ...contextOf(clock, ringOf('replica0', 'replica1', 'replica2', 'replica3')),
       hybridClock: new HybridClock(),

@@ -158,6 +158,7 @@ describe('Replica', () => {
       knowsThresholds,
     };
     replica = new Replica({
+      leases: { isRunning: () => undefined, note: () => {} },
       arrivals: noArrivals,
       ...context,
       logger: { ...silentLogger, warn: (event) => warnings.push(event) },

@@ -674,7 +674,11 @@ export interface Record {
   /** ID of the request that created the record. */
   requestId: string;
   /** If the write relied on the key's absence, the HLC timestamp since which it had been absent. */
-  restsOn?: bigint | undefined;
+  restsOn?:
+    | bigint
+    | undefined;
+  /** If the record is a lease, its TTL in milliseconds. */
+  leaseMs?: bigint | undefined;
 }
 
 /** Record types. */
@@ -905,6 +909,11 @@ export interface Promise {
   isPartial: boolean;
   /** Whether the ballot is promised. */
   isPromised: boolean;
+  /**
+   * Whether the current record is a lease that may still have a holder, by the replica's monotonic
+   * clock. If unset, the wall clock decides.
+   */
+  isLeaseRunning?: boolean | undefined;
 }
 
 /** What the acceptor knows about an earlier attempt of the request. */
@@ -3846,6 +3855,7 @@ function createBaseRecord(): Record {
     madeAt: 0n,
     requestId: "",
     restsOn: undefined,
+    leaseMs: undefined,
   };
 }
 
@@ -3892,6 +3902,12 @@ export const Record: MessageFns<Record> = {
         throw new globalThis.Error("value provided for field message.restsOn of type fixed64 too large");
       }
       writer.uint32(73).fixed64(message.restsOn);
+    }
+    if (message.leaseMs !== undefined) {
+      if (BigInt.asUintN(64, message.leaseMs) !== message.leaseMs) {
+        throw new globalThis.Error("value provided for field message.leaseMs of type uint64 too large");
+      }
+      writer.uint32(80).uint64(message.leaseMs);
     }
     return writer;
   },
@@ -3981,6 +3997,14 @@ export const Record: MessageFns<Record> = {
             message.restsOn = reader.fixed64() as bigint;
             continue;
           }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.leaseMs = reader.uint64() as bigint;
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4009,6 +4033,7 @@ export const Record: MessageFns<Record> = {
     message.madeAt = (object.madeAt !== undefined && object.madeAt !== null) ? BigInt(object.madeAt) : 0n;
     message.requestId = object.requestId ?? "";
     message.restsOn = (object.restsOn !== undefined && object.restsOn !== null) ? BigInt(object.restsOn) : undefined;
+    message.leaseMs = (object.leaseMs !== undefined && object.leaseMs !== null) ? BigInt(object.leaseMs) : undefined;
     return message;
   },
 };
@@ -4572,6 +4597,7 @@ function createBasePromise(): Promise {
     known: 0,
     isPartial: false,
     isPromised: false,
+    isLeaseRunning: undefined,
   };
 }
 
@@ -4594,6 +4620,9 @@ export const Promise: MessageFns<Promise> = {
     }
     if (message.isPromised !== false) {
       writer.uint32(48).bool(message.isPromised);
+    }
+    if (message.isLeaseRunning !== undefined) {
+      writer.uint32(56).bool(message.isLeaseRunning);
     }
     return writer;
   },
@@ -4659,6 +4688,14 @@ export const Promise: MessageFns<Promise> = {
             message.isPromised = reader.bool();
             continue;
           }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.isLeaseRunning = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4688,6 +4725,7 @@ export const Promise: MessageFns<Promise> = {
     message.known = object.known ?? 0;
     message.isPartial = object.isPartial ?? false;
     message.isPromised = object.isPromised ?? false;
+    message.isLeaseRunning = object.isLeaseRunning ?? undefined;
     return message;
   },
 };

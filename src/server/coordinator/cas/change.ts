@@ -34,7 +34,7 @@ export function applyChange(
   const { version, record } = base;
   if (change.kind === 'add') return add(change, base, judgedAtMs, expireTimeMs);
   const { condition, value } = change;
-  const isMet = holds(condition, version, record, judgedAtMs);
+  const isMet = holds(condition, version, record, judgedAtMs, base.isLeaseRunning);
   if (isMet === undefined) return { kind: 'unjudged' };
   if (!isMet) return { kind: 'unmet' };
   const isOnAbsence = condition.kind === 'absent' || record?.value === undefined;

@@ -15,13 +15,7 @@ import { byVersion, type Proposal } from '../../protocol/paxos-messages.ts';
 import { isStale, type ReplicaReply } from '../../protocol/replica-messages.ts';
 import { expectsStaleVersion, raiseRecord } from '../../protocol/version-baseline.ts';
 import type { OperationContext } from '../plan/context.ts';
-import {
-  correctedExpireTime,
-  expireTimeAfter,
-  leaseExtensionMs,
-  trustedTimeMs,
-  unjudged,
-} from '../plan/expiry.ts';
+import { expireTimeAfter, trustedTimeMs, unjudged } from '../plan/expiry.ts';
 import { isCutOff, type ReplicaPlan, replan } from '../plan/replica-plan.ts';
 import { ReadOperation } from '../quorum/read-operation.ts';
 import { WriteOperation } from '../quorum/write-operation.ts';
@@ -35,6 +29,7 @@ import type { ConditionalListener } from './conditional-listener.ts';
 import { OwnBallots } from './own-ballots.ts';
 import { nextPaxosClock } from './paxos-clock.ts';
 import { type Base, type CachedBallot, PrepareCore } from './prepare-core.ts';
+import { outlastingLease, presumedRunning, timed } from './takeover.ts';
 
 /** Multiplies the hedging delay of reads, because an accept includes an fsync. */
 const acceptDelayFactor = 2;
@@ -117,7 +112,8 @@ export class ConditionalOperation {
       this.#expireTimeMs = earlier ?? expireTimeAfter(this.#context, change.ttlMs);
       if (this.#expireTimeMs === undefined) return this.#failUntrustedClock();
     }
-    if (attempt !== undefined) this.#own = recordOfAttempt(attempt, change, this.#expireTimeMs);
+    if (attempt !== undefined)
+      this.#own = timed(this.#request, recordOfAttempt(attempt, change, this.#expireTimeMs));
     if (cached === undefined || attempt !== undefined || this.#isInsisting) this.#prepare();
     else this.#proposeWithCachedBallot(cached);
   }
@@ -149,7 +145,7 @@ export class ConditionalOperation {
         newest = { isWhole: true, ...reply };
       });
     }
-    const outcome = this.#outcomeOn(newest);
+    const outcome = this.#outcomeOn(presumedRunning(this.#plan.key, newest));
     if (outcome.kind !== 'write' || this.#isOwn(newest.record)) return this.#prepare();
     this.#proposer = new Proposer(ballot, this.#plan.quorums, nodes, byVersion);
     this.#epoch = epoch;
@@ -235,7 +231,7 @@ export class ConditionalOperation {
 
   /** The condition failed at some replicas, but they may be stale. */
   #onUnpromised(base: Base): void {
-    if (this.#outcomeOn(base).kind === 'unmet') return this.#read((result) => this.#onRead(result));
+    if (this.#outcomeOn(base).kind === 'unmet') return this.#confirmUnmet(base);
     this.#isInsisting = true;
     this.#prepare();
   }
@@ -246,7 +242,7 @@ export class ConditionalOperation {
     const outcome = this.#outcomeOn(base);
     if (outcome.kind === 'write') this.#write(base, outcome);
     else if (outcome.kind === 'unjudged') this.#failUntrustedClock();
-    else this.#read((result) => this.#onRead(result));
+    else this.#confirmUnmet(base);
   }
 
   #isOwn(record: VersionedValue | undefined): boolean {
@@ -258,11 +254,7 @@ export class ConditionalOperation {
   }
 
   #outcomeOn(base: Base): Outcome {
-    const { change } = this.#request;
-    const atMs =
-      this.#judgedAtMs && this.#judgedAtMs - leaseExtensionMs(this.#context, base.record);
-    const expireTimeMs = correctedExpireTime(this.#context, this.#expireTimeMs, change.ttlMs);
-    return applyChange(change, base, atMs, expireTimeMs);
+    return applyChange(this.#request.change, base, this.#judgedAtMs, this.#expireTimeMs);
   }
 
   /** Proposes the new record as the successor of `base`. */
@@ -270,7 +262,7 @@ export class ConditionalOperation {
     const made = nextPaxosClock(this.#context, base.record && madeAt(base.record));
     if (made === undefined) return this.#retry();
     const origin = { madeAt: made, requestId: this.#request.requestId, restsOn };
-    const record = { version: versionAfter(base.version), value, origin };
+    const record = timed(this.#request, { version: versionAfter(base.version), value, origin });
     this.#own = raiseRecord(record, this.#context.ring.current.versionBaseline);
     this.#ownBallots = new OwnBallots(false);
     this.#propose(this.#own);
@@ -375,7 +367,7 @@ export class ConditionalOperation {
     // No other record can be chosen for that version.
     if (compareVersions(this.#own?.version, base.version) === 0) this.#own = undefined;
     if (this.#own !== undefined) return this.#retry();
-    const outcome = this.#outcomeOn(base);
+    const outcome = this.#outcomeOn(presumedRunning(this.#plan.key, base));
     if (outcome.kind === 'write') this.#write(base, outcome);
     else this.#prepare();
   }
@@ -416,11 +408,16 @@ export class ConditionalOperation {
     this.#read(({ explanation }) => this.#succeed(record, explanation));
   }
 
+  #confirmUnmet(base: Base): void {
+    this.#read((read) => this.#onRead(read, outlastingLease(this.#request, base, read)));
+  }
+
   /** Evaluates a failed condition again, now against the result of a linearizable read. */
-  #onRead(current: ReadResult): void {
+  #onRead(current: ReadResult, lease: ReadResult | undefined): void {
     const { record, explanation } = current;
     const { change } = this.#request;
     if (this.#isOwn(record)) return this.#succeed(record, explanation);
+    if (lease !== undefined) return this.#end({ isApplied: false, current: lease });
     // The read has already evaluated expiry.
     const base = { version: record?.version, record, isWhole: true };
     if (applyChange(change, base, 0, undefined).kind !== 'unmet') return this.#prepare();

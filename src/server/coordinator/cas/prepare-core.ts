@@ -35,6 +35,8 @@ export interface Base {
   readonly record: VersionedValue | undefined;
   /** `false` if a large value was omitted from the record. */
   readonly isWhole: boolean;
+  /** See `LeaseTimers.isRunning`. */
+  readonly isLeaseRunning?: boolean | undefined;
 }
 
 /** The ballot under which the newest record of a key was chosen. */
@@ -104,9 +106,7 @@ export class PrepareCore {
       return isMet(quorums, mayAnswer) ? { kind: 'wait' } : { kind: 'again' };
     }
     const answers = this.answers().map(([, reply]) => reply);
-    const base = answers.reduce((left, right) =>
-      compareVersions(left.version, right.version) < 0 ? right : left,
-    );
+    const base = answers.reduce(betterBase);
     if (!answers.every(({ isPromised }) => isPromised)) return { kind: 'unpromised', base };
     const { inherited } = this.proposer;
     if (inherited && compareVersions(inherited.record.version, base.version) > 0) {
@@ -156,4 +156,14 @@ export class PrepareCore {
       ? { kind: 'again' }
       : { kind: 'wait' };
   }
+}
+
+/** Prefers the newer record, and then the reply that knows more about a lease. */
+function betterBase(left: Prepared, right: Prepared): Prepared {
+  const order = compareVersions(left.version, right.version);
+  if (order !== 0) return order < 0 ? right : left;
+  // One replica whose timer has ended proves that the lease is free.
+  const isLeaseRunning =
+    (left.isLeaseRunning ?? right.isLeaseRunning) && (right.isLeaseRunning ?? true);
+  return isLeaseRunning === left.isLeaseRunning ? left : { ...left, isLeaseRunning };
 }

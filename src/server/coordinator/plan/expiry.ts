@@ -1,4 +1,3 @@
-import { clockToMs } from '../../../model/version.ts';
 import type { VersionedValue } from '../../../model/versioned-value.ts';
 import { readClock } from '../../../runtime/clock.ts';
 import type { CoordinatorContext } from './context.ts';
@@ -33,33 +32,8 @@ export function hadExpired(
 ): boolean | undefined {
   const realtimeMs = trustedTimeMs(clocks);
   if (realtimeMs === undefined) return undefined;
-  const storedMs = record.value?.expireTimeMs ?? Number.POSITIVE_INFINITY;
-  const expireTimeMs = storedMs + leaseExtensionMs(clocks, record);
+  const expireTimeMs = record.value?.expireTimeMs ?? Number.POSITIVE_INFINITY;
   return expireTimeMs <= realtimeMs - (clocks.clock.monotonicMs() - askedAtMs);
-}
-
-/**
- * How long a record outlives its stored expiry time because clocks stepped forward. Only conditional
- * writes can be leases; other values expire by the wall clock.
- */
-export function leaseExtensionMs(
-  { clock, clockMonitor }: Clocks,
-  record: VersionedValue | undefined,
-  expireTimeMs: number | undefined = record?.value?.expireTimeMs,
-): number {
-  if (record?.origin === undefined || expireTimeMs === undefined) return 0;
-  const steps = clockMonitor.forwardSteps(readClock(clock));
-  return steps.extensionMs(clockToMs(record.origin.madeAt), expireTimeMs);
-}
-
-/** Corrects the expiry time of a pending write for forward steps since it was computed. */
-export function correctedExpireTime(
-  { clock, clockMonitor }: Clocks,
-  expireTimeMs: number | undefined,
-  ttlMs = 0,
-): number | undefined {
-  if (expireTimeMs === undefined) return undefined;
-  return expireTimeMs + clockMonitor.forwardSteps(readClock(clock)).sinceMs(expireTimeMs - ttlMs);
 }
 
 /** The error message for a request that must evaluate a TTL while the clock is not trusted. */

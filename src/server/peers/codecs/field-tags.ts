@@ -58,6 +58,7 @@ export const recordTags = {
   madeAt: fixed64(7),
   requestId: bytes(8),
   restsOn: fixed64(9),
+  leaseMs: varint(10),
 } as const;
 
 export const versionTags = { clock: fixed64(1), node: bytes(2), number: varint(3) } as const;
@@ -83,6 +84,7 @@ export const promiseTags = {
   known: varint(4),
   isPartial: varint(5),
   isPromised: varint(6),
+  isLeaseRunning: varint(7),
 } as const;
 
 export const sliceTags = {

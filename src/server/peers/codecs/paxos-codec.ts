@@ -119,7 +119,7 @@ export function writePromise(writer: BinaryWriter, reply: Promised): void {
   if (reply.outcome === 'outvoted')
     writeVersionMessage(writer.uint32(promiseTags.ballot), reply.promised);
   else {
-    const { isPromised, proposal, known, isWhole } = reply;
+    const { isPromised, proposal, known, isWhole, isLeaseRunning } = reply;
     if (proposal !== undefined) {
       writeRecord(writer.uint32(promiseTags.proposal), proposal.record);
       writeVersionMessage(writer.uint32(promiseTags.proposalBallot), proposal.ballot);
@@ -127,6 +127,8 @@ export function writePromise(writer: BinaryWriter, reply: Promised): void {
     if (known !== undefined) writer.uint32(promiseTags.known).uint32(knowledge.values[known]);
     if (!isWhole) writer.uint32(promiseTags.isPartial).bool(true);
     if (isPromised) writer.uint32(promiseTags.isPromised).bool(true);
+    if (isLeaseRunning !== undefined)
+      writer.uint32(promiseTags.isLeaseRunning).bool(isLeaseRunning);
   }
   writer.join();
 }
@@ -138,6 +140,7 @@ export interface PromiseParts {
   readonly proposal: { readonly ballot: Version; readonly record: VersionedValue } | undefined;
   readonly known: AttemptKnowledge | undefined;
   readonly isWhole: boolean;
+  readonly isLeaseRunning?: boolean | undefined;
 }
 
 export const noPromise: PromiseParts = {
@@ -150,23 +153,38 @@ export const noPromise: PromiseParts = {
 
 export function readPromise(reader: PeerReader): PromiseParts {
   const end = endOf(reader);
-  let promised: Version | undefined;
+  const parts: { -readonly [Name in keyof PromiseParts]: PromiseParts[Name] } = { ...noPromise };
   let record: VersionedValue | undefined;
   let ballot: Version | undefined;
-  let known: AttemptKnowledge | undefined;
-  let isWhole = true;
-  let isPromised = false;
   while (reader.pos < end) {
     const tag = reader.uint32();
-    if (tag === promiseTags.ballot) promised = readVersionMessage(reader);
-    else if (tag === promiseTags.proposal) record = readRecord(reader);
-    else if (tag === promiseTags.proposalBallot) ballot = readVersionMessage(reader);
-    else if (tag === promiseTags.known) known = knowledge.words[reader.uint32()];
-    else if (tag === promiseTags.isPartial) isWhole = !reader.bool();
-    else if (tag === promiseTags.isPromised) isPromised = reader.bool();
-    else reader.skip(tag & 7, tag >>> 3);
+    switch (tag) {
+      case promiseTags.ballot:
+        parts.promised = readVersionMessage(reader);
+        break;
+      case promiseTags.proposal:
+        record = readRecord(reader);
+        break;
+      case promiseTags.proposalBallot:
+        ballot = readVersionMessage(reader);
+        break;
+      case promiseTags.known:
+        parts.known = knowledge.words[reader.uint32()];
+        break;
+      case promiseTags.isPartial:
+        parts.isWhole = !reader.bool();
+        break;
+      case promiseTags.isPromised:
+        parts.isPromised = reader.bool();
+        break;
+      case promiseTags.isLeaseRunning:
+        parts.isLeaseRunning = reader.bool();
+        break;
+      default:
+        reader.skip(tag & 7, tag >>> 3);
+    }
   }
   check((record === undefined) === (ballot === undefined), 'a proposal without its ballot');
-  const proposal = record && ballot && { ballot, record };
-  return { isPromised, promised, proposal, known, isWhole };
+  parts.proposal = record && ballot && { ballot, record };
+  return parts;
 }

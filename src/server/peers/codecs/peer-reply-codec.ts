@@ -173,11 +173,10 @@ function readParts(reader: PeerReader, end: number, clockMs: number): LinkReply 
     return { id, reply: { outcome: 'ok', version, record, clockMs } };
   }
   if (outcome === PeerReply_Outcome.PREPARED) {
-    const { isPromised, proposal, known, isWhole } = rare?.promise ?? noPromise;
-    return {
-      id,
-      reply: { outcome: 'prepared', isPromised, version, record, isWhole, proposal, known },
-    };
+    const { isPromised, proposal, known, isWhole, isLeaseRunning } = rare?.promise ?? noPromise;
+    const lease = isLeaseRunning !== undefined && { isLeaseRunning };
+    const promise = { isPromised, isWhole, proposal, known, ...lease };
+    return { id, reply: { outcome: 'prepared', version, record, ...promise } };
   }
   return { id, reply: rareReplyOf(outcome, clock, rare ?? noRareReply()) };
 }
