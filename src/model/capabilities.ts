@@ -23,6 +23,8 @@ export const capabilities = [
   'replication-factor',
   // A node without a cluster ID takes the version baseline together with the ID.
   'founding-baseline',
+  // A write that skips the version query gets an odd clock.
+  'odd-weak-clocks',
 ] as const;
 
 export type Capability = (typeof capabilities)[number];

@@ -107,7 +107,7 @@ export const mutants: readonly Mutant[] = [
     edits: [
       {
         file: read,
-        find: 'if (!this.#plan.isLinearizable || this.#isHeldBy(this.#plan.quorums, newest)) {',
+        find: 'if (!this.#plan.isLinearizable || this.#isHeldBy(this.#plan.quorums, record.version)) {',
         replace: 'if (true) {',
       },
     ],

@@ -20,7 +20,7 @@ export interface CoordinatorContext extends NodeContext {
   readonly clockMonitor: ClockMonitor;
   readonly replicas: ReplicaDirectory;
   /** Without it, the coordinator uses only features that every release supports. */
-  readonly capabilities?: Pick<CapabilityGate, 'allSupport'>;
+  readonly capabilities?: Pick<CapabilityGate, 'allSupport' | 'supports'>;
   readonly hints: HintSink;
   readonly writeGuard: WriteGuard;
   readonly readRepair: ReadRepair;

@@ -1,4 +1,9 @@
-import { compareVersions, newerVersion, type Version } from '../../../model/version.ts';
+import {
+  compareVersions,
+  isThresholdVersion,
+  newerVersion,
+  type Version,
+} from '../../../model/version.ts';
 import { thresholdTombstone, type VersionedValue } from '../../../model/versioned-value.ts';
 import { NodeMap, NodeSet } from '../../protocol/node-set.ts';
 import { isMet, type Quorum } from '../../protocol/quorum-tally.ts';
@@ -24,9 +29,12 @@ export type ReadStep =
  * `step()` and reports the replies.
  *
  * QUORUM and ALL follow the read of Attiya, Bar-Noy and Dolev (1995): before the newest version v
- * is returned, a quorum must hold it, or the next read could miss it. The quorum must hold exactly
- * v. "At least v" would count a replica that has moved on to a level ONE write that no quorum has
- * seen, and a later read could contradict the result.
+ * is returned, a quorum must hold it, or the next read could miss it.
+ *
+ * If v comes from an ordered write, newer versions count too, so the read ends however often the key
+ * is written. A weak write may be older than an operation that completed before it began, and must
+ * then never be returned. For it the quorum must hold exactly v, or the read moves on to the newer
+ * version.
  *
  * For a joint token this applies to both the old and the next replicas. A bootstrapping replica may
  * report no record; the quorum of old replicas compensates.
@@ -42,11 +50,16 @@ export class ReadCore {
   readonly #writtenBack: NodeMap<Version>;
   #newest: Version | undefined;
   #newestRecord: VersionedValue | undefined;
+  readonly #isOrdered: (record: VersionedValue) => boolean;
+  /** An ordered record that was the newest of a quorum. The read returns it and no newer one. */
+  #pinned: VersionedValue | undefined;
   #fetchingFrom: string | undefined;
   #fetchingVersion: Version | undefined;
 
-  constructor(plan: ReplicaPlan) {
+  /** @param isOrdered see `write-order.ts`. */
+  constructor(plan: ReplicaPlan, isOrdered: (record: VersionedValue) => boolean = () => false) {
     this.#plan = plan;
+    this.#isOrdered = isOrdered;
     this.#asked = new NodeSet(plan.replicas);
     this.#failed = new NodeSet(plan.replicas);
     this.#held = new NodeMap(plan.replicas);
@@ -71,6 +84,9 @@ export class ReadCore {
     if (this.#failed.has(node)) return;
     this.#held.set(node, newerVersion(this.#held.get(node), version));
     this.#newest = newerVersion(this.#newest, version);
+    // A GC threshold above the pinned record means that the record has been collected.
+    if (this.#pinned && isThresholdVersion(version) && !this.#isBehind(node, this.#pinned.version))
+      this.#pinned = undefined;
     if (compareVersions(record?.version, this.#newestRecord?.version) > 0) {
       this.#newestRecord = record;
     }
@@ -90,6 +106,7 @@ export class ReadCore {
     if (this.#fetchingFrom === node) this.#fetchingFrom = undefined;
     this.#failed.add(node);
     this.#held.delete(node);
+    this.#pinned = undefined;
     this.#newest = undefined;
     for (const other of this.#plan.replicas) {
       this.#newest = newerVersion(this.#newest, this.#held.get(other));
@@ -169,11 +186,12 @@ export class ReadCore {
     if (!isMet(this.#plan.quorums, (node) => this.#held.has(node))) return this.#gather();
     const newest = this.newest();
     if (newest === undefined) return { kind: 'answer', record: undefined };
-    const record = this.newestRecord();
+    const record = this.#pinned ?? this.newestRecord();
     if (record === undefined) return this.#fetch();
-    if (!this.#plan.isLinearizable || this.#isHeldBy(this.#plan.quorums, newest)) {
+    if (!this.#plan.isLinearizable || this.#isHeldBy(this.#plan.quorums, record.version)) {
       return { kind: 'answer', record };
     }
+    if (!isThresholdVersion(record.version) && this.#isOrdered(record)) this.#pinned = record;
     return this.#writeBack(record);
   }
 
@@ -221,7 +239,8 @@ export class ReadCore {
 
   #isHeldBy(quorums: readonly Quorum[], version: Version): boolean {
     const holds = (node: string) => compareVersions(this.#held.get(node), version) === 0;
-    return isMet(quorums, holds);
+    const holdsAtLeast = (node: string) => !this.#isBehind(node, version);
+    return isMet(quorums, this.#pinned === undefined ? holds : holdsAtLeast);
   }
 
   #isBehind(node: string, version: Version): boolean {

@@ -16,6 +16,7 @@ import { describeReplicas, ResponseTimes } from '../plan/explanation.ts';
 import { firstAsked, type ReplicaPlan, replan } from '../plan/replica-plan.ts';
 import type { ReadRepair } from '../read-repair/read-repair.ts';
 import { ReadCore } from './read-core.ts';
+import { isOrdered } from './write-order.ts';
 
 /**
  * Runs one get: performs the steps that ReadCore decides and enforces the deadline.
@@ -52,7 +53,7 @@ export class ReadOperation implements Operation {
   ) {
     this.#context = context;
     this.#plan = plan;
-    this.#core = new ReadCore(plan);
+    this.#core = new ReadCore(plan, (record) => isOrdered(context, record));
     this.#startMs = context.clock.monotonicMs();
     this.#askedAtMs = this.#startMs;
     this.#deadlineMs = this.#startMs + request.timeoutMs;
@@ -88,7 +89,7 @@ export class ReadOperation implements Operation {
     const plan = replan(this.#context, this.#plan);
     if (plan === undefined) return false;
     this.#plan = plan;
-    this.#core = new ReadCore(plan);
+    this.#core = new ReadCore(plan, (record) => isOrdered(this.#context, record));
     this.#askedAtMs = this.#context.clock.monotonicMs();
     this.#askFirst(this.#askedAtMs);
     return true;

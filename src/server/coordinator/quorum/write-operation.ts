@@ -25,6 +25,7 @@ import { expireTimeAfter } from '../plan/expiry.ts';
 import { describeReplicas, ResponseTimes } from '../plan/explanation.ts';
 import { haveCapacity, isCutOff, type ReplicaPlan, replan } from '../plan/replica-plan.ts';
 import { WriteCore } from './write-core.ts';
+import { nextWeakClock } from './write-order.ts';
 
 /**
  * Runs one put or delete in three phases: `query` the replicas' versions, `cover` the new version
@@ -229,7 +230,9 @@ export class WriteOperation implements Operation {
     if (newestSeen !== undefined && !hybridClock.observe(newestSeen.clock, realtimeMs)) {
       return undefined;
     }
-    const next = hybridClock.next(realtimeMs);
+    const next = this.#plan.isLinearizable
+      ? hybridClock.next(realtimeMs)
+      : nextWeakClock(this.#context, realtimeMs);
     return next === undefined ? undefined : { clock: next, node: this.#context.node };
   }
 

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { ConsistencyLevel } from '../../../../src/model/consistency-level.ts';
+import { thresholdVersion } from '../../../../src/model/version.ts';
 import { ReadCore } from '../../../../src/server/coordinator/quorum/read-core.ts';
 import { textRecord, versionAt } from '../../../model/samples.ts';
 import { jointPlanOf, planOf } from '../plan/plans.ts';
@@ -81,6 +82,33 @@ describe('ReadCore at QUORUM', () => {
     assert.deepEqual(core.step(), { kind: 'wait' });
     core.addHeld('a', v2);
     assert.deepEqual(core.step(), { kind: 'answer', record: r2 });
+  });
+
+  describe('with an ordered record', () => {
+    const pinned = () => {
+      const core = new ReadCore(planOf('QUORUM', 3), () => true);
+      for (const node of ['a', 'b', 'c']) core.markAsked(node);
+      core.addHeld('a', v1, r1);
+      core.addHeld('b', undefined);
+      writeBack(core);
+      return core;
+    };
+
+    it('counts holders of a newer version', () => {
+      const core = pinned();
+      core.addHeld('b', v2);
+      assert.deepEqual(core.step(), { kind: 'answer', record: r1 });
+    });
+
+    it('does not count a GC threshold', () => {
+      const core = pinned();
+      const threshold = thresholdVersion(v2.clock);
+      core.addHeld('b', threshold);
+      assert.equal(core.step().kind, 'write-back');
+      core.addHeld('c', threshold);
+      const record = { version: threshold, value: undefined };
+      assert.deepEqual(core.step(), { kind: 'answer', record });
+    });
   });
 
   it('fetches the value from a replica that holds the newest version', () => {

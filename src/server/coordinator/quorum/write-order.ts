@@ -1,0 +1,34 @@
+import type { VersionedValue } from '../../../model/versioned-value.ts';
+import type { CoordinatorContext } from '../plan/context.ts';
+
+/**
+ * Tells ordered writes from weak ones. An ordered write queries a quorum first, so its version exceeds
+ * that of every operation that completed before it began. A weak write gives no such guarantee, and
+ * marks itself with an odd clock. Ordered writes may have either parity.
+ */
+
+/** Makes the clock of a weak write; `undefined` on clock skew. */
+export function nextWeakClock(
+  { hybridClock }: Pick<CoordinatorContext, 'hybridClock'>,
+  realtimeMs: number,
+): bigint | undefined {
+  const clock = hybridClock.next(realtimeMs);
+  return clock === undefined || isOdd(clock) ? clock : hybridClock.next(realtimeMs);
+}
+
+/**
+ * Whether a record certainly does not come from a weak write that began during the current read. The
+ * writer must be connected, because it may otherwise have been rolled back to a release without marks.
+ */
+export function isOrdered(
+  { capabilities, replicas }: Pick<CoordinatorContext, 'capabilities' | 'replicas'>,
+  { version: { clock, node }, origin }: VersionedValue,
+): boolean {
+  if (origin !== undefined) return true;
+  const isMarking = capabilities?.supports(node, 'odd-weak-clocks') && replicas.servesReads(node);
+  return isMarking === true && !isOdd(clock);
+}
+
+function isOdd(clock: bigint): boolean {
+  return (clock & 1n) === 1n;
+}
