@@ -14,9 +14,12 @@ export interface LivenessProfile extends Profile {
   readonly outageMs: number;
   /** Whether the disks of the healthy nodes fill up at the end. */
   readonly fillsDisks: boolean;
+  /** Whether all clocks step before the faults, or once the permanent ones are in place. */
+  readonly stepsClocks: 'never' | 'first' | 'last';
 }
 
 const hourMs = 3_600_000;
+const clockPhases = ['never', 'never', 'never', 'never', 'first', 'last'] as const;
 
 /** The safety profile of a seed, with a lighter load and a cluster that tolerates a failure. */
 export function livenessProfileOf(seed: number, wanted: Partial<Profile> = {}): LivenessProfile {
@@ -45,6 +48,8 @@ export function livenessProfileOf(seed: number, wanted: Partial<Profile> = {}): 
     endsInGcRound: random.fraction() < 0.3,
     outageMs: random.pick([0, 0, hourMs / 4, 4 * hourMs, 14 * 24 * hourMs]),
     fillsDisks: random.fraction() < 0.2,
+    // After a backward step, writes resume only if no node runs 0.1.0.
+    stepsClocks: base.olderReleases.includes('0.1.0') ? 'never' : random.pick(clockPhases),
     ...wanted,
   };
 }

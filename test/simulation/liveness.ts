@@ -10,6 +10,8 @@
  * 3. Heal the majority and restart some of it. Every probe must succeed within a bound, with retries.
  * 4. Up to two weeks later, every probe must succeed at its first try, and status must be truthful.
  * 5. In some runs, fill the majority's disks under load. Reads and deletes must continue.
+ *
+ * Some runs also step all clocks under lock contention, after phase 1 or before phase 4.
  */
 import { everything } from '../../src/model/key-range.ts';
 import { problemsOf } from '../checkers/check-history.ts';
@@ -17,6 +19,7 @@ import { connectClient } from '../support/simulated-client.ts';
 import { type SimulatedCluster, textValue } from '../support/simulated-cluster.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
 import { Clients, keysOf } from './clients.ts';
+import { probeClockSteps } from './clock-steps.ts';
 import { type Fault, Faults, isDiskFault, planFaults } from './faults.ts';
 import { probeFullDisks } from './full-disks.ts';
 import { keyOnToken } from './key-on-token.ts';
@@ -81,6 +84,7 @@ class LivenessRun {
     const healthy = () => cluster.names.filter((node) => !unhealthy.has(node));
     network.onArrival = (from, to) => this.#trace.add(`${time.nowMs}${from}${to}`);
     await this.#age();
+    if (this.#profile.stepsClocks === 'first') await this.#stepClocks(cluster.names);
     const { load } = await this.#injectFaults(
       planned.filter((_, index) => keptFaults?.includes(index) ?? true),
     );
@@ -97,6 +101,9 @@ class LivenessRun {
     await time.settle(Promise.all([load, time.sleep(1_000)]), phaseMsMax);
     await time.settle(this.#probeRecovery(healthy), phaseMsMax);
     const { problems } = this.#prober;
+    if (problems.length === 0 && this.#profile.stepsClocks === 'last') {
+      await this.#stepClocks(this.#serving(healthy()));
+    }
     if (problems.length === 0) {
       if (this.#profile.outageMs > 0) time.skip(this.#profile.outageMs, reconnectMs);
       await time.advance(reconnectMs);
@@ -138,6 +145,12 @@ class LivenessRun {
     const isAged = (token: number) =>
       cluster.gcThresholdOf(cluster.ring.ownerOf(token), token) > 0n;
     await time.until(() => tokens.every(isAged), phaseMsMax, 500);
+  }
+
+  #stepClocks(nodes: readonly string[]): Promise<void> {
+    const { seed } = this.#options;
+    const boot = (node: string) => this.#faults.boot(node);
+    return probeClockSteps({ cluster: this.#cluster, prober: this.#prober, seed, boot }, nodes);
   }
 
   /** Lets a key expire on the token of each given key, and skips ahead. @returns the tokens. */

@@ -8,8 +8,9 @@ import { SeededRandom } from '../support/simulated-time.ts';
 export interface LockersOptions {
   /** With 0, nothing runs. The check of the queue order needs 3. */
   readonly clients: number;
-  /** The lease TTL. The minimum of 2 s is safe only while clocks stay within 500 ms of each other. */
   readonly ttlMs: number;
+  /** Adds a client that ignores the queue and tries to take the lock all the time. */
+  readonly hasIntruder?: boolean;
 }
 
 interface Holder {
@@ -28,8 +29,6 @@ const reservedMsMin = 1_000;
 /**
  * Typed clients that contend for one lock from construction until {@link stop}. No two may hold it
  * at once, and each fencing token must exceed the previous one. Requests may fail meanwhile.
- *
- * Do not combine this workload with steps of most nodes' clocks, which can expire a lease early.
  */
 export class Lockers {
   readonly #cluster: SimulatedCluster;
@@ -42,11 +41,13 @@ export class Lockers {
   readonly #runs: readonly Promise<QuorateClient>[];
   #lastToken = '';
 
-  constructor(cluster: SimulatedCluster, seed: number, { clients, ttlMs }: LockersOptions) {
+  constructor(cluster: SimulatedCluster, seed: number, options: LockersOptions) {
+    const { clients, ttlMs, hasIntruder } = options;
     this.#cluster = cluster;
     this.#random = new SeededRandom(seed * 2 + 12);
     this.#ttlMs = ttlMs;
-    this.#runs = Array.from({ length: clients }, (_, index) => this.#contend(`locker ${index}`));
+    const runs = Array.from({ length: clients }, (_, index) => this.#contend(`locker ${index}`));
+    this.#runs = hasIntruder ? [...runs, this.#intrude()] : runs;
   }
 
   /** Ends the contention. Waiters give up, and the holder finishes its work. */
@@ -93,6 +94,23 @@ export class Lockers {
         if (!isExplainedByFaults(error)) this.#problems.push(`${name} failed with ${error}`);
       }
       await time.sleep(1 + this.#random.below(200));
+    }
+    return client;
+  }
+
+  async #intrude(): Promise<QuorateClient> {
+    const { time } = this.#cluster;
+    const client = await this.#connect();
+    const key = `lock:${contendedLock}`;
+    const options = { ifAbsent: true, ttlMs: this.#ttlMs, timeoutMs: this.#ttlMs / 4 } as const;
+    while (!this.#stop.signal.aborted) {
+      const outcome = await client.put(key, 'intruder', options).catch(() => undefined);
+      if (outcome?.applied) {
+        const lock = { token: outcome.version, signal: AbortSignal.abort() };
+        await this.#hold({ name: 'intruder', lock }, 0);
+        await client.delete(key, { ifVersion: outcome.version }).catch(() => undefined);
+      }
+      await time.sleep(250);
     }
     return client;
   }

@@ -14,7 +14,7 @@ import { BulkKeys } from './bulk-keys.ts';
 import { Clients, keysOf } from './clients.ts';
 import { type Fault, Faults, isDiskFault, planFaults } from './faults.ts';
 import { Listers } from './listers.ts';
-import { Lockers, type LockersOptions } from './lockers.ts';
+import { Lockers } from './lockers.ts';
 import { type Profile, profileOf } from './profile.ts';
 import { Releases } from './releases.ts';
 import { TraceHash } from './trace-hash.ts';
@@ -68,7 +68,7 @@ export async function runSeed({ seed, ...options }: RunOptions): Promise<RunOutc
   const clients = new Clients(cluster, random, profile);
   const listers = new Listers(cluster, seed, profile, clients.recorder.calls);
   const watchers = new Watchers(cluster, seed, profile, clients.recorder.calls);
-  const lockers = new Lockers(cluster, seed, lockersOf(profile, planned));
+  const lockers = new Lockers(cluster, seed, { clients: profile.lockers, ttlMs: 2_000 });
   await cluster.time.settle(clients.run(), 120_000);
   lockers.stop();
   const problems = await quieten(cluster, faults, keys, profile);
@@ -90,16 +90,6 @@ export async function runSeed({ seed, ...options }: RunOptions): Promise<RunOutc
   if (isSound) problems.push(...clients.recorder.losses({ isDiskLost }), ...bulkKeys.problems());
   for (const call of calls) trace.add(`${call.endMs}${call.outcome}${call.version}`);
   return { problems, operations: calls.length, hash: trace.hash, faults: planned, calls };
-}
-
-/** Keeps locks within the clock assumptions of docs/recipes.md. */
-function lockersOf({ lockers, clockDriftMax }: Profile, faults: readonly Fault[]): LockersOptions {
-  const stepped = new Set(faults.flatMap(({ kind, node }) => (kind === 'clock' ? node : [])));
-  return {
-    // Steps on several nodes can add up to a step of the cluster's time.
-    clients: stepped.size > 1 ? 0 : lockers,
-    ttlMs: stepped.size > 0 || clockDriftMax > 0 ? 10_000 : 2_000,
-  };
 }
 
 /** The cluster of a seed, with no node started yet. */

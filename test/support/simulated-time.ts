@@ -6,6 +6,8 @@ import type { Random } from '../../src/runtime/random.ts';
  * only on request, and microtasks drain after each callback.
  */
 export class SimulatedTime {
+  /** Added to every wall clock, to step them all at once. */
+  wallOffsetMs = 0;
   /** A binary heap. */
   readonly #events: SimulatedEvent[] = [];
   #nowMs = 1_000;
@@ -201,7 +203,7 @@ export class SimulatedHost implements Clock {
 
   realtimeMs(): number {
     const { nowMs } = this.#time;
-    return realtimeStartMs + nowMs + this.skewMs + this.drift * nowMs;
+    return realtimeStartMs + nowMs + this.#time.wallOffsetMs + this.skewMs + this.drift * nowMs;
   }
 
   schedule(delayMs: number, callback: () => void): Timer {
