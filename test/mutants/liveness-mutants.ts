@@ -1,6 +1,7 @@
 import type { Edit, Mutant, ScenarioPlant } from './mutants.ts';
 
 const voter = 'src/server/replica/key-acceptor.js';
+const leaseTimers = 'src/server/replica/lease-timers.js';
 const clockMonitor = 'src/server/protocol/clock-monitor.js';
 
 const thresholdHidesLiveKeys: Edit = {
@@ -46,6 +47,27 @@ export const livenessMutants: readonly Mutant[] = [
         replace: 'false',
       },
     ],
+    profile: {},
+  },
+  {
+    name: 'lets a lease be taken over by the wall clock',
+    mode: 'liveness',
+    firstSeed: 8,
+    edits: [{ file: voter, find: 'leases.isRunning(key, record)', replace: 'undefined' }],
+    profile: {},
+  },
+  {
+    name: 'forgets the timers of leases when it restarts',
+    mode: 'liveness',
+    firstSeed: 8,
+    edits: [{ file: leaseTimers, find: 'if (!isLasting(bytes))', replace: 'if (false)' }],
+    profile: {},
+  },
+  {
+    name: 'collects a lease that may still have a holder',
+    mode: 'liveness',
+    firstSeed: 17,
+    edits: [{ file: leaseTimers, find: 'absentSince < threshold', replace: 'false' }],
     profile: {},
   },
 ];

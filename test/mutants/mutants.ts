@@ -765,7 +765,7 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: conditional,
-        find: 'return this.#read((result) => this.#onRead(result));\n        this.#isInsisting = true;',
+        find: 'return this.#confirmUnmet(base);\n        this.#isInsisting = true;',
         replace:
           'return this.#end({ isApplied: false, current: { record: base.record, expireTimeMs: undefined, explanation: undefined } });\n        this.#isInsisting = true;',
       },
@@ -1051,8 +1051,8 @@ export const scenarioPlants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: 'src/server/gc/gc-participant.js',
-        find: 'await floors.flushBarrier();',
-        replace: '',
+        find: 'await floors.flushBarrier();\n        const keys = [];',
+        replace: 'const keys = [];',
       },
     ],
     test: ['test/server/gc/gc-participant.test.js', 'lists only durable writes'],

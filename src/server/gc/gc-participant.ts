@@ -11,6 +11,7 @@ import type { KeyedVersion } from '../protocol/data-messages.ts';
 import type { GcRequest, GcVoteRequest } from '../protocol/gc-messages.ts';
 import { GcThresholds, noThresholds } from '../protocol/gc-thresholds.ts';
 import { clockDriftMsMax } from '../protocol/hybrid-clock.ts';
+import type { Leases } from '../protocol/ports.ts';
 import {
   canStore,
   type ReplicaReply,
@@ -18,7 +19,6 @@ import {
   refused,
 } from '../protocol/replica-messages.ts';
 import { type RangeStreamer, trackedKeysPageSize } from '../repair/range-streamer.ts';
-import type { LeaseTimers } from '../replica/lease-timers.ts';
 import type { Storage } from '../storage/records/storage.ts';
 import { copyOnFullDisk, type FullDiskCopyContext } from './full-disk-copy.ts';
 import { castVote, isDecisiveCommit } from './gc-consensus.ts';
@@ -31,7 +31,7 @@ export interface GcParticipantContext extends GcRecoveryContext, FullDiskCopyCon
   readonly replica: { readonly standing: ReplicaStatus };
   readonly streamer: Pick<RangeStreamer, 'copyFrom' | 'copyKeys' | 'copyTrackedKeys'>;
   readonly backlog: Pick<RepairBacklog, 'isClear'>;
-  readonly leases: Pick<LeaseTimers, 'isAnyRunningBelow'>;
+  readonly leases: Pick<Leases, 'isAnyRunningBelow'>;
   /** Called after GC thresholds were raised. */
   readonly onRaised: () => void;
   /** Compares the local GC thresholds with those of all reachable peers. */

@@ -14,7 +14,7 @@ import type { ClockMonitor } from '../protocol/clock-monitor.ts';
 import type { KeyedVersion } from '../protocol/data-messages.ts';
 import { clockDriftMsMax } from '../protocol/hybrid-clock.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
-import type { LeaseTimers } from '../replica/lease-timers.ts';
+import type { Leases } from '../protocol/ports.ts';
 import type { RecordStore } from '../storage/records/storage.ts';
 import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
 import { shortLivedAgeMs, thresholdClock } from './gc-participant.ts';
@@ -25,7 +25,7 @@ export interface GcScanContext extends NodeContext {
   /** The GC threshold and closed timestamp of each token. */
   readonly floors: GcThresholdStore;
   readonly storage: RecordStore;
-  readonly leases: Pick<LeaseTimers, 'isRunning'>;
+  readonly leases: Pick<Leases, 'isRunning'>;
   readonly tombstoneAgeMs: number;
 }
 

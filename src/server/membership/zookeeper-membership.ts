@@ -217,14 +217,18 @@ export class ZookeeperMembership implements Membership, ClusterRegister {
     this.#problem = problem;
     if (problem !== undefined) return;
     const isRegistered = await this.#registration.ensure(this.#refresh);
-    const names = (await session.children(membersPath, this.#refresh)) ?? [];
-    const registrations = await Promise.all(names.map((name) => this.#readMember(name)));
-    this.#applyRegistrations(registrations.filter((registration) => registration !== undefined));
+    this.#applyRegistrations(await this.#readMembers());
     // Entering the election would delete the candidate znode of the process that holds this name.
     if (!isRegistered) return;
     const isWindowOver = this.#context.clock.monotonicMs() >= this.#windowEndsMs;
     const isComplete = this.#list.members.size === this.#context.ring.current.nodes.length;
     await this.#election.refresh(isComplete || isWindowOver, this.#refresh);
+  }
+
+  async #readMembers(): Promise<readonly Registration[]> {
+    const names = (await this.#context.session.children(membersPath, this.#refresh)) ?? [];
+    const members = await Promise.all(names.map((name) => this.#readMember(name)));
+    return members.filter((member) => member !== undefined);
   }
 
   async #readMember(node: string): Promise<Registration | undefined> {
@@ -290,10 +294,9 @@ export class ZookeeperMembership implements Membership, ClusterRegister {
 
   /** Whether a process that this node has not met as a peer is registered. */
   async #hasForeignMember(): Promise<boolean> {
-    const names = (await this.#context.session.children(membersPath, this.#refresh)) ?? [];
-    const members = await Promise.all(names.map((name) => this.#readMember(name)));
+    const members = await this.#readMembers();
     const known = this.#incarnations.snapshot();
-    return members.some((member) => member && known.get(member.node) !== member.incarnation);
+    return members.some(({ node, incarnation }) => known.get(node) !== incarnation);
   }
 
   /** Stores an identity unless the root has one, and returns the stored ID. */

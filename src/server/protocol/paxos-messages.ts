@@ -102,7 +102,7 @@ export type PaxosReply =
       readonly record: VersionedValue | undefined;
       /** `false` if a large value was omitted; see `isValueWanted`. */
       readonly isWhole: boolean;
-      /** See `LeaseTimers.isRunning`. Earlier releases never set it. */
+      /** See `Leases.isRunning`. Earlier releases never set it. */
       readonly isLeaseRunning?: boolean | undefined;
       /** The accepted proposal, which may already be chosen. */
       readonly proposal: Proposal | undefined;

@@ -104,3 +104,13 @@ export interface StorageHealth {
   /** The storage problem that a reachable node reports, if any. */
   storageProblemOf(node: string): string | undefined;
 }
+
+/** Times the leases that the local replica stores; see `LeaseTimers`. */
+export interface Leases {
+  /** Must be called before any record is stored. A copy of a known record changes nothing. */
+  note(key: Uint8Array, record: VersionedValue): void;
+  /** Whether a stored lease may still have a holder; `undefined` if the wall clock must decide. */
+  isRunning(key: Uint8Array, record: VersionedValue | undefined): boolean | undefined;
+  /** Whether a GC threshold would collect a lease that may still have a holder. */
+  isAnyRunningBelow(tokens: TokenSet, threshold: bigint): boolean;
+}

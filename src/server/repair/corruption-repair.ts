@@ -9,9 +9,8 @@ import { Pause } from '../process/pause.ts';
 import { askReplica } from '../protocol/ask-replica.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import { byVersion, type Proposal } from '../protocol/paxos-messages.ts';
-import type { ReplicaDirectory } from '../protocol/ports.ts';
+import type { Leases, ReplicaDirectory } from '../protocol/ports.ts';
 import type { ReplicaReply } from '../protocol/replica-messages.ts';
-import type { LeaseTimers } from '../replica/lease-timers.ts';
 import type { CorruptionRegistry } from '../storage/records/storage.ts';
 
 /** Dependencies of {@link CorruptionRepair}. */
@@ -19,7 +18,7 @@ export interface CorruptionRepairContext extends NodeContext {
   readonly storage: CorruptionRegistry;
   readonly replicas: ReplicaDirectory;
   readonly backlog: Pick<RepairBacklog, 'mark'>;
-  readonly leases: Pick<LeaseTimers, 'note'>;
+  readonly leases: Pick<Leases, 'note'>;
   /** Notifies watches of repaired records. */
   readonly changes: { note(key: Uint8Array, version: Version): void };
   /** Whether to treat a peer's corrupt record as absent (`--accept-lost-records`). */

@@ -22,6 +22,7 @@ import {
   type Proposal,
   type VoteRequest,
 } from '../protocol/paxos-messages.ts';
+import type { Leases } from '../protocol/ports.ts';
 import { type ReplicaReply, type ReplicaRequest, refused } from '../protocol/replica-messages.ts';
 import type { OutcomeCache } from '../storage/records/outcome-cache.ts';
 import type { PromisedBallots } from '../storage/records/promised-ballots.ts';
@@ -29,7 +30,6 @@ import type { Storage } from '../storage/records/storage.ts';
 import { visibleVersion } from '../storage/records/visible-version.ts';
 import type { GcThresholdStore } from '../storage/state/gc-threshold-store.ts';
 import { StorageError } from '../storage/tables/storage-error.ts';
-import type { LeaseTimers } from './lease-timers.ts';
 import type { ReplicaReads } from './replica-reads.ts';
 import type { WriteAdmission } from './write-admission.ts';
 
@@ -41,7 +41,7 @@ export interface KeyAcceptorContext extends NodeContext {
   readonly promises: PromisedBallots;
   readonly outcomes: OutcomeCache;
   readonly hybridClock: HybridClock;
-  readonly leases: Pick<LeaseTimers, 'isRunning' | 'note'>;
+  readonly leases: Pick<Leases, 'isRunning' | 'note'>;
   readonly arrivals: { isWhole(token: Token): boolean };
 }
 

@@ -7,6 +7,7 @@ import type { TokenSet } from '../../model/token-set.ts';
 import { compareVersions, type Version } from '../../model/version.ts';
 import { absentSince, type VersionedValue } from '../../model/versioned-value.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
+import type { Leases } from '../protocol/ports.ts';
 import type { RecordStore } from '../storage/records/storage.ts';
 import { isCorruptionError } from './replica-reads.ts';
 
@@ -33,7 +34,7 @@ const sweepSizeMin = 1_024;
  * replica whose timer has ended therefore proves that the lease is free, whatever the wall clocks do.
  * Timers are not persisted: a restart starts them again, which can only delay a takeover.
  */
-export class LeaseTimers {
+export class LeaseTimers implements Leases {
   readonly #context: LeaseTimersContext;
   /** A lease without an entry has ended. */
   readonly #timers = new Map<string, LeaseTimer>();
@@ -51,7 +52,6 @@ export class LeaseTimers {
     }
   }
 
-  /** Must be called before any record is stored. A copy of a known record changes nothing. */
   note(key: Uint8Array, record: VersionedValue): void {
     if (!isLeaseKey(key)) return;
     const isNewer = (than: Version | undefined) => compareVersions(record.version, than) > 0;
@@ -59,7 +59,6 @@ export class LeaseTimers {
     if (isNewer(timed) && isNewer(this.#storedVersion(key))) this.#start(key, record);
   }
 
-  /** Whether a stored lease may still have a holder; `undefined` if the wall clock must decide. */
   isRunning(key: Uint8Array, record: VersionedValue | undefined): boolean | undefined {
     if (leaseMsOf(key, record) === undefined) return undefined;
     const untilMs = this.#timers.get(bytesToMapKey(key))?.untilMs ?? -Infinity;
@@ -68,7 +67,6 @@ export class LeaseTimers {
     return record?.origin?.leaseMs === undefined ? undefined : false;
   }
 
-  /** Whether a GC threshold would collect a lease that may still have a holder. */
   isAnyRunningBelow(tokens: TokenSet, threshold: bigint): boolean {
     this.#sweep();
     for (const { token, absentSince } of this.#timers.values()) {

@@ -35,7 +35,7 @@ export interface Base {
   readonly record: VersionedValue | undefined;
   /** `false` if a large value was omitted from the record. */
   readonly isWhole: boolean;
-  /** See `LeaseTimers.isRunning`. */
+  /** See `Leases.isRunning`. */
   readonly isLeaseRunning?: boolean | undefined;
 }
 

@@ -116,6 +116,7 @@ function wireRecord(record: VersionedValue): WireRecord {
     madeAt: origin?.madeAt ?? 0n,
     requestId: origin?.requestId ?? '',
     restsOn: origin?.restsOn,
+    leaseMs: origin?.leaseMs === undefined ? undefined : BigInt(origin.leaseMs),
   };
 }
 
@@ -462,7 +463,7 @@ describe('the frame codec', () => {
         mark: 5n,
         news: {
           entries: 7n,
-          health,
+          health: { ...health, storageProblem: undefined },
           versionTimeMsMin: 8n,
           hints: [{ ...debt, count: 2n, sinceMs: 9n }],
           activity: [],

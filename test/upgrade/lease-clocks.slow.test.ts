@@ -1,0 +1,84 @@
+/** Leases across clock steps on real nodes, with the client and the nodes of release fbc268d. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { after, before, describe, it } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { pathToFileURL } from 'node:url';
+import { QuorateClient } from '../../src/client/index.ts';
+import type { HeldLock } from '../../src/client/recipes/lease.ts';
+import { freePorts, ProcessCluster, until } from '../support/processes.ts';
+import { releaseProgram } from './release-build.ts';
+
+const oldProgram = releaseProgram('fbc268d');
+const rolledBack = new Set<string>();
+const programOf = (node: string) => (rolledBack.has(node) ? oldProgram : undefined);
+const cluster = new ProcessCluster({ isDurable: true, programOf }, await freePorts(3));
+const targetOf = (nodes: readonly string[]) =>
+  `quorate://${nodes.map((node) => cluster.address(node)).join()}`;
+
+/** Tries to take a lease through one node. @returns whether it was granted. */
+async function take(node: string, key: string): Promise<boolean> {
+  const url = `http://${cluster.address(node)}/v1/keys/${key}?ttl=30s`;
+  let status = 0;
+  await until(`${node} decides`, async () => {
+    ({ status } = await fetch(url, {
+      method: 'PUT',
+      headers: { 'if-none-match': '*' },
+      body: '2',
+    }));
+    return status < 500;
+  });
+  return status !== 412;
+}
+
+describe('a lock of the 0.2.0 client', () => {
+  let client: QuorateClient;
+  let lock: HeldLock;
+
+  before(async () => {
+    await cluster.start();
+    const old: { QuorateClient: typeof QuorateClient } = await import(
+      new URL('../client/index.js', pathToFileURL(oldProgram)).href
+    );
+    client = await old.QuorateClient.connect(targetOf(cluster.names));
+    lock = await new Promise((resolve, reject) => {
+      const hold = (held: HeldLock) => {
+        resolve(held);
+        return once(held.signal, 'abort');
+      };
+      client.lock('report', hold).catch(reject);
+    });
+  });
+  after(async () => {
+    await client.close();
+    await cluster.stop();
+  });
+
+  it('is kept across a forward step and a restart', async () => {
+    const { version } = await client.getEntry('lock:report');
+    await cluster.stopNode('replica2');
+    for (const node of cluster.names) cluster.skew(node, 3_600_000);
+    await cluster.restart('replica2');
+    await until('the lease is renewed', async () => {
+      for (const node of cluster.names) assert.equal(await take(node, 'lock:report'), false, node);
+      await sleep(200);
+      return (await client.getEntry('lock:report')).version !== version;
+    });
+    assert.equal(lock.signal.aborted, false);
+    const current = await QuorateClient.connect(targetOf(cluster.names));
+    const waiting = current.lock('report', { signal: AbortSignal.timeout(500) }, () => {});
+    await assert.rejects(waiting, { code: 'CANCELLED' });
+    await current.close();
+  });
+
+  it('is kept while the nodes roll back', async () => {
+    for (const node of ['replica0', 'replica1']) {
+      await cluster.stopNode(node);
+      rolledBack.add(node);
+      await cluster.restart(node);
+      await cluster.untilMet();
+      for (const each of cluster.names) assert.equal(await take(each, 'lock:report'), false, each);
+    }
+    assert.equal(lock.signal.aborted, false);
+  });
+});
