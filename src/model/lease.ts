@@ -27,25 +27,49 @@ export function isLeaseKey(key: Uint8Array): boolean {
   return !asBuffer(key).toString('latin1').endsWith(waitersSuffix);
 }
 
-/** The duration of a lease; `undefined` if the record is not one. */
-export function leaseMsOf(key: Uint8Array, record: VersionedValue | undefined): number | undefined {
+/** A lease is timed for at most this long, which bounds the delay that a restart causes. */
+export const leaseMsMax = 60 * 60 * 1_000;
+
+/**
+ * The duration is stored in the low 11 bits of the record's write time, which earlier releases keep
+ * and forward unchanged: a marker bit, then an index into `durationsMs`. The other five bits of the
+ * hybrid clock's counter still order the writes within one millisecond.
+ */
+const durationBits = 0x7ffn;
+const durationMarker = 0x400;
+const durationsMs = [
+  ...Array.from({ length: 480 }, (_, index) => 125 * (index + 1)),
+  ...Array.from({ length: 354 }, (_, index) => 70_000 + 10_000 * index),
+];
+
+/** The duration for which replicas time a lease. */
+export interface LeaseDuration {
+  readonly ms: number;
+  /** If not, the TTL may be longer, and the lease must also have expired by the wall clock. */
+  readonly isWhole: boolean;
+}
+
+/** `undefined` if the record is not a lease. */
+export function leaseDurationOf(
+  key: Uint8Array,
+  record: VersionedValue | undefined,
+): LeaseDuration | undefined {
   const { origin, value } = record ?? {};
   if (origin === undefined || value?.expireTimeMs === undefined || value.isDropped)
     return undefined;
   if (!isLeaseKey(key)) return undefined;
   if (startsWith(key, claimPrefix) && !startsWith(value.bytes, heldClaimStart)) return undefined;
-  // Earlier releases store no duration. The estimate is too short while the version clock leads.
-  return origin.leaseMs ?? Math.max(0, value.expireTimeMs - clockToMs(origin.madeAt));
+  const storedMs = durationsMs[Number(origin.madeAt & durationBits) - durationMarker];
+  // Earlier releases store no duration. This estimate is too short while the version clock leads.
+  const estimateMs = value.expireTimeMs - clockToMs(origin.madeAt);
+  const ms = Math.max(storedMs ?? 0, estimateMs);
+  return { ms: Math.min(ms, leaseMsMax), isWhole: storedMs !== undefined && ms < leaseMsMax };
 }
 
-/** Adds the duration to the record of a conditional put, if that record is a lease. */
-export function withLeaseMs(
-  key: Uint8Array,
-  record: VersionedValue,
-  leaseMs: number,
-): VersionedValue {
-  if (record.origin === undefined || leaseMsOf(key, record) === undefined) return record;
-  return { ...record, origin: { ...record.origin, leaseMs: Math.ceil(leaseMs) } };
+/** The earliest write time from `clock` on that encodes a TTL, rounded up. */
+export function leaseWriteTime(clock: bigint, ttlMs: number): bigint {
+  const index = durationsMs.findIndex((ms) => ms >= Math.min(ttlMs, leaseMsMax));
+  return clock + ((BigInt(durationMarker + index) - clock) & durationBits);
 }
 
 function startsWith(bytes: Uint8Array, prefix: Uint8Array): boolean {

@@ -1,6 +1,5 @@
 import { assert } from '../base/assert.ts';
 import { asBuffer } from '../base/bytes.ts';
-import { isRequestId } from './attempt.ts';
 import { nodeNameAt, nodeNameBytes } from './node-names.ts';
 import { clockMax, type Version } from './version.ts';
 import {
@@ -27,8 +26,7 @@ import {
  *     15+n    8      only with bit 3: time of expiry in milliseconds since 1970
  *     then    25+m   only with bit 4, the origin of a conditional write: 8 bytes each for the
  *                    version's number, `madeAt` and `restsOn` (all ones if unset); 1 byte for the
- *                    length m of the request id; the id, followed for a lease by `~lease:` and its
- *                    duration in milliseconds, which earlier releases read as part of the id
+ *                    length m of the request id; the id
  *     then           the value to the end
  *
  * Numbers are big-endian. The storage layer fills in the checksum. Any other layout, including a later
@@ -40,8 +38,8 @@ export function serializeRecord({ version, value, origin }: VersionedValue): Buf
   const expireTimeMs = value?.expireTimeMs;
   const expiryOffset = nameOffset + name.length;
   const originOffset = expiryOffset + (expireTimeMs === undefined ? 0 : expiryBytes);
-  const id = origin === undefined ? '' : storedIdOf(origin);
-  const valueOffset = originOffset + (origin === undefined ? 0 : originBytes + id.length);
+  const valueOffset =
+    originOffset + (origin === undefined ? 0 : originBytes + origin.requestId.length);
   const bytes = Buffer.allocUnsafe(valueOffset + (value?.bytes.length ?? 0));
   const kind = kindOf(value);
   const flags =
@@ -52,7 +50,7 @@ export function serializeRecord({ version, value, origin }: VersionedValue): Buf
   bytes[nameLengthOffset] = name.length;
   bytes.set(name, nameOffset);
   if (expireTimeMs !== undefined) bytes.writeBigUInt64BE(BigInt(expireTimeMs), expiryOffset);
-  if (origin !== undefined) writeOrigin(bytes, originOffset, version, origin, id);
+  if (origin !== undefined) writeOrigin(bytes, originOffset, version, origin);
   if (value !== undefined) bytes.set(value.bytes, valueOffset);
   return bytes;
 }
@@ -62,26 +60,14 @@ function kindOf(value: Value | undefined): number {
   return value.isDropped ? droppedKind : kinds.indexOf(value.kind);
 }
 
-/** Omits a duration that would make the id too long for earlier releases. */
-function storedIdOf({ requestId, leaseMs }: Origin): string {
-  if (leaseMs === undefined) return requestId;
-  const id = `${requestId}~lease:${leaseMs}`;
-  return isRequestId(id) ? id : requestId;
-}
-
-function writeOrigin(
-  bytes: Buffer,
-  offset: number,
-  version: Version,
-  { madeAt, restsOn = clockMax }: Origin,
-  id: string,
-): void {
+function writeOrigin(bytes: Buffer, offset: number, version: Version, origin: Origin): void {
+  const { madeAt, restsOn = clockMax, requestId } = origin;
   assert(version.number !== undefined, 'the version of a conditional write has a number');
   bytes.writeBigUInt64BE(BigInt(version.number), offset);
   bytes.writeBigUInt64BE(madeAt, offset + 8);
   bytes.writeBigUInt64BE(restsOn, offset + 16);
-  bytes[offset + originBytes - 1] = id.length;
-  bytes.write(id, offset + originBytes, 'latin1');
+  bytes[offset + originBytes - 1] = requestId.length;
+  bytes.write(requestId, offset + originBytes, 'latin1');
 }
 
 /** Decodes bytes that satisfy {@link isRecord}. The value is a view, not a copy. */
@@ -107,13 +93,10 @@ function readOrigin(view: Uint8Array, offset: number): Origin {
   const bytes = asBuffer(view);
   const idOffset = offset + originBytes;
   const restsOn = bytes.readBigUInt64BE(offset + 16);
-  const id = bytes.toString('latin1', idOffset, idOffset + (bytes[idOffset - 1] ?? 0));
-  const [, requestId = id, leaseMs] = /^(.+)~lease:(\d{1,15})$/.exec(id) ?? [];
   return {
     madeAt: bytes.readBigUInt64BE(offset + 8),
-    requestId,
+    requestId: bytes.toString('latin1', idOffset, idOffset + (bytes[idOffset - 1] ?? 0)),
     restsOn: restsOn === clockMax ? undefined : restsOn,
-    ...(leaseMs !== undefined && { leaseMs: Number(leaseMs) }),
   };
 }
 

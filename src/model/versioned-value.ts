@@ -54,8 +54,6 @@ export interface Origin {
   readonly requestId: string;
   /** The hybrid clock since which the key had been absent, if the write depended on its absence. */
   readonly restsOn: bigint | undefined;
-  /** The TTL of a lease; see `lease.ts`. */
-  readonly leaseMs?: number;
 }
 
 /** Longer values are omitted where a record is cached or sent only to evaluate a condition. */

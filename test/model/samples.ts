@@ -42,18 +42,11 @@ export const arbitraryVersion: fc.Arbitrary<Version> = fc
   )
   .map(([clock, node, number]) => versionWith(clock, node, number));
 
-const arbitraryPlainOrigin: fc.Arbitrary<Origin> = fc.record({
+const arbitraryOrigin: fc.Arbitrary<Origin> = fc.record({
   madeAt: fc.bigInt({ min: 0n, max: clockMax }),
   requestId: fc.string({ minLength: 1, maxLength: 64, unit: fc.constantFrom('a', '!', '~', '/') }),
   restsOn: fc.option(fc.bigInt({ min: 0n, max: clockMax - 1n }), { nil: undefined }),
 });
-
-/** A lease's duration is stored only if its request ID leaves room. */
-const arbitraryOrigin: fc.Arbitrary<Origin> = fc
-  .tuple(arbitraryPlainOrigin, fc.option(fc.integer({ min: 1, max: 2 ** 40 })))
-  .map(([origin, leaseMs]) =>
-    leaseMs === null || origin.requestId.length > 40 ? origin : { ...origin, leaseMs },
-  );
 
 const arbitraryValue: fc.Arbitrary<Value> = fc
   .tuple(

@@ -42,8 +42,8 @@ export const workloadMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/client/recipes/lease.js',
-        find: 'this.#ttlMs * 0.9 - clockSkewMsMax',
-        replace: 'this.#ttlMs * 4',
+        find: '* 0.9 - clockSkewMsMax',
+        replace: '* 4',
       },
     ],
     profile: locking,

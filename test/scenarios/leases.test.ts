@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { leaseMsOf } from '../../src/model/lease.ts';
+import { clockAtMs } from '../../src/model/version.ts';
 import { connectClient } from '../support/simulated-client.ts';
 import { SimulatedCluster } from '../support/simulated-cluster.ts';
 
@@ -127,32 +127,38 @@ describe('a lease', () => {
   });
 
   it('of an earlier release is timed by its expiry time and write time', async () => {
-    const { cluster, time, client, restartAll, assertHeld } = await start();
-    const key = Buffer.from('lock:a');
+    const { cluster, time, restartAll, assertHeld } = await start();
+    const nowMs = cluster.host('replica0').realtimeMs();
     const untilMs = time.nowMs + 30_000;
-    // An id of the maximum length leaves no room for the duration.
-    const requestId = 'r'.repeat(64);
-    await time.settle(
-      cluster.engine('replica0').coordinator.writeIf({
-        key,
-        level: 'QUORUM',
-        timeoutMs: 1_000,
-        isExplained: false,
-        requestId,
-        change: {
-          kind: 'write',
-          condition: { kind: 'absent' },
-          value: { kind: 'json', bytes: Buffer.from(JSON.stringify(holder)) },
-          ttlMs: 30_000,
-        },
-      }),
+    const bytes = Buffer.from(JSON.stringify(holder));
+    const record = {
+      version: { clock: clockAtMs(nowMs), node: 'replica0', number: 1 },
+      value: { kind: 'json', bytes, expireTimeMs: nowMs + 30_000 },
+      origin: { madeAt: clockAtMs(nowMs), requestId: 'old', restsOn: undefined },
+    } as const;
+    const stores = cluster.names.map((node) =>
+      cluster.engine(node).storage.applyBatch([{ key: Buffer.from('lock:a'), record }]),
     );
+    await time.settle(Promise.all(stores));
     await restartAll(hourMs);
-    const stored = cluster.engine('replica0').storage.get(key);
-    assert.equal(stored?.origin?.leaseMs, undefined);
-    assert.ok(Math.abs((leaseMsOf(key, stored) ?? 0) - 30_000) < 100);
     await assertHeld('lock:a', untilMs, 2_000);
-    await time.settle(client.close());
+  });
+
+  it('with a large value is protected from a cached ballot', async () => {
+    const { take, setClocks } = await start();
+    await take('claim:a', 30_000, { holder: 'x'.repeat(2_000) });
+    await setClocks(hourMs);
+    assert.equal((await take('claim:a')).applied, false);
+  });
+
+  it('with a TTL of days follows the wall clock after an hour', async () => {
+    const { time, take, setClocks } = await start();
+    await take('lock:a', 48 * hourMs);
+    time.skip(2 * hourMs, 4_000);
+    await time.advance(4_000);
+    assert.equal((await take('lock:a')).applied, false);
+    await setClocks(48 * hourMs);
+    assert.equal((await take('lock:a')).applied, true);
   });
 });
 

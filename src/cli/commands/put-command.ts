@@ -37,7 +37,7 @@ export const putCommand = defineCommand({
     [`$0 put ada '{"born": 1815}' --json`, 'JSON'],
     ['$0 put photo --file photo.jpg', 'the bytes of a file'],
     ['$0 put session abc --ttl 10m', 'expires after ten minutes'],
-    ['$0 put lock me --if-absent', 'if the key exists, print its value and exit 1'],
+    ['$0 put seat:1 ada --if-absent', 'if the key exists, print its value and exit 1'],
     ['date | $0 put now -', 'standard input as text'],
   ],
   notes: 'Put a value that begins with a dash last, after --.',

@@ -1,4 +1,5 @@
 import { QuorateError } from '../../base/quorate-error.ts';
+import { leaseMsMax } from '../../model/lease.ts';
 import type { Timer } from '../../runtime/clock.ts';
 import { jitteredBackoffMs, pause } from '../routing/backoff.ts';
 import { abortWith } from '../transport/on-abort.ts';
@@ -109,7 +110,7 @@ export class Lease implements HeldLock {
 
   /** How long the lease is valid after a write is sent, with margins for clock drift and skew. */
   get #validityMs(): number {
-    return this.#ttlMs * 0.9 - clockSkewMsMax;
+    return Math.min(this.#ttlMs, leaseMsMax) * 0.9 - clockSkewMsMax;
   }
 
   get #isExpired(): boolean {

@@ -1,6 +1,6 @@
 import { bytesToMapKey } from '../../base/bytes.ts';
 import { rangeOfPrefix } from '../../model/key-range.ts';
-import { isLeaseKey, leaseMsOf, leasePrefixes } from '../../model/lease.ts';
+import { isLeaseKey, leaseDurationOf, leasePrefixes } from '../../model/lease.ts';
 import type { Token } from '../../model/partitioner.ts';
 import { isLasting, recordIn } from '../../model/record-layout.ts';
 import type { TokenSet } from '../../model/token-set.ts';
@@ -60,11 +60,11 @@ export class LeaseTimers implements Leases {
   }
 
   isRunning(key: Uint8Array, record: VersionedValue | undefined): boolean | undefined {
-    if (leaseMsOf(key, record) === undefined) return undefined;
+    const duration = leaseDurationOf(key, record);
+    if (duration === undefined) return undefined;
     const untilMs = this.#timers.get(bytesToMapKey(key))?.untilMs ?? -Infinity;
     if (this.#context.clock.monotonicMs() < untilMs) return true;
-    // An estimated duration may be too short, so it never ends a lease before its expiry time.
-    return record?.origin?.leaseMs === undefined ? undefined : false;
+    return duration.isWhole ? false : undefined;
   }
 
   isAnyRunningBelow(tokens: TokenSet, threshold: bigint): boolean {
@@ -77,8 +77,8 @@ export class LeaseTimers implements Leases {
 
   #start(key: Uint8Array, record: VersionedValue): void {
     const { clock, ring } = this.#context;
-    const leaseMs = leaseMsOf(key, record);
-    if (leaseMs === undefined) {
+    const duration = leaseDurationOf(key, record);
+    if (duration === undefined) {
       this.#timers.delete(bytesToMapKey(key));
       return;
     }
@@ -87,7 +87,7 @@ export class LeaseTimers implements Leases {
       version: record.version,
       token: ring.current.partitioner.tokenOf(key),
       absentSince: absentSince(record) ?? 0n,
-      untilMs: clock.monotonicMs() + leaseMs,
+      untilMs: clock.monotonicMs() + duration.ms,
     });
   }
 

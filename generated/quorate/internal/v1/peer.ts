@@ -674,11 +674,7 @@ export interface Record {
   /** ID of the request that created the record. */
   requestId: string;
   /** If the write relied on the key's absence, the HLC timestamp since which it had been absent. */
-  restsOn?:
-    | bigint
-    | undefined;
-  /** If the record is a lease, its TTL in milliseconds. */
-  leaseMs?: bigint | undefined;
+  restsOn?: bigint | undefined;
 }
 
 /** Record types. */
@@ -3855,7 +3851,6 @@ function createBaseRecord(): Record {
     madeAt: 0n,
     requestId: "",
     restsOn: undefined,
-    leaseMs: undefined,
   };
 }
 
@@ -3902,12 +3897,6 @@ export const Record: MessageFns<Record> = {
         throw new globalThis.Error("value provided for field message.restsOn of type fixed64 too large");
       }
       writer.uint32(73).fixed64(message.restsOn);
-    }
-    if (message.leaseMs !== undefined) {
-      if (BigInt.asUintN(64, message.leaseMs) !== message.leaseMs) {
-        throw new globalThis.Error("value provided for field message.leaseMs of type uint64 too large");
-      }
-      writer.uint32(80).uint64(message.leaseMs);
     }
     return writer;
   },
@@ -3997,14 +3986,6 @@ export const Record: MessageFns<Record> = {
             message.restsOn = reader.fixed64() as bigint;
             continue;
           }
-          case 10: {
-            if (tag !== 80) {
-              break;
-            }
-
-            message.leaseMs = reader.uint64() as bigint;
-            continue;
-          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4033,7 +4014,6 @@ export const Record: MessageFns<Record> = {
     message.madeAt = (object.madeAt !== undefined && object.madeAt !== null) ? BigInt(object.madeAt) : 0n;
     message.requestId = object.requestId ?? "";
     message.restsOn = (object.restsOn !== undefined && object.restsOn !== null) ? BigInt(object.restsOn) : undefined;
-    message.leaseMs = (object.leaseMs !== undefined && object.leaseMs !== null) ? BigInt(object.leaseMs) : undefined;
     return message;
   },
 };

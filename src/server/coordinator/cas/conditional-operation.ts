@@ -29,7 +29,7 @@ import type { ConditionalListener } from './conditional-listener.ts';
 import { OwnBallots } from './own-ballots.ts';
 import { nextPaxosClock } from './paxos-clock.ts';
 import { type Base, type CachedBallot, PrepareCore } from './prepare-core.ts';
-import { outlastingLease, presumedRunning, timed } from './takeover.ts';
+import { outlastingLease, presumedRunning, writeTimeOf } from './takeover.ts';
 
 /** Multiplies the hedging delay of reads, because an accept includes an fsync. */
 const acceptDelayFactor = 2;
@@ -112,8 +112,7 @@ export class ConditionalOperation {
       this.#expireTimeMs = earlier ?? expireTimeAfter(this.#context, change.ttlMs);
       if (this.#expireTimeMs === undefined) return this.#failUntrustedClock();
     }
-    if (attempt !== undefined)
-      this.#own = timed(this.#request, recordOfAttempt(attempt, change, this.#expireTimeMs));
+    if (attempt !== undefined) this.#own = recordOfAttempt(attempt, change, this.#expireTimeMs);
     if (cached === undefined || attempt !== undefined || this.#isInsisting) this.#prepare();
     else this.#proposeWithCachedBallot(cached);
   }
@@ -259,13 +258,18 @@ export class ConditionalOperation {
 
   /** Proposes the new record as the successor of `base`. */
   #write(base: Base, { value, restsOn }: WriteOutcome): void {
-    const made = nextPaxosClock(this.#context, base.record && madeAt(base.record));
+    const made = this.#writeTimeAfter(base);
     if (made === undefined) return this.#retry();
     const origin = { madeAt: made, requestId: this.#request.requestId, restsOn };
-    const record = timed(this.#request, { version: versionAfter(base.version), value, origin });
+    const record = { version: versionAfter(base.version), value, origin };
     this.#own = raiseRecord(record, this.#context.ring.current.versionBaseline);
     this.#ownBallots = new OwnBallots(false);
     this.#propose(this.#own);
+  }
+
+  #writeTimeAfter({ record }: Base): bigint | undefined {
+    const clock = nextPaxosClock(this.#context, record && madeAt(record));
+    return clock && writeTimeOf(this.#request, clock);
   }
 
   /** Proposes the record of the earlier attempt again. */
@@ -278,7 +282,7 @@ export class ConditionalOperation {
     // A client that got no response does not know the write time and sends the version's clock.
     // With that time the record would seem older than its base, and a GC threshold could reject it.
     if (own.origin.madeAt <= own.version.clock) {
-      const made = nextPaxosClock(this.#context, base.record && madeAt(base.record));
+      const made = this.#writeTimeAfter(base);
       if (made === undefined) return this.#retry();
       this.#own = { ...own, origin: { ...own.origin, madeAt: made } };
     }

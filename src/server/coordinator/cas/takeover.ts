@@ -1,21 +1,21 @@
 import { reached } from '../../../base/rare-paths.ts';
-import { leaseMsOf, withLeaseMs } from '../../../model/lease.ts';
+import { isLeaseKey, leaseWriteTime } from '../../../model/lease.ts';
 import type { ConditionalRequest, ReadResult } from '../../../model/request.ts';
 import { compareVersions } from '../../../model/version.ts';
-import type { VersionedValue } from '../../../model/versioned-value.ts';
 import type { Base } from './prepare-core.ts';
 
 /** The coordinator's rules for leases; replicas time them in `LeaseTimers`. */
 
-/** Completes the record that a request proposes with its duration, if it is a lease. */
-export function timed({ key, change }: ConditionalRequest, record: VersionedValue): VersionedValue {
-  if (change.kind !== 'write' || change.ttlMs === undefined) return record;
-  return withLeaseMs(key, record, change.ttlMs);
+/** The write time of a request's record, which also holds the duration if the record may be a lease. */
+export function writeTimeOf({ key, change }: ConditionalRequest, clock: bigint): bigint {
+  if (change.kind !== 'write' || change.ttlMs === undefined || !isLeaseKey(key)) return clock;
+  return leaseWriteTime(clock, change.ttlMs);
 }
 
-/** Treats a lease as running if it was not learned from a prepare, which reports the timers. */
+/** Only a prepare reports the timers, so any other base that may be a lease counts as running. */
 export function presumedRunning(key: Uint8Array, base: Base): Base {
-  return leaseMsOf(key, base.record) === undefined ? base : { ...base, isLeaseRunning: true };
+  const mayBeLease = base.record?.value?.expireTimeMs !== undefined && isLeaseKey(key);
+  return mayBeLease ? { ...base, isLeaseRunning: true } : base;
 }
 
 /**

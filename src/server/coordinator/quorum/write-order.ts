@@ -13,7 +13,9 @@ export function nextWeakClock(
   realtimeMs: number,
 ): bigint | undefined {
   const clock = hybridClock.next(realtimeMs);
-  return clock === undefined || isOdd(clock) ? clock : hybridClock.next(realtimeMs);
+  if (clock === undefined) return undefined;
+  hybridClock.raiseTo(clock | 1n);
+  return clock | 1n;
 }
 
 /**
@@ -26,9 +28,5 @@ export function isOrdered(
 ): boolean {
   if (origin !== undefined) return true;
   const isMarking = capabilities?.supports(node, 'odd-weak-clocks') && replicas.servesReads(node);
-  return isMarking === true && !isOdd(clock);
-}
-
-function isOdd(clock: bigint): boolean {
-  return (clock & 1n) === 1n;
+  return isMarking === true && (clock & 1n) === 0n;
 }

@@ -58,7 +58,6 @@ export const recordTags = {
   madeAt: fixed64(7),
   requestId: bytes(8),
   restsOn: fixed64(9),
-  leaseMs: varint(10),
 } as const;
 
 export const versionTags = { clock: fixed64(1), node: bytes(2), number: varint(3) } as const;

@@ -66,7 +66,6 @@ export function writeRecord(writer: BinaryWriter, record: VersionedValue): void 
     writer.uint32(recordTags.madeAt).fixed64(origin.madeAt);
     writer.uint32(recordTags.requestId).string(origin.requestId);
     if (origin.restsOn !== undefined) writer.uint32(recordTags.restsOn).fixed64(origin.restsOn);
-    if (origin.leaseMs !== undefined) writer.uint32(recordTags.leaseMs).uint64(origin.leaseMs);
   }
   writer.join();
 }
@@ -112,7 +111,6 @@ function readOriginPart(tag: number, reader: PeerReader, origin: NumberedOrigin)
   else if (tag === recordTags.madeAt) origin.madeAt = BigInt(reader.fixed64());
   else if (tag === recordTags.requestId) origin.requestId = reader.string();
   else if (tag === recordTags.restsOn) origin.restsOn = BigInt(reader.fixed64());
-  else if (tag === recordTags.leaseMs) origin.leaseMs = Number(reader.uint64());
   else reader.skip(tag & 7, tag >>> 3);
 }
 

@@ -108,7 +108,8 @@ export class DirectoryLock {
       await file.datasync();
     } catch (error: unknown) {
       // A full disk is reported by the reserve.
-      if ((error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error;
+      const { code } = error as NodeJS.ErrnoException;
+      if (code !== 'ENOSPC' && code !== 'EDQUOT') throw error;
     } finally {
       await file.close();
     }

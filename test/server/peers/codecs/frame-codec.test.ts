@@ -116,7 +116,6 @@ function wireRecord(record: VersionedValue): WireRecord {
     madeAt: origin?.madeAt ?? 0n,
     requestId: origin?.requestId ?? '',
     restsOn: origin?.restsOn,
-    leaseMs: origin?.leaseMs === undefined ? undefined : BigInt(origin.leaseMs),
   };
 }
 
