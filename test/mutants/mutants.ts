@@ -256,18 +256,6 @@ export const mutants: readonly Mutant[] = [
     profile: busy,
   },
   {
-    name: 'joins a clock query that was already sent',
-    firstSeed: 439,
-    edits: [
-      {
-        file: 'src/server/peers/open-requests.js',
-        find: 'takeFrame(nowMs) {\n        this.#clockQuery = undefined;',
-        replace: 'takeFrame(nowMs) {',
-      },
-    ],
-    profile: { ...busy, clockSkewMsMax: 240, delayMsMax: 30 },
-  },
-  {
     name: 'changes a record whose transaction has begun',
     edits: [
       {
@@ -574,12 +562,6 @@ export const paxosMutants: readonly Mutant[] = [
     profile: voting,
   },
   {
-    name: 'rejects a conditional write from a cached result that a put has superseded',
-    edits: [{ file: conditional, find: 'if (isNewest)', replace: 'if (true)' }],
-    firstSeed: 629,
-    profile: voting,
-  },
-  {
     name: 'does not complete an inherited proposal first',
     edits: [
       {
@@ -589,31 +571,6 @@ export const paxosMutants: readonly Mutant[] = [
       },
     ],
     profile: votingWithCuts,
-  },
-  {
-    name: 'reports a write as applied before a majority has stored it',
-    firstSeed: 239,
-    edits: [
-      {
-        file: conditional,
-        find: 'store.start(stored);',
-        replace:
-          'store.start(stored); if (this.#isOwn(record) && isOpen()) this.#succeed(record, undefined);',
-      },
-    ],
-    profile: votingWithCuts,
-  },
-  {
-    name: 'marks a vote as decisive although the coordinator has not accepted',
-    edits: [
-      {
-        file: 'src/server/coordinator/cas/acceptance.js',
-        find: 'this.#hasOwn && this.#decides(node);',
-        replace: 'this.#decides(node);',
-      },
-    ],
-    firstSeed: 430,
-    profile: { ...votingWithCuts, conditional: 0.5 },
   },
   {
     name: 'accepts under a ballot below the one it has promised',
@@ -699,6 +656,54 @@ export interface ScenarioPlant {
 }
 
 export const scenarioPlants: readonly ScenarioPlant[] = [
+  {
+    name: 'rejects a conditional write from a cached result that a put has superseded',
+    edits: [{ file: conditional, find: 'if (isNewest)', replace: 'if (true)' }],
+    test: [
+      'test/server/coordinator/cas/conditional-operation.test.js',
+      'caches no result that a put has superseded',
+    ],
+  },
+  {
+    name: 'reports a write as applied before a majority has stored it',
+    edits: [
+      {
+        file: conditional,
+        find: 'store.start(stored);',
+        replace:
+          'store.start(stored); if (this.#isOwn(record) && isOpen()) this.#succeed(record, undefined);',
+      },
+    ],
+    test: [
+      'test/server/coordinator/cas/conditional-operation.test.js',
+      'responds only once a majority has stored',
+    ],
+  },
+  {
+    name: 'joins a clock query that was already sent',
+    edits: [
+      {
+        file: 'src/server/peers/open-requests.js',
+        find: 'takeFrame(nowMs) {\n        this.#clockQuery = undefined;',
+        replace: 'takeFrame(nowMs) {',
+      },
+    ],
+    test: ['test/server/peers/peer-link-requests.test.js', 'coalesces queued clock queries'],
+  },
+  {
+    name: 'marks a vote as decisive although the coordinator has not accepted',
+    edits: [
+      {
+        file: 'src/server/coordinator/cas/acceptance.js',
+        find: 'this.#hasOwn && this.#decides(node);',
+        replace: 'this.#decides(node);',
+      },
+    ],
+    test: [
+      'test/server/coordinator/cas/conditional-operation.test.js',
+      'marks no request as decisive',
+    ],
+  },
   {
     name: 'skips the second differing subrange',
     edits: [

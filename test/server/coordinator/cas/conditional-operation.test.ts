@@ -219,6 +219,33 @@ describe('a conditional write', () => {
       assert.equal((await replicas.time.settle(write)).isApplied, true);
     });
 
+    it('marks no request as decisive if the local replica has refused', async () => {
+      replace(await written()).catch(() => undefined);
+      const [, own] = replicas.take();
+      own?.reply({ outcome: 'refused', reason: 'not-now' });
+      assert.deepEqual(
+        replicas.take().map(({ request }) => request.operation === 'accept' && !request.isDecisive),
+        [true, true],
+      );
+    });
+
+    it('responds only once a majority has stored the record', async () => {
+      const write = replace(await written());
+      askSecond().reply(replicas.holds(undefined));
+      await attemptIn(write);
+    });
+
+    it('caches no result that a put has superseded', async () => {
+      const record = await written();
+      const first = replace(record);
+      const queued = replace(record);
+      const { reply, version } = askSecond();
+      reply(replicas.holds(version));
+      replicas.take()[0]?.reply(replicas.holds({ clock: version.clock + 1n, node: 'c' }));
+      assert.equal((await replicas.time.settle(first)).isApplied, true);
+      await assert.rejects(replicas.time.settle(queued), { code: 'WRITE_TIMEOUT' });
+    });
+
     it('asks the third replica if the second is unresponsive', async () => {
       const record = await written();
       void replace(record);
