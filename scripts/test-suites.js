@@ -11,6 +11,10 @@ const isIntegration = (path) => path.startsWith('integration/');
 const isMarkedSlow = (path) => path.endsWith('.slow.test.js') || longSimulations.test(path);
 const isSlow = (path) => isMarkedSlow(path) || (isIntegration(path) && path !== smokeTest);
 
+/** These run in virtual time, so they can wait for the CPU while real nodes are idle. */
+export const isSlowSimulation = (path) =>
+  isMarkedSlow(path) && /^(mutants|scenarios|simulation)\//.test(path);
+
 /** Every file is in exactly one of `fast` and `slow`. */
 export const suites = {
   fast: (path) => !isSlow(path),
@@ -36,6 +40,7 @@ export function findTests(folder, suite, filters) {
 
 /** Minutes after which a file is considered hung. */
 export function timeoutMinutes(path) {
+  if (isSlowSimulation(path)) return 30;
   if (isMarkedSlow(path)) return 15;
   return isIntegration(path) ? 5 : 3;
 }
@@ -44,7 +49,6 @@ const cpuBound = [
   'benchmarks',
   'export',
   'greedy-clients',
-  'mutants',
   'nemesis',
   'pipeline',
   'zones',
@@ -53,5 +57,5 @@ const cpuBound = [
 
 /** Whether a file keeps two cores busy, so that it and a concurrent file would miss deadlines. */
 export function needsAllCores(path) {
-  return cpuBound.includes(/^(?:integration|mutants)\/([\w-]+)/.exec(path)?.[1]);
+  return cpuBound.includes(/^integration\/([\w-]+)/.exec(path)?.[1]);
 }

@@ -5,7 +5,14 @@ import { check } from './check.js';
 import { prepare } from './prepare.js';
 import { fail, root } from './process.js';
 import { runTestFile } from './test-file.js';
-import { findTests, needsAllCores, suites, timeoutMinutes } from './test-suites.js';
+import { runTestFileInBackground } from './test-file-in-background.js';
+import {
+  findTests,
+  isSlowSimulation,
+  needsAllCores,
+  suites,
+  timeoutMinutes,
+} from './test-suites.js';
 
 const help = `npm test -- [SUITE] [FILTER...] [options]
 
@@ -94,14 +101,14 @@ async function runFiles(files) {
 
   const running = new Set();
   const results = [];
-  const worker = async (queue) => {
+  const worker = async (queue, run = runTestFile) => {
     while (queue.length > 0 && !signal.aborted) {
       const path = queue.shift();
       const label = sourceOf(path);
       const timeoutMs = (isLong ? 60 : timeoutMinutes(path)) * 60_000;
       const startMs = performance.now();
       running.add(label);
-      const counts = await runTestFile(join(testFolder, path), {
+      const counts = await run(join(testFolder, path), {
         label,
         timeoutMs,
         signal,
@@ -115,10 +122,16 @@ async function runFiles(files) {
     console.log(`${results.length}/${files.length} files done; running ${[...running].join(', ')}`);
   }, progressEveryMs);
   // Full-length tests take measurements, so they run alone.
-  const exclusive = files.filter((path) => isLong || needsAllCores(path));
-  const shared = files.filter((path) => !exclusive.includes(path));
-  await Promise.all([worker(shared), worker(shared)]);
-  await worker(exclusive);
+  const background = files.filter((path) => !isLong && isSlowSimulation(path));
+  const foreground = files.filter((path) => !background.includes(path));
+  const exclusive = foreground.filter((path) => isLong || needsAllCores(path));
+  const shared = foreground.filter((path) => !exclusive.includes(path));
+  const runAll = async () => {
+    await Promise.all([worker(shared), worker(shared)]);
+    await worker(exclusive);
+    await worker(background);
+  };
+  await Promise.all([runAll(), worker(background, runTestFileInBackground)]);
   clearInterval(progress);
   return results;
 }
