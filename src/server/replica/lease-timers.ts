@@ -9,7 +9,7 @@ import { absentSince, type VersionedValue } from '../../model/versioned-value.ts
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { Leases } from '../protocol/ports.ts';
 import type { RecordStore } from '../storage/records/storage.ts';
-import { isCorruptionError } from './replica-reads.ts';
+import { versionUnlessCorrupt } from './replica-reads.ts';
 
 /** The dependencies of {@link LeaseTimers}. */
 export interface LeaseTimersContext extends Pick<NodeContext, 'clock' | 'ring'> {
@@ -56,7 +56,8 @@ export class LeaseTimers implements Leases {
     if (!isLeaseKey(key)) return;
     const isNewer = (than: Version | undefined) => compareVersions(record.version, than) > 0;
     const timed = this.#timers.get(bytesToMapKey(key))?.version;
-    if (isNewer(timed) && isNewer(this.#storedVersion(key))) this.#start(key, record);
+    if (isNewer(timed) && isNewer(versionUnlessCorrupt(this.#context.storage, key)))
+      this.#start(key, record);
   }
 
   isRunning(key: Uint8Array, record: VersionedValue | undefined): boolean | undefined {
@@ -96,14 +97,5 @@ export class LeaseTimers implements Leases {
     const nowMs = this.#context.clock.monotonicMs();
     for (const [key, { untilMs }] of this.#timers) if (untilMs <= nowMs) this.#timers.delete(key);
     this.#sweepSize = Math.max(sweepSizeMin, 2 * this.#timers.size);
-  }
-
-  #storedVersion(key: Uint8Array): Version | undefined {
-    try {
-      return this.#context.storage.versionOf(key);
-    } catch (error: unknown) {
-      if (!isCorruptionError(error)) throw error;
-      return undefined;
-    }
   }
 }

@@ -21,7 +21,7 @@ import {
 import { StorageError } from '../storage/tables/storage-error.ts';
 import type { StoreRequest } from './key-acceptor.ts';
 import type { ReplicaContext } from './replica-context.ts';
-import { isCorruptionError, type ReplicaReads } from './replica-reads.ts';
+import { isCorruptionError, type ReplicaReads, versionUnlessCorrupt } from './replica-reads.ts';
 import type { WriteAdmission } from './write-admission.ts';
 
 /**
@@ -150,12 +150,7 @@ export class ReplicaWrites {
   }
 
   #heldVersion(key: Uint8Array): Version | undefined {
-    try {
-      return this.#context.storage.versionOf(key);
-    } catch (error: unknown) {
-      if (!isCorruptionError(error)) throw error;
-      return undefined;
-    }
+    return versionUnlessCorrupt(this.#context.storage, key);
   }
 
   /** Ignores a record from the future and fetches the key from its other replicas instead. */
