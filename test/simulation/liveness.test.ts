@@ -34,6 +34,12 @@ describe('a healthy majority', () => {
       [],
       'behind a congested link',
     ],
+    [
+      'serves reads from full disks although the third replica is congested',
+      1653,
+      [0],
+      'behind a congested link',
+    ],
   ] as const) {
     it(behavior, async () => {
       assert.deepEqual((await runLivenessSeed({ seed, keptFaults, permanentFault })).problems, []);

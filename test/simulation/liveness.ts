@@ -13,6 +13,7 @@
  *
  * Some runs also step all clocks under lock contention, after phase 1 or before phase 4.
  */
+import { timeoutMsDefault } from '../../src/base/limits.ts';
 import { everything } from '../../src/model/key-range.ts';
 import { problemsOf } from '../checkers/check-history.ts';
 import { connectClient } from '../support/simulated-client.ts';
@@ -108,7 +109,10 @@ class LivenessRun {
       if (this.#profile.outageMs > 0) time.skip(this.#profile.outageMs, reconnectMs);
       await time.advance(reconnectMs);
       const stable = cluster.names.filter((node) => !intermittentFaults.has(unhealthy.get(node)));
-      await time.settle(this.#probeSteadyState(healthy(), stable), phaseMsMax);
+      // A full replica triggers GC rounds, during which creates wait for about four round trips.
+      const hasGc = [...unhealthy.values()].includes('down to its disk reserve');
+      const timeoutMs = hasGc ? timeoutMsDefault + 4 * this.#profile.roundTripMs : undefined;
+      await time.settle(this.#probeSteadyState(healthy(), stable, timeoutMs), phaseMsMax);
     }
     if (problems.length === 0 && this.#profile.fillsDisks) {
       const context = { cluster, clients: this.#clients, prober: this.#prober };
@@ -226,14 +230,18 @@ class LivenessRun {
     await client.close();
   }
 
-  async #probeSteadyState(healthy: readonly string[], stable: readonly string[]): Promise<void> {
+  async #probeSteadyState(
+    healthy: readonly string[],
+    stable: readonly string[],
+    timeoutMs: number | undefined,
+  ): Promise<void> {
     const cluster = this.#cluster;
     const coordinator = this.#random.pick(this.#serving(healthy));
-    const client = await connectClient(cluster, { coordinator });
+    const client = await connectClient(cluster, { coordinator, timeoutMs });
     await this.#prober.probeAll(`steady state via ${coordinator}`, client, ['old', 'new']);
     await client.close();
     const reports = this.#serving(stable).map((node) =>
-      statusProblems(cluster, node, !healthy.includes(node)),
+      statusProblems(cluster, node, !healthy.includes(node), timeoutMs),
     );
     this.#prober.problems.push(...(await Promise.all(reports)).flat());
   }

@@ -9,8 +9,9 @@ export async function statusProblems(
   cluster: SimulatedCluster,
   node: string,
   mayExit = false,
+  timeoutMs?: number,
 ): Promise<string[]> {
-  const client = await connectClient(cluster, { coordinator: node });
+  const client = await connectClient(cluster, { coordinator: node, timeoutMs });
   const { ring } = cluster;
   const keys = ring.heldRanges().map(({ first }) => keyOnToken(ring, first, node));
   const calls = keys.map((key) => client.increment(key, 1, { ttlMs: 1 }));

@@ -53,6 +53,7 @@ export class ReadCore {
   readonly #isOrdered: (record: VersionedValue) => boolean;
   /** An ordered record that was the newest of a quorum. The read returns it and no newer one. */
   #pinned: VersionedValue | undefined;
+  #sparesFull: boolean;
   #fetchingFrom: string | undefined;
   #fetchingVersion: Version | undefined;
 
@@ -60,6 +61,7 @@ export class ReadCore {
   constructor(plan: ReplicaPlan, isOrdered: (record: VersionedValue) => boolean = () => false) {
     this.#plan = plan;
     this.#isOrdered = isOrdered;
+    this.#sparesFull = plan.readable.some((node) => !plan.writable.includes(node));
     this.#asked = new NodeSet(plan.replicas);
     this.#failed = new NodeSet(plan.replicas);
     this.#held = new NodeMap(plan.replicas);
@@ -119,6 +121,16 @@ export class ReadCore {
   markFetching(node: string): void {
     this.#fetchingFrom = node;
     this.#fetchingVersion = this.#held.get(node);
+  }
+
+  /** Whether write-backs still avoid a replica whose disk is full. */
+  get sparesFull(): boolean {
+    return this.#sparesFull;
+  }
+
+  /** Allows write-backs to full replicas, because the others are too slow. */
+  stopSparingFull(): void {
+    this.#sparesFull = false;
   }
 
   /** How many replicas have answered. */
@@ -230,9 +242,9 @@ export class ReadCore {
     // A full replica has little space for write-backs, so it gets one only if no reply can replace it.
     const unasked = readable.find((node) => isFull(node) && !this.#asked.has(node));
     if (unasked !== undefined) return { kind: 'ask', node: unasked };
-    const isLastResort = behind
-      .filter(isFirst)
-      .every((node) => isFull(node) && this.#held.has(node));
+    const isLastResort =
+      !this.#sparesFull ||
+      behind.filter(isFirst).every((node) => isFull(node) && this.#held.has(node));
     const nodes = unsent.filter((node) => isFirst(node) && (isLastResort || !isFull(node)));
     return nodes.length === 0 ? { kind: 'wait' } : { kind: 'write-back', record, nodes, isHeld };
   }

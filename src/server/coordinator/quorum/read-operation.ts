@@ -121,10 +121,15 @@ export class ReadOperation implements Operation {
     return this.#cancellation.callback();
   }
 
+  get #sparingEndsMs(): number {
+    return this.#startMs + (this.#deadlineMs - this.#startMs) / 4;
+  }
+
   #armTimer(nowMs: number): void {
     const { deadlines, hedgingDelay } = this.#context;
     const isMoreToAsk = this.#core.nextToAsk() !== undefined;
-    const atMs = isMoreToAsk ? nowMs + hedgingDelay.ms : this.#deadlineMs;
+    const laterMs = this.#core.sparesFull ? this.#sparingEndsMs : this.#deadlineMs;
+    const atMs = isMoreToAsk ? nowMs + hedgingDelay.ms : laterMs;
     this.#deadline = deadlines.add(this, Math.min(atMs, this.#deadlineMs));
   }
 
@@ -258,6 +263,10 @@ export class ReadOperation implements Operation {
     if (nowMs >= this.#deadlineMs) return this.#fail('READ_TIMEOUT', {});
     const node = this.#core.nextToAsk();
     if (node !== undefined) this.#ask(node, !this.#plan.isLinearizable, nowMs);
+    else if (nowMs >= this.#sparingEndsMs) {
+      this.#core.stopSparingFull();
+      this.#advance();
+    }
     if (!this.#isEnded) this.#armTimer(nowMs);
   }
 
