@@ -189,7 +189,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'counts a refusal as an acknowledgement',
-    firstSeed: 16,
+    firstSeed: 21,
     edits: [
       {
         file: write,
@@ -224,6 +224,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'acknowledges a superseded write before the newer version is durable',
+    firstSeed: 8,
     edits: [
       {
         file: 'src/server/storage/records/record-writer.js',
@@ -257,6 +258,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'changes a record whose transaction has begun',
+    firstSeed: 4,
     edits: [
       {
         file: 'src/server/storage/records/record-writer.js',
@@ -268,6 +270,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'reports the timestamp of the last write instead of the highest',
+    firstSeed: 24,
     edits: [
       {
         file: 'src/server/storage/records/newest-clock.js',
@@ -276,7 +279,6 @@ export const mutants: readonly Mutant[] = [
       },
     ],
     profile: { ...busy, clockSkewMsMax: 240, keys: [7, 8] },
-    firstSeed: 9,
   },
   {
     name: 'deletes without a tombstone',
@@ -303,7 +305,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'ignores a failed flush',
-    firstSeed: 36,
+    firstSeed: 51,
     edits: [
       {
         file: 'src/server/storage/tables/group-commit.js',
@@ -371,7 +373,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'marks no tokens dirty after a crash',
-    firstSeed: 75,
+    firstSeed: 76,
     edits: [
       {
         file: 'src/server/hinted-handoff/dirty-tokens.js',
@@ -574,7 +576,7 @@ export const paxosMutants: readonly Mutant[] = [
   },
   {
     name: 'accepts under a ballot below the one it has promised',
-    firstSeed: 5,
+    firstSeed: 6,
     edits: [{ file: voter, find: 'if (!mayAccept(promised, ballot))', replace: 'if (false)' }],
     profile: votingWithCuts,
   },
@@ -615,7 +617,7 @@ export const paxosMutants: readonly Mutant[] = [
   },
   {
     name: 'serves reads after a restart that may have lost a visible write',
-    firstSeed: 50,
+    firstSeed: 68,
     edits: [
       {
         file: 'src/server/replica/request-router.js',
@@ -627,7 +629,7 @@ export const paxosMutants: readonly Mutant[] = [
   },
   {
     name: 'evaluates conditions after a restart that may have lost a visible write',
-    firstSeed: 48,
+    firstSeed: 77,
     edits: [
       { file: voter, find: 'if (condition && storage.isDoubted(key))', replace: 'if (false)' },
     ],
@@ -635,7 +637,7 @@ export const paxosMutants: readonly Mutant[] = [
   },
   {
     name: 'trusts its records after a restart without Paxos repair',
-    firstSeed: 33,
+    firstSeed: 34,
     edits: [
       {
         file: 'src/server/repair/paxos-repair.js',

@@ -49,7 +49,7 @@ export const procedureMutants: readonly Mutant[] = [
   {
     ...procedures,
     name: 'shrinks a preference list without streaming',
-    firstSeed: 54,
+    firstSeed: 18,
     edits: [
       {
         file: 'src/server/ring/ring-change.js',
