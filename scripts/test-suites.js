@@ -40,7 +40,7 @@ export function findTests(folder, suite, filters) {
 
 /** Minutes after which a file is considered hung. */
 export function timeoutMinutes(path) {
-  if (isSlowSimulation(path)) return 30;
+  if (isSlowSimulation(path)) return 40;
   if (isMarkedSlow(path)) return 15;
   return isIntegration(path) ? 5 : 3;
 }

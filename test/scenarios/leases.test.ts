@@ -108,6 +108,17 @@ describe('a lease', () => {
     assert.deepEqual(events, ['first ends', 'second starts']);
   });
 
+  it('is renewed at once when the wall clock jumps, as after a suspension', async () => {
+    const { time, client } = await start();
+    const versions = client.lock('a', { ttlMs: 600_000 }, async ({ token }) => {
+      time.wallOffsetMs += hourMs;
+      await time.sleep(5_000);
+      return [token, (await client.getEntry('lock:a')).version];
+    });
+    const [before, after] = await time.settle(versions);
+    assert.notEqual(after, before);
+  });
+
   it('passes to a waiter if its holder dies and clocks are set back', async () => {
     const { time, client, setClocks, take } = await start();
     await take('lock:a', 10_000);

@@ -24,8 +24,8 @@ export interface HeldLock {
  *
  * The holder judges the lease's validity by its own monotonic clock only. Validity is measured from
  * before the write was sent and is shorter than the TTL, because clocks drift, and because earlier
- * releases enforce expiry with wall clocks that may differ by 500 ms. A process that is paused past that deadline has lost the
- * lease, whatever responses it finds on resuming.
+ * releases enforce expiry with wall clocks that may differ by 500 ms. A process that is paused past
+ * that deadline has lost the lease, whatever responses it finds on resuming.
  *
  * No timeout can stop a process that is paused between checking the signal and writing. The fencing
  * token covers that case: a resource is safe if it rejects tokens older than the newest it has seen
@@ -110,7 +110,7 @@ export class Lease implements HeldLock {
 
   /** How long the lease is valid after a write is sent, with margins for clock drift and skew. */
   get #validityMs(): number {
-    return Math.min(this.#ttlMs, leaseMsMax) * 0.9 - clockSkewMsMax;
+    return this.#ttlMs * 0.9 - clockSkewMsMax;
   }
 
   get #isExpired(): boolean {
@@ -124,7 +124,9 @@ export class Lease implements HeldLock {
     const leftMs = this.#validUntilMs - clock.monotonicMs();
     this.#expiryTimer?.cancel();
     this.#expiryTimer = clock.schedule(leftMs, () => this.#lose());
-    const renewInMs = Math.max(0, leftMs - this.#validityMs * (2 / 3));
+    // Replicas time a lease for at most `leaseMsMax`.
+    const reserveMs = Math.max(this.#validityMs * (2 / 3), this.#validityMs - leaseMsMax / 3);
+    const renewInMs = Math.max(0, leftMs - reserveMs);
     this.#scheduleRenewal(clock.monotonicMs() + renewInMs, clock.realtimeMs() + renewInMs);
   }
 
