@@ -1,4 +1,4 @@
-import { asBuffer } from '../base/bytes.ts';
+import { asBuffer, startsWith } from '../base/bytes.ts';
 import { clockToMs } from './version.ts';
 import type { VersionedValue } from './versioned-value.ts';
 
@@ -70,9 +70,4 @@ export function leaseDurationOf(
 export function leaseWriteTime(clock: bigint, ttlMs: number): bigint {
   const index = durationsMs.findIndex((ms) => ms >= Math.min(ttlMs, leaseMsMax));
   return clock + ((BigInt(durationMarker + index) - clock) & durationBits);
-}
-
-function startsWith(bytes: Uint8Array, prefix: Uint8Array): boolean {
-  for (let at = 0; at < prefix.length; at++) if (bytes[at] !== prefix[at]) return false;
-  return true;
 }

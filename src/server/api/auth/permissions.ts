@@ -1,4 +1,4 @@
-import { asBuffer, compareBytes } from '../../../base/bytes.ts';
+import { compareBytes, startsWith } from '../../../base/bytes.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import { commonRange, type KeyRange, rangeOfPrefix } from '../../../model/key-range.ts';
 import { formatKey } from '../../config/key-spelling.ts';
@@ -43,9 +43,4 @@ export function permissionDenied({ name }: User, verb: string, prefix?: Uint8Arr
   const keys = shown === '' ? 'all keys' : `keys that begin with "${shown}"`;
   const message = `${name} may not ${verb} ${keys}: a role in the users file can allow it`;
   return new QuorateError('PERMISSION_DENIED', { ...details, prefix: shown }, message);
-}
-
-function startsWith(key: Uint8Array, prefix: Uint8Array): boolean {
-  if (key.length < prefix.length) return false;
-  return asBuffer(key).compare(prefix, 0, prefix.length, 0, prefix.length) === 0;
 }
