@@ -14,6 +14,7 @@ export const rarePaths = [
   'founding: baseline follows a rollback',
   'founding: node needs a seed',
   'gc: full replica skips a record',
+  'gc: tombstones outnumber live keys',
   'gc: recovery decides a round',
   'gc: round waits for a lease',
   'hints: dropped by an operator',
@@ -34,6 +35,8 @@ export const rarePaths = [
   'storage: reserve alarm is raised',
   'stream: batch is full',
   'stream: proposal is copied',
+  'watch: change log is restored',
+  'watch: resumes from a minority of the logs',
 ] as const;
 
 export type RarePath = (typeof rarePaths)[number];

@@ -38,6 +38,11 @@ export class PackedRecord implements KeyedRecord {
     return this.memory.subarray(this.keyStart, this.start);
   }
 
+  /** The key as `bytesToMapKey` returns it. */
+  get mapKey(): string {
+    return this.memory.toString('latin1', this.keyStart, this.start);
+  }
+
   get record(): VersionedValue {
     return recordIn(this.memory.subarray(this.start, this.end));
   }

@@ -140,6 +140,29 @@ export function expireTimeIn(bytes: Uint8Array): number | undefined {
   return Number(asBuffer(bytes).readBigUInt64BE(nameEndOf(bytes)));
 }
 
+/** Whether a record is a tombstone, or a value that had expired by a Unix time. */
+export function isGoneBy(bytes: Uint8Array, timeMs: number): boolean {
+  const flags = bytes[flagsOffset] ?? 0;
+  if ((flags & expiryFlag) === 0) return (flags & kindMask) === tombstoneKind;
+  return millisecondsAt(bytes, nameEndOf(bytes), expiryBytes) <= timeMs;
+}
+
+/** The milliseconds of a record's `absentSince`, without decoding it; infinite if it is lasting. */
+export function absentSinceMsIn(bytes: Uint8Array): number {
+  if (isLasting(bytes)) return Number.POSITIVE_INFINITY;
+  const originOffset = numberOffsetOf(bytes);
+  const madeAtOffset = originOffset === undefined ? clockOffset : originOffset + 8;
+  const madeAtMs = millisecondsAt(bytes, madeAtOffset, clockMsBytes);
+  if (((bytes[flagsOffset] ?? 0) & expiryFlag) === 0) return madeAtMs;
+  return Math.max(madeAtMs, millisecondsAt(bytes, nameEndOf(bytes), expiryBytes));
+}
+
+function millisecondsAt(bytes: Uint8Array, offset: number, length: number): number {
+  let timeMs = 0;
+  for (let at = offset; at < offset + length; at++) timeMs = timeMs * 256 + (bytes[at] ?? 0);
+  return timeMs;
+}
+
 /** Whether the flags and lengths are consistent, which a valid checksum does not prove. */
 export function isRecord(bytes: Uint8Array, start = 0, end = bytes.length): boolean {
   if (end - start < nameOffset || bytes[start + sumBytes] !== format) return false;
@@ -200,6 +223,7 @@ const format = 1;
 const flagsOffset = 5;
 /** The clock of a version has eight bytes, of which the first six are its milliseconds. */
 export const clockOffset = 6;
+const clockMsBytes = 6;
 export const nameLengthOffset = 14;
 export const nameOffset = 15;
 const nameBytesMax = 255;

@@ -5,6 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { availableParallelism, totalmem } from 'node:os';
 import { posix } from 'node:path';
+import { getHeapStatistics } from 'node:v8';
 
 export interface ResourceLimits {
   /** Whole cores, at least 1. A fractional quota is rounded down to avoid throttling. */
@@ -43,6 +44,14 @@ export function resourceLimits(
     cores: Math.max(1, Math.floor(Math.min(machine.cores, ...quotas.filter(isLimit)))),
     memoryBytes: Math.min(machine.memoryBytes, ...sizes.filter(isLimit)),
   };
+}
+
+/**
+ * The memory that a node's quotas follow. By default V8 limits the heap to at most half of the
+ * machine's memory, so a smaller heap counts like a smaller machine.
+ */
+export function quotaMemoryBytes(): number {
+  return Math.min(resourceLimits().memoryBytes, 2 * getHeapStatistics().heap_size_limit);
 }
 
 /** Scales a buffer quota down for a node with less than 2 GiB of memory. */

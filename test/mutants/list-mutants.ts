@@ -29,8 +29,8 @@ export const listMutants: readonly Mutant[] = [
     edits: [
       {
         file: core,
-        find: 'held?.holders === slices.length && !doubtful.has(name)',
-        replace: 'held !== undefined',
+        find: 'isUnanimous ? record : undefined',
+        replace: 'record',
       },
     ],
     profile: listing,
@@ -40,8 +40,9 @@ export const listMutants: readonly Mutant[] = [
     edits: [
       {
         file: core,
-        find: 'else if (isCovered(key))',
-        replace: 'else if (false)',
+        find: 'holdersOf(record.key)?.set(node, record);',
+        replace:
+          'if (node === [...slices.keys()][0] || found.has(record.mapKey)) holdersOf(record.key)?.set(node, record);',
       },
     ],
     profile: { ...listing, nodes: 3, keys: manyKeys, writes: 0.5, deletes: 0 },
@@ -81,7 +82,7 @@ export const listScenarioPlants: readonly ScenarioPlant[] = [
   {
     name: 'merges list slices that end at different keys',
     edits: [
-      { file: core, find: 'if (this.#slices.size === 0)', replace: 'if (false)' },
+      { file: core, find: 'if (this.#slices.size === 0 && !isUniform)', replace: 'if (false)' },
       { file: core, find: 'this.#slices.clear();', replace: '' },
     ],
     test: everyKeyOnce,
@@ -90,7 +91,7 @@ export const listScenarioPlants: readonly ScenarioPlant[] = [
     name: 'starts each list batch with the last key of the previous batch',
     edits: [
       {
-        file: 'src/server/coordinator/list/list-operation.js',
+        file: 'src/server/coordinator/list/page-reader.js',
         find: 'rangeBehind(all, last, isReverse)',
         replace: '{ ...all, start: last }',
       },

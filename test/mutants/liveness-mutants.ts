@@ -94,7 +94,7 @@ export const livenessScenarioMutants: readonly ScenarioPlant[] = [
     name: 'resumes a watch across expiries that GC has removed',
     edits: [
       {
-        file: 'src/server/watch/feed.js',
+        file: 'src/server/watch/missed-keys.js',
         find: 'follower.retainsExpiriesSince(timeMs)',
         replace: 'true',
       },

@@ -7,6 +7,9 @@ const core = 'src/server/watch/feed-core.js';
 const coreTest = 'test/server/watch/feed-core.test.js';
 const feed = 'src/server/watch/feed.js';
 const follower = 'src/server/watch/replica-follower.js';
+const sync = 'src/server/watch/feed-sync.js';
+const missed = 'src/server/watch/missed-keys.js';
+const restarts = 'test/scenarios/watch-restarts.test.js';
 const changes = 'src/server/replica/recent-changes.js';
 const scenarios = 'test/scenarios/watches.test.js';
 
@@ -48,14 +51,10 @@ export const watchScenarioPlants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: core,
-        find: 'if (compareVersions(this.#knownOf(mapKey)?.version, version) >= 0)',
+        find: 'if (compareVersions(this.#known.get(mapKey), report.version) >= 0)',
         replace: 'if (false)',
       },
-      {
-        file: core,
-        find: 'return isOld || after >= generation ? undefined : { after, upTo: generation };',
-        replace: 'return { after: 0, upTo: generation };',
-      },
+      { file: core, find: 'if (order < 0)', replace: 'if (false)' },
     ],
     test: [coreTest, 'emits no duplicate or older version'],
   },
@@ -64,15 +63,15 @@ export const watchScenarioPlants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: core,
-        find: 'return by.length > 0 && isMet(this.#quorumsOf(mapKey), (node) => by.includes(node));',
-        replace: 'return by.length > 0;',
+        find: 'return reports.length > 0 && isMet(this.#quorumsOf(mapKey), hasReported);',
+        replace: 'return reports.length > 0;',
       },
     ],
     test: [scenarios, 'reports a partial write only after a majority holds it'],
   },
   {
     name: 'follows a new replica without an initial scan',
-    edits: [{ file: follower, find: 'if (!(await this.#listAll()))', replace: 'if (false)' }],
+    edits: [{ file: follower, find: 'if (!(await synchronize()))', replace: 'if (false)' }],
     test: [scenarios, 'finds a write whose only surviving replica has restarted'],
   },
   {
@@ -80,8 +79,8 @@ export const watchScenarioPlants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: changes,
-        find: 'return memory === this.#memory && number >=',
-        replace: 'return number >=',
+        find: 'const end = memory === this.#memory ?',
+        replace: 'const end = true ?',
       },
     ],
     test: [scenarios, 'does not reuse a change position after a replica restarts'],
@@ -90,9 +89,9 @@ export const watchScenarioPlants: readonly ScenarioPlant[] = [
     name: 'catches up a watcher from only one replica',
     edits: [
       {
-        file: feed,
-        find: 'const isCaughtUp = () => this.hasMajorities((node) => caughtUp.has(node));',
-        replace: 'const isCaughtUp = () => caughtUp.size > 0;',
+        file: missed,
+        find: 'nodes.includes(node), required);',
+        replace: 'nodes.includes(node), 1);',
       },
     ],
     test: [scenarios, 'queries a majority for events that a client missed'],
@@ -121,7 +120,7 @@ export const watchScenarioPlants: readonly ScenarioPlant[] = [
   },
   {
     name: 'ignores keys that a replica no longer lists',
-    edits: [{ file: follower, find: 'core.reportMissing(', replace: '(() => {})(' }],
+    edits: [{ file: sync, find: 'of core.unconfirmed())', replace: 'of [])' }],
     test: [scenarios, 'reports a key as deleted once no replica lists it'],
   },
   {
@@ -129,7 +128,7 @@ export const watchScenarioPlants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: feed,
-        find: 'this.#expireLater(mapKey, found.isPresent ? expireTimeMs : undefined);',
+        find: 'this.#context.expiries.set(reading.mapKey, change.expireTimeMs, found.isPresent);',
         replace: '',
       },
     ],
@@ -137,9 +136,7 @@ export const watchScenarioPlants: readonly ScenarioPlant[] = [
   },
   {
     name: 'omits keys that expired while a watcher was disconnected',
-    edits: [
-      { file: feed, find: 'for (const mapKey of expired)', replace: 'for (const mapKey of [])' },
-    ],
+    edits: [{ file: missed, find: 'expiries.since(this.#position.timeMs)', replace: '[]' }],
     test: [scenarios, 'reports keys that expired while the client was disconnected'],
   },
   {
@@ -147,22 +144,15 @@ export const watchScenarioPlants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: 'src/server/watch/watches.js',
-        find: 'range.followRing();',
-        replace: 'range.toString();',
+        find: 'feed.followRing();',
+        replace: 'feed.toString();',
       },
     ],
     test: [scenarios, 'continues when its keys move to other replicas'],
   },
   {
     name: 'advances before a read has found the reported version',
-    edits: [
-      { file: core, find: 'if (compareVersions(newest, named) < 0)', replace: 'if (false)' },
-      {
-        file: core,
-        find: 'if (!isWanted && compareVersions(newest, open.version) >= 0)',
-        replace: 'if (!isWanted)',
-      },
-    ],
+    edits: [{ file: core, find: 'compareVersions(report.version, read) <= 0', replace: 'true' }],
     test: [coreTest, 'until a read finds the reported version'],
   },
   {
@@ -170,11 +160,27 @@ export const watchScenarioPlants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: core,
-        find: 'const isEarly = generation < this.#generation && isChanged;',
-        replace: 'const isEarly = false;',
+        find: 'if (isChanged && generation < this.#generation)',
+        replace: 'if (false)',
       },
     ],
     test: [coreTest, 'reads again for a watcher that joined meanwhile'],
+  },
+  {
+    name: 'resumes from one change log without comparing that replica',
+    edits: [{ file: missed, find: '!holdsNewest(nodes, key)', replace: 'false' }],
+    test: [restarts, 'receives a write that a running feed has settled without this replica'],
+  },
+  {
+    name: 'leaves tombstones out of the digest of a slice',
+    edits: [
+      {
+        file: 'src/server/replica/replica-slices.js',
+        find: 'if (tokens.has(token))',
+        replace: 'if (tokens.has(token) && !isGoneBy(record, 0))',
+      },
+    ],
+    test: ['test/scenarios/deleted-keys.test.js', 'once a list has skipped a partial delete'],
   },
   {
     name: 'buffers events without limit for stalled watchers',

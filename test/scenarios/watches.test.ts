@@ -104,7 +104,7 @@ describe('a watch', () => {
     assert.ok(news.every(({ value }) => value?.isCurrent));
     assert.equal(watches.count, 1_000);
     for (const cancel of cancels) cancel();
-    await Promise.all(opened.slice(0, 1_000).map((watch) => watch.next()));
+    await cluster.time.settle(Promise.all(opened.slice(0, 1_000).map((watch) => watch.next())));
     assert.equal(watches.count, 0);
     // Ranges with no watchers left, such as a lock's after the wait, no longer count toward the
     // limit.

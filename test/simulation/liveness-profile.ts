@@ -14,6 +14,8 @@ export interface LivenessProfile extends Profile {
   readonly outageMs: number;
   /** Whether the disks of the healthy nodes fill up at the end. */
   readonly fillsDisks: boolean;
+  /** Whether a range of tombstones, which one replica has missed, is due for early GC. */
+  readonly hasFinishedJobs: boolean;
   /** Whether all clocks step before the faults, or once the permanent ones are in place. */
   readonly stepsClocks: 'never' | 'first' | 'last';
 }
@@ -50,6 +52,7 @@ export function livenessProfileOf(seed: number, wanted: Partial<Profile> = {}): 
     fillsDisks: random.fraction() < 0.2,
     // After a backward step, writes resume only if no node runs 0.1.0.
     stepsClocks: base.olderReleases.includes('0.1.0') ? 'never' : random.pick(clockPhases),
+    hasFinishedJobs: random.fraction() < 0.15,
     ...wanted,
   };
 }

@@ -13,12 +13,15 @@
  *
  * Some runs also step all clocks under lock contention, after phase 1 or before phase 4.
  */
+import assert from 'node:assert/strict';
 import { timeoutMsDefault } from '../../src/base/limits.ts';
 import { everything } from '../../src/model/key-range.ts';
 import { problemsOf } from '../checkers/check-history.ts';
+import { firstKeys } from '../support/queue-head.ts';
 import { connectClient } from '../support/simulated-client.ts';
 import { type SimulatedCluster, textValue } from '../support/simulated-cluster.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
+import { numberedKeys, storeKeys } from '../support/stored-keys.ts';
 import { Clients, keysOf } from './clients.ts';
 import { probeClockSteps } from './clock-steps.ts';
 import { type Fault, Faults, isDiskFault, planFaults } from './faults.ts';
@@ -85,6 +88,7 @@ class LivenessRun {
     const healthy = () => cluster.names.filter((node) => !unhealthy.has(node));
     network.onArrival = (from, to) => this.#trace.add(`${time.nowMs}${from}${to}`);
     await this.#age();
+    if (this.#profile.hasFinishedJobs) await this.#finishJobs();
     if (this.#profile.stepsClocks === 'first') await this.#stepClocks(cluster.names);
     const { load } = await this.#injectFaults(
       planned.filter((_, index) => keptFaults?.includes(index) ?? true),
@@ -149,6 +153,13 @@ class LivenessRun {
     const isAged = (token: number) =>
       cluster.gcThresholdOf(cluster.ring.ownerOf(token), token) > 0n;
     await time.until(() => tokens.every(isAged), phaseMsMax, 500);
+  }
+
+  /** Leaves enough adjacent tombstones for early GC, on all replicas but one. */
+  async #finishJobs(): Promise<void> {
+    const jobs = numberedKeys('finished/', 500);
+    await storeKeys(this.#cluster, jobs, 'job');
+    await storeKeys(this.#cluster, jobs, undefined, this.#random.pick(this.#cluster.names));
   }
 
   #stepClocks(nodes: readonly string[]): Promise<void> {
@@ -239,6 +250,11 @@ class LivenessRun {
     const coordinator = this.#random.pick(this.#serving(healthy));
     const client = await connectClient(cluster, { coordinator, timeoutMs });
     await this.#prober.probeAll(`steady state via ${coordinator}`, client, ['old', 'new']);
+    if (this.#profile.hasFinishedJobs) {
+      await this.#prober.expect('finished jobs', async () => {
+        assert.deepEqual(await firstKeys(client, 'finished/'), [undefined, undefined]);
+      });
+    }
     await client.close();
     const reports = this.#serving(stable).map((node) =>
       statusProblems(cluster, node, !healthy.includes(node), timeoutMs),

@@ -60,6 +60,8 @@ export interface SimulatedClusterOptions {
   /** Chooses the release of one node at each start; takes precedence over `release`. */
   readonly releaseOf?: (node: string) => Release | undefined;
   readonly scrubPassMs?: number;
+  /** The memory that scales each node's quotas; unlimited by default. */
+  readonly memoryBytes?: number;
   readonly tombstoneAgeMs?: number;
   readonly onOutdated?: (node: string) => void;
   /** Whether a node accepts the loss of records that several replicas have lost. */
@@ -461,7 +463,9 @@ export class SimulatedCluster {
   }
 
   #context(node: string, clock: Clock): Omit<NodeContext, 'ring'> {
-    return { node, clock, random: this.random, logger: this.loggerOf(node) };
+    const { memoryBytes } = this.#options;
+    const context = { node, clock, random: this.random, logger: this.loggerOf(node) };
+    return { ...context, ...(memoryBytes !== undefined && { memoryBytes }) };
   }
 
   get #clusterId(): string {

@@ -149,7 +149,7 @@ function nodeArgs(
     `--startup-window=${args.startupWindow}ms`,
     // Local nodes already compete for the same cores.
     '--workers=0',
-    `--tombstone-age=${args.tombstoneAge}ms`,
+    ...(args.tombstoneAge === undefined ? [] : [`--tombstone-age=${args.tombstoneAge}ms`]),
     ...dataFlagsOf(args, name),
     `--restore=${args.restore && seed === undefined}`,
     ...(seed === undefined ? [] : [`--join=${seed}`]),

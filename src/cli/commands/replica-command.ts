@@ -106,7 +106,7 @@ async function serve(
       }),
       ...securityOptions(args),
       doors: args.workers ?? 0,
-      tombstoneAgeMs: args.tombstoneAge,
+      ...(args.tombstoneAge !== undefined && { tombstoneAgeMs: args.tombstoneAge }),
       ...(hintLimit !== undefined && { hintLimits: { hintsPerTargetMax: hintLimit } }),
     },
   );

@@ -30,9 +30,8 @@ export const nodeFlags = {
     'maximum number of hints stored for each other node [default: 100000]',
     (text) => readWholeNumber(text, '--hint-limit', 1, 100_000_000),
   ),
-  tombstoneAge: preset(
-    '10d',
-    'minimum age of a tombstone before it can be garbage-collected',
+  tombstoneAge: optional(
+    'minimum age of a tombstone before it can be garbage-collected [default: 10d, or 5m where tombstones outnumber live keys]',
     parseDuration,
   ),
   startupWindow: preset(

@@ -36,6 +36,11 @@ export interface StreamingCallComponents {
  * continues.
  */
 const stallMsMax = 20_000;
+/**
+ * How long an endless call retries while nodes refuse it as overloaded. A call that has been running waits
+ * longer, because the clients of a failed node all arrive at the others at once.
+ */
+const refusedMsMax = { new: 1_000, running: 30_000 };
 
 /**
  * Runs a streaming call, failing over to another node whenever the current one fails.
@@ -73,7 +78,7 @@ export async function* follow<Response, Item>(
         const error = QuorateError.from(thrown);
         trace?.attemptFailed(link?.address, error);
         failures.noteTimeout(link, error, openedAtMs);
-        failures.throwIfFinal(error);
+        failures.throwIfFinal(link, error);
         call.onFailure?.(error);
       }
       await failures.backOff(link, signal);
@@ -134,6 +139,8 @@ class RetryState {
   #links: readonly NodeLink[] = [];
   #sinceMs: number | undefined;
   #tries = 0;
+  #refusals: { readonly sinceMs: number; readonly links: Set<NodeLink> } | undefined;
+  #refusedMsMax = refusedMsMax.new;
 
   constructor(context: StreamingCallComponents, patienceMs: number) {
     this.#context = context;
@@ -148,6 +155,8 @@ class RetryState {
     this.#links = [];
     this.#sinceMs = undefined;
     this.#tries = 0;
+    this.#refusals = undefined;
+    this.#refusedMsMax = refusedMsMax.running;
   }
 
   /** Makes later calls avoid a node that timed out waiting for its peers. */
@@ -158,12 +167,19 @@ class RetryState {
   }
 
   /** Rethrows the error if it is not retryable or the retry period has run out. */
-  throwIfFinal(error: QuorateError): void {
+  throwIfFinal(link: NodeLink | undefined, error: QuorateError): void {
     const nowMs = this.#context.clock.monotonicMs();
     this.#sinceMs ??= nowMs;
     // Closing a connection fails its streams with CANCELLED.
     const isRetryable = error.retryable || error.code === 'CANCELLED';
     if (!isRetryable || nowMs - this.#sinceMs >= this.#patienceMs) throw error;
+    const isEndless = this.#patienceMs === Number.POSITIVE_INFINITY;
+    if (!isEndless || error.code !== 'OVERLOADED' || link === undefined) return;
+    this.#refusals ??= { sinceMs: nowMs, links: new Set() };
+    const { sinceMs, links } = this.#refusals;
+    // A node is asked a second time only after all others have been tried.
+    if (links.has(link) && nowMs - sinceMs >= this.#refusedMsMax) throw error;
+    links.add(link);
   }
 
   /** Marks the link as failed and waits before the next attempt. */

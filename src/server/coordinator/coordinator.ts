@@ -25,9 +25,9 @@ import { AdmissionControl } from './admission-control.ts';
 import { acceptorsOf } from './cas/acceptor-group.ts';
 import { CasScheduler } from './cas/cas-scheduler.ts';
 import { type ListContext, ListOperation } from './list/list-operation.ts';
+import { type Comparison, PageReader } from './list/page-reader.ts';
 import { probeEmptyRange } from './list/probe-empty-range.ts';
 import type { CoordinatorContext, Operation, OperationContext } from './plan/context.ts';
-import { hadExpired, unjudged } from './plan/expiry.ts';
 import { HedgingDelay } from './plan/hedging-delay.ts';
 import {
   requireCapacity,
@@ -80,9 +80,9 @@ export class Coordinator {
       ...this.#context,
       get: (request) => this.get(request),
       refusal: () => this.#admission.refusal(),
+      pageReads: new Semaphore(listsReadingMax),
       openLists: {
         count: 0,
-        reads: new Semaphore(listsReadingMax),
         joined: new RequestCoalescer(() => sleep(context.clock, coalesceMsMax)),
       },
     };
@@ -137,16 +137,8 @@ export class Coordinator {
     query: ListQuery,
     onCancel?: (cancel: () => void) => void,
   ): AsyncIterable<readonly PackedRecord[]> {
-    const { node } = this.#context;
-    const isListed = (packed: PackedRecord, askedAtMs: number) => {
-      if (packed.isLasting) return true;
-      const { value } = packed.record;
-      if (value?.expireTimeMs === undefined) return false;
-      const isExpired = value.isDropped ?? hadExpired(this.#context, packed.record, askedAtMs);
-      if (isExpired === undefined) throw new QuorateError('CLOCK_SKEW', {}, unjudged(node));
-      return !isExpired;
-    };
-    const operation = new ListOperation(this.#listContext, query, isListed);
+    const omits = 'deleted-and-expired';
+    const operation = new ListOperation(this.#listContext, { ...query, omits });
     onCancel?.(() => operation.end());
     return operation.run();
   }
@@ -159,7 +151,16 @@ export class Coordinator {
    */
   records(range: KeyRange): AsyncIterable<readonly PackedRecord[]> {
     const query = { range, isReverse: false, isKeysOnly: false, level: 'QUORUM' } as const;
-    return new ListOperation(this.#listContext, query).run();
+    return new ListOperation(this.#listContext, { ...query, omits: 'none' }).run();
+  }
+
+  /**
+   * Compares some replicas with a majority. The pages hold the keys on which they differ, and the
+   * other records without values or tombstones.
+   */
+  compare(compared: readonly string[]): Comparison {
+    const query = { isReverse: false, isKeysOnly: true, level: 'QUORUM' } as const;
+    return new PageReader(this.#listContext, { ...query, omits: 'deleted', compared });
   }
 
   /** See {@link probeEmptyRange}. */

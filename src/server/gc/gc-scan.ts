@@ -1,5 +1,6 @@
 import { keyAfter } from '../../base/bytes.ts';
 import { requestLifeMsMax } from '../../base/limits.ts';
+import { reached } from '../../base/rare-paths.ts';
 import type { Token } from '../../model/partitioner.ts';
 import { isLasting } from '../../model/record-layout.ts';
 import { TokenSet } from '../../model/token-set.ts';
@@ -27,6 +28,8 @@ export interface GcScanContext extends NodeContext {
   readonly storage: RecordStore;
   readonly leases: Pick<Leases, 'isRunning'>;
   readonly tombstoneAgeMs: number;
+  /** Whether tombstones are collected early in key ranges where they outnumber live keys. */
+  readonly collectsDenseTombstones: boolean;
 }
 
 export interface GcScanResult {
@@ -35,7 +38,7 @@ export interface GcScanResult {
   readonly dropped: number;
   /** Tokens with records that are old enough to collect once the GC threshold is raised. */
   readonly due: TokenSet;
-  /** The same for short-lived data, which is collected sooner. */
+  /** The same for short-lived data and dense tombstones, which are collected sooner. */
   readonly dueSoon: TokenSet;
 }
 
@@ -46,6 +49,8 @@ const skipBatchSize = 2_048;
 const throttleFactor = 9;
 /** Dropping a smaller value is not worth the write. */
 const droppedBytesMin = 64;
+/** A smaller excess of tombstones over live keys costs a list less than a millisecond. */
+const excessTombstonesMin = 256;
 
 /**
  * Scans all records. Deletes those that became absent below the GC threshold, drops the bytes of
@@ -66,7 +71,8 @@ export async function gcScan(context: GcScanContext, pause: Pause): Promise<GcSc
   let dropped = 0;
   for (let start: Uint8Array | undefined = new Uint8Array(); start && !pause.isEnded; ) {
     const beganMs = clock.monotonicMs();
-    const { next, isCandidate } = skipPermanent(storage, start);
+    const { next, isCandidate, passed } = skipPermanent(storage, start);
+    due.addLive(passed);
     const limits = { limit: sliceRecords, bytesMax: sliceBytesMax };
     const slice = isCandidate && next ? storage.range({ start: next, ...limits }) : [];
     const last = slice.at(-1)?.key;
@@ -85,7 +91,8 @@ export async function gcScan(context: GcScanContext, pause: Pause): Promise<GcSc
  * Skips values without a TTL. They are the majority, are never collected, and would cost ten times
  * as much to decode.
  *
- * @returns the key at which to resume, if any, and whether it has a tombstone or an expiring value.
+ * @returns the key at which to resume, if any, whether it has a tombstone or an expiring value, and
+ * the number of values skipped.
  */
 function skipPermanent(storage: Pick<RecordStore, 'skim'>, start: Uint8Array) {
   let next: Uint8Array | undefined;
@@ -97,7 +104,7 @@ function skipPermanent(storage: Pick<RecordStore, 'skim'>, start: Uint8Array) {
     next = isCandidate ? Uint8Array.from(key) : keyAfter(key);
     return false;
   });
-  return { next, isCandidate };
+  return { next, isCandidate, passed };
 }
 
 /** Finds the records to delete and the records whose values can be dropped. */
@@ -119,14 +126,22 @@ function classify(context: GcScanContext, slice: readonly KeyedRecord[], due: Du
   return { collectable, expired };
 }
 
-/** Collects the tokens whose GC thresholds are due to be raised. */
+/** Collects the tokens whose GC thresholds are due to be raised, from records in key order. */
 class DueTokens {
   readonly all = new Set<Token>();
   readonly soon = new Set<Token>();
   readonly #threshold: bigint;
   readonly #shortLivedThreshold: bigint;
+  readonly #collectsDense: boolean;
+  /**
+   * The largest excess of old tombstones over live keys in a range that ends at the current key, and
+   * the tokens of those tombstones. Lists read key ranges, so density per token would be too coarse.
+   */
+  #excess = 0;
+  readonly #excessTokens = new Set<Token>();
 
-  constructor({ clock, tombstoneAgeMs }: GcScanContext) {
+  constructor({ clock, collectsDenseTombstones, tombstoneAgeMs }: GcScanContext) {
+    this.#collectsDense = collectsDenseTombstones;
     const nowMs = clock.realtimeMs();
     this.#threshold = thresholdClock(nowMs, tombstoneAgeMs);
     // Waiting for twice the minimum age lets each round collect more, so fewer rounds are needed.
@@ -135,8 +150,25 @@ class DueTokens {
 
   add(token: Token, record: VersionedValue): void {
     if (isAbsentBefore(record, this.#threshold)) this.all.add(token);
-    if (isShortLived(record) && isAbsentBefore(record, this.#shortLivedThreshold))
-      this.soon.add(token);
+    if (!isAbsentBefore(record, this.#shortLivedThreshold)) {
+      if (record.value !== undefined) this.addLive(1);
+    } else if (isShortLived(record)) this.soon.add(token);
+    else if (this.#collectsDense) this.#addTombstone(token);
+  }
+
+  addLive(count: number): void {
+    this.#excess = Math.max(0, this.#excess - count);
+    if (this.#excess === 0 && this.#excessTokens.size > 0) this.#excessTokens.clear();
+  }
+
+  #addTombstone(token: Token): void {
+    this.#excessTokens.add(token);
+    if (++this.#excess < excessTombstonesMin) return;
+    reached('gc: tombstones outnumber live keys');
+    for (const one of this.#excessTokens) this.soon.add(one);
+    this.#excessTokens.clear();
+    // Otherwise a dense range would extend over as many live keys behind it.
+    this.#excess = excessTombstonesMin;
   }
 }
 

@@ -9,6 +9,7 @@ import type { DiskStats } from '../protocol/disk-stats.ts';
 import { clockDriftMsMax } from '../protocol/hybrid-clock.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { WriteGuard } from '../protocol/ports.ts';
+import type { SavedChanges } from '../protocol/watch-messages.ts';
 import { RebuildProgress } from '../repair/rebuild-progress.ts';
 import type { SnapshotState } from '../storage/directory/snapshot.ts';
 import { DurableStorage } from '../storage/records/durable-storage.ts';
@@ -71,8 +72,11 @@ export interface Disk {
    *
    * @param isClean whether every write that this node coordinated has reached its replicas or the
    * repair backlog.
+   * @param changeLog returns the change log to keep for the next run.
    */
-  close(isClean: boolean): Promise<void>;
+  close(isClean: boolean, changeLog?: () => SavedChanges): Promise<void>;
+  /** Returns, once, the change log that the previous run kept. */
+  takeChangeLog(): SavedChanges | undefined;
 }
 
 /** Whether a disk has space for all writes, only for deletes, or for none. */
@@ -100,7 +104,8 @@ export interface OpenDirectory {
   check?(): Promise<string | undefined>;
   writeSnapshot?(path: string, snapshotState: () => SnapshotState): Promise<void>;
   snapshotBytes?(path: string): number;
-  close(): Promise<void>;
+  takeChangeLog?(): SavedChanges | undefined;
+  close(changeLog?: () => SavedChanges): Promise<void>;
 }
 
 interface DiskOptions {
@@ -169,13 +174,14 @@ export async function openDisk(
     ...(directory.check && { check: directory.check.bind(directory) }),
     reserve: tables.reserve,
     onSpace: (listener) => watchSpace(tables, listener),
-    close: async (isClean) => {
+    takeChangeLog: () => directory.takeChangeLog?.(),
+    close: async (isClean, changeLog) => {
       await storage.close();
       await backlog.settled();
       await writeGuard.stop(isClean);
       await state.stop();
       await ring.stop();
-      await directory.close();
+      await directory.close(changeLog);
     },
   };
 }

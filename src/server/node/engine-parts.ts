@@ -114,7 +114,8 @@ function createReplicaParts({ context, disk, options }: Wiring, lazy: LazyParts)
   const { ring, storage, floors, promises, outcomes, bootstrapStates, backlog } = disk;
   const { incarnation } = options;
   const clocks = new ClockSupervisor(context, disk);
-  const changes = new RecentChanges({ clock: context.clock, storage, incarnation });
+  const saved = disk.takeChangeLog();
+  const changes = new RecentChanges({ clock: context.clock, storage, incarnation, saved });
   const leases = new LeaseTimers({ ...context, storage });
   const bootstrap = new Bootstrap({
     ...context,
@@ -244,6 +245,7 @@ function createStreamingParts(
     replicas,
     leases,
     tombstoneAgeMs,
+    collectsDenseTombstones: options.tombstoneAgeMs === undefined,
     clockMonitor: clocks.monitor,
     capabilities: links.capabilities,
     recovery: gcParticipant.recovery,

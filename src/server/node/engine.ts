@@ -234,7 +234,8 @@ export class Engine {
       this.#parts.paxosRepair.stop(),
       this.reclaim.stop(),
     ]);
-    await this.#disk.close(!isKilled && this.coordinator.isIdle);
+    const changeLog = isKilled ? undefined : () => this.#parts.changes.save();
+    await this.#disk.close(!isKilled && this.coordinator.isIdle, changeLog);
   }
 
   #heartbeatStats(): HeartbeatStats {

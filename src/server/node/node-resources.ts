@@ -1,4 +1,4 @@
-import { resourceLimits } from '../../runtime/resource-limits.ts';
+import { quotaMemoryBytes } from '../../runtime/resource-limits.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { SystemRandom } from '../../runtime/system-random.ts';
 import { AddressBook } from '../handlers/address-book.ts';
@@ -45,7 +45,7 @@ export async function openNodeResources(
     { ...runtime, directory, files, joinCluster: join, onFailure },
     { ...options, clusterName },
   );
-  const context = { ...runtime, ring: disk.ring, memoryBytes: resourceLimits().memoryBytes };
+  const context = { ...runtime, ring: disk.ring, memoryBytes: quotaMemoryBytes() };
   for (const warning of ignoredSettings(disk.ring.current, options)) logger.warn(warning);
   const addresses = new AddressBook(options.replicas, disk.ring);
   const marker = disk.restoreMarker;

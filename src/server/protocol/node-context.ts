@@ -11,6 +11,6 @@ export interface NodeContext {
   readonly random: Random;
   readonly logger: Logger;
   readonly ring: RingView;
-  /** The memory limit that scales buffer quotas; without it they have their full size. */
+  /** The memory limit that scales quotas; without it they have their full size. */
   readonly memoryBytes?: number;
 }

@@ -21,6 +21,11 @@ export interface SliceRequest {
   readonly isOutline: boolean;
   /** Disjoint token sets, each of which gets a digest. */
   readonly groups: readonly Uint8Array[];
+  /**
+   * If set, tombstones and values that expired by this Unix time are only digested: they are neither
+   * sent nor counted against the limits. Releases up to 0.2.0 send them anyway.
+   */
+  readonly expiredByMs?: number | undefined;
 }
 
 /** A slice of the keys that a replica holds. */

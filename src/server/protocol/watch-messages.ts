@@ -1,3 +1,4 @@
+import type { Version } from '../../model/version.ts';
 import type { KeyedVersion } from './data-messages.ts';
 
 /** Requests the changes to a key range since a position in the replica's change log. */
@@ -15,12 +16,22 @@ export interface WatchPoll {
 
 /**
  * An offset in a replica's change log. It is meaningless in another log, such as the one created
- * after a restart.
+ * after a crash.
  */
 export interface ChangePosition {
-  /** The random ID of the log. */
+  /** The random ID of the process run that issued the position. */
   readonly memory: bigint;
   readonly number: number;
+}
+
+/** A replica's change log, as one process run passes it to the next. */
+export interface SavedChanges {
+  /** The final position of each run that has written to the log. */
+  readonly runs: readonly ChangePosition[];
+  /** The number of the first entry. */
+  readonly first: number;
+  /** May be iterated once. */
+  readonly entries: Iterable<readonly [mapKey: string, version: Version]>;
 }
 
 /** The reply to a {@link WatchPoll}. */

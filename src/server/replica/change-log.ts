@@ -5,7 +5,7 @@ const entriesMax = 128 * 1024;
 const keyBytesMax = 32 * 1024 * 1024;
 
 /**
- * A ring buffer of changed keys and their versions, at consecutive positions from 0.
+ * A ring buffer of changed keys and their versions, at consecutive positions.
  *
  * Versions are stored by column, so that the garbage collector need not copy and mark an entry
  * object, a version and a bigint for every write.
@@ -15,9 +15,15 @@ export class ChangeLog {
   readonly #clocks = new BigUint64Array(entriesMax);
   readonly #nodes: string[] = [];
   readonly #versionNumbers: (number | undefined)[] = [];
-  #first = 0;
-  #next = 0;
+  #first: number;
+  #next: number;
   #keyBytes = 0;
+
+  /** @param first the position of the first entry. */
+  constructor(first = 0) {
+    this.#first = first;
+    this.#next = first;
+  }
 
   /** The position of the oldest retained entry. */
   get first(): number {
@@ -53,6 +59,10 @@ export class ChangeLog {
     const node = this.#nodes[slot] ?? '';
     const number = this.#versionNumbers[slot];
     return number === undefined ? { clock, node } : { clock, node, number };
+  }
+
+  *entries(): Iterable<readonly [mapKey: string, version: Version]> {
+    for (let at = this.#first; at < this.#next; at++) yield [this.mapKeyAt(at), this.versionAt(at)];
   }
 
   /** Discards all entries. Positions are not reused. */

@@ -1,9 +1,15 @@
 import { bytesToMapKey, mapKeyToBytes } from '../../base/bytes.ts';
+import { reached } from '../../base/rare-paths.ts';
 import type { Ring } from '../../model/ring.ts';
 import { compareVersions, type Version } from '../../model/version.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { KeyedVersion } from '../protocol/data-messages.ts';
-import type { ChangePosition, ChangesReply, WatchPoll } from '../protocol/watch-messages.ts';
+import type {
+  ChangePosition,
+  ChangesReply,
+  SavedChanges,
+  WatchPoll,
+} from '../protocol/watch-messages.ts';
 import type { Storage } from '../storage/records/storage.ts';
 import { ChangeLog } from './change-log.ts';
 import { isCorruptionError } from './replica-reads.ts';
@@ -14,6 +20,8 @@ export interface RecentChangesContext {
   readonly storage: Pick<Storage, 'isDoubted' | 'newestVersionOf' | 'versionOf'>;
   /** A random 64-bit ID of this process run. */
   readonly incarnation: bigint;
+  /** What {@link RecentChanges.save} returned, if the records have not changed since. */
+  readonly saved?: SavedChanges | undefined;
 }
 
 /** A long poll that is waiting for a change. */
@@ -39,19 +47,26 @@ const replyBytesMax = 256 * 1024;
  * Long-poll timeout. It is short because a link must scan past a pending poll to later requests.
  */
 const longPollMsMax = 5_000;
+/** How many restarts a position survives. */
+const earlierRunsMax = 64;
 
 /**
  * An in-memory log of the records that a replica has stored, from any source, in the order in which
  * they became durable. Watches long-poll it for changes after a position.
  *
  * The log is kept even without watchers, so that a watch can resume through another node. It is
- * bounded and lost on restart. A caller whose position is no longer in the log must list the whole
- * range.
+ * bounded, and survives a graceful restart but not a crash. A caller whose position is no longer in
+ * the log must compare the whole range.
  */
 export class RecentChanges {
   readonly #context: RecentChangesContext;
   #memory: bigint;
-  readonly #log = new ChangeLog();
+  readonly #log: ChangeLog;
+  /**
+   * The final positions of the runs that this log continues. Every run has its own ID, because a
+   * copy of the directory could continue the same log differently.
+   */
+  #earlierRuns: readonly ChangePosition[];
   /** Polls by range start, which is a prefix of every key that they watch. */
   readonly #polls = new Map<string, Set<PendingPoll>>();
   /** The number of range starts of each length. */
@@ -61,6 +76,18 @@ export class RecentChanges {
   constructor(context: RecentChangesContext) {
     this.#context = context;
     this.#memory = context.incarnation;
+    const { runs = [], first = 0, entries = [] } = context.saved ?? {};
+    this.#earlierRuns = runs;
+    this.#log = new ChangeLog(first);
+    for (const [mapKey, version] of entries) this.#log.append(mapKey, version);
+    if (context.saved !== undefined) reached('watch: change log is restored');
+  }
+
+  /** The log for the next run. Call it after the last write. */
+  save(): SavedChanges {
+    const own = { memory: this.#memory, number: this.#log.next };
+    const runs = [...this.#earlierRuns, own].slice(-earlierRunsMax);
+    return { runs, first: this.#log.first, entries: this.#log.entries() };
   }
 
   /** Appends a record that has become durable. */
@@ -70,9 +97,10 @@ export class RecentChanges {
     for (const length of this.#startLengths.keys()) this.#wake(mapKey, mapKey.slice(0, length));
   }
 
-  /** Invalidates all positions, which forces watches to list their ranges again. */
+  /** Invalidates all positions, which forces watches to compare their ranges again. */
   forget(): void {
     this.#memory = BigInt.asUintN(64, this.#memory + 1n);
+    this.#earlierRuns = [];
     this.#log.clear();
   }
 
@@ -105,7 +133,9 @@ export class RecentChanges {
   }
 
   #contains({ memory, number }: ChangePosition): boolean {
-    return memory === this.#memory && number >= this.#log.first && number <= this.#log.next;
+    const earlier = this.#earlierRuns.find((run) => run.memory === memory);
+    const end = memory === this.#memory ? this.#log.next : earlier?.number;
+    return end !== undefined && number >= this.#log.first && number <= end;
   }
 
   /** @param isHeld whether to report only versions that the replica still holds. */

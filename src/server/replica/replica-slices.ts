@@ -2,9 +2,16 @@ import { compareBytes, keyAfter } from '../../base/bytes.ts';
 import { isWithin } from '../../model/key-range.ts';
 import { RecordPacker } from '../../model/packed-records.ts';
 import { partsOf, type Token } from '../../model/partitioner.ts';
-import { isLasting, recordIn, versionIn } from '../../model/record-layout.ts';
+import {
+  absentSinceMsIn,
+  isGoneBy,
+  isLasting,
+  recordIn,
+  versionIn,
+} from '../../model/record-layout.ts';
 import type { RingView } from '../../model/ring.ts';
 import { TokenSet } from '../../model/token-set.ts';
+import { clockToMs } from '../../model/version.ts';
 import { isAbsentBefore } from '../../model/versioned-value.ts';
 import { type Clock, sleep } from '../../runtime/clock.ts';
 import type { Logger } from '../../runtime/logger.ts';
@@ -25,7 +32,7 @@ type Slice = Pick<SliceRequest, 'range' | 'tokens' | 'isReverse' | 'limit' | 'by
 const sliceKeysMax = 4_000;
 const sliceBytesMax = 1024 * 1024;
 const listedMax = 512;
-/** Limit on scanned keys, including those of other tokens. */
+/** Limit on scanned keys, including skipped tombstones and the keys of other tokens. */
 const scannedKeysMax = 2 * sliceKeysMax;
 
 /** Serves range reads in bounded slices, each of which takes a few milliseconds. */
@@ -52,9 +59,10 @@ export class ReplicaSlices {
     const keys: KeyedVersion[] = [];
     const range = { start, end };
     const slice = { range, tokens, isReverse: false, limit: listedMax, bytesMax: sliceBytesMax };
-    const { damaged, last } = this.#walk(slice, (key, record) =>
-      keys.push({ key, version: versionIn(record) }),
-    );
+    const { damaged, last } = this.#walk(slice, (key, record) => {
+      keys.push({ key, version: versionIn(record) });
+      return true;
+    });
     if (damaged.length > listedMax) return refused('damaged');
     return { outcome: 'listed', keys, damaged, next: last && keyAfter(last) };
   }
@@ -85,11 +93,14 @@ export class ReplicaSlices {
     const groups = request.groups.map((tokens) => {
       return { tokens: TokenSet.fromBytes(tokens), digest: new SliceDigest() };
     });
+    const { expiredByMs } = request;
     const { damaged, last } = this.#walk(request, (key, record, token) => {
       for (const { tokens, digest } of groups) if (tokens.has(token)) digest.add(key, record);
-      if (!sent.has(token)) return;
+      if (expiredByMs !== undefined && isGoneBy(record, expiredByMs)) return false;
+      if (!sent.has(token)) return true;
       if (request.isOutline) packer.addOutline(key, record);
       else packer.add(key, record);
+      return true;
     });
     if (damaged.length > sliceKeysMax) return refused('damaged');
     const digests = groups.map(({ digest }) => digest.end());
@@ -135,10 +146,9 @@ export class ReplicaSlices {
       return tokens.has(token);
     };
     const onRecord = (key: Uint8Array, record: Uint8Array) => {
-      if (this.#isAbsent(token, record)) return true;
+      if (this.#isAbsent(token, record) || !visit(key, record, token)) return true;
       keysLeft--;
       bytesLeft -= key.length + record.length;
-      visit(key, record, token);
       return keysLeft > 0 && bytesLeft > 0;
     };
     const parts = partsOf(partitioner, tokens.tokens(), range);
@@ -152,9 +162,12 @@ export class ReplicaSlices {
 
   /** Whether the record was deleted or expired below the token's GC threshold. */
   #isAbsent(token: Token, record: Uint8Array): boolean {
-    return (
-      !isLasting(record) && isAbsentBefore(recordIn(record), this.#floors.gcThresholdOf(token))
-    );
+    if (isLasting(record)) return false;
+    const threshold = this.#floors.gcThresholdOf(token);
+    if (threshold === 0n) return false;
+    // Decoding would dominate a scan of tombstones, and only a tie in milliseconds needs it.
+    const marginMs = clockToMs(threshold) - absentSinceMsIn(record);
+    return marginMs === 0 ? isAbsentBefore(recordIn(record), threshold) : marginMs > 0;
   }
 
   #tokenOf(key: Uint8Array): Token {
@@ -162,4 +175,5 @@ export class ReplicaSlices {
   }
 }
 
-type Visit = (key: Uint8Array, record: Uint8Array, token: Token) => void;
+/** @returns whether the record counts against the limits of the slice. */
+type Visit = (key: Uint8Array, record: Uint8Array, token: Token) => boolean;

@@ -1,8 +1,7 @@
-import { RecentMap } from '../../base/recent-map.ts';
 import { compareVersions, type Version } from '../../model/version.ts';
-import type { VersionedValue } from '../../model/versioned-value.ts';
 import { isMet, type Quorum } from '../protocol/quorum-tally.ts';
 import type { ChangePosition } from '../protocol/watch-messages.ts';
+import type { KnownKey, KnownKeys } from './known-keys.ts';
 
 /**
  * Decides which keys a feed reads and which watchers receive each result. Pure: Feed passes in the
@@ -10,39 +9,53 @@ import type { ChangePosition } from '../protocol/watch-messages.ts';
  *
  * One replica's report is not yet an event: the write may have reached no other replica and may
  * vanish. Once a majority reports the same version, no later read can miss it, so it can be
- * delivered. If that takes too long, a QUORUM read completes the write. A key stays pending until
- * the reported version or a newer one has been read, so that no write completes unnoticed. The key
- * is then **settled**.
+ * delivered. If that takes too long, a QUORUM read completes the write. A report stays pending until
+ * its version or a newer one has been read, so that no write completes unnoticed. It is then
+ * **settled**.
  *
- * The core remembers the version of every live key and of recently deleted ones. This suppresses
- * duplicate and out-of-order events, and lets a replica with a gap in its change log resynchronize
- * by listing its versions.
+ * The known version of each key suppresses duplicate and out-of-order events, and reveals what
+ * changed during a gap in a replica's change log.
  *
  * Each joining watcher starts a **generation**. It receives no result that was requested in an
  * earlier generation, because it may have seen a newer version through another node.
  */
 export class FeedCore {
   readonly #quorumsOf: (mapKey: string) => readonly Quorum[];
-  readonly #present = new Map<string, KnownState>();
-  readonly #deleted = new RecentMap<KnownState>(deletedKeysMax);
-  /** Unsettled keys, oldest first. */
+  readonly #known: KnownKeys;
+  /** Keys with a report or a request to read them, oldest first. */
   readonly #pending = new Map<string, PendingKey>();
+  #pendingBytes = 0;
   /** The pending keys that can be read without waiting for more reports. */
   readonly #ready = new Set<string>();
-  /**
-   * The pending keys of each replica or watcher, oldest first. A replica's entries carry the
-   * position of the poll that reported them.
-   */
-  readonly #pendingBy = new Map<Requester, Map<string, ChangePosition | undefined>>();
+  /** The pending reports of each replica by key, oldest first. */
+  readonly #reports = new Map<string, Map<string, Report>>();
+  /** How many reads each requester is waiting for. */
+  readonly #wants = new Map<Requester, number>();
   #generation = 0;
+  #sync = 0;
 
   /** @param quorumsOf returns the majority quorums of a key. */
-  constructor(quorumsOf: (mapKey: string) => readonly Quorum[]) {
+  constructor(quorumsOf: (mapKey: string) => readonly Quorum[], known: KnownKeys) {
     this.#quorumsOf = quorumsOf;
+    this.#known = known;
   }
 
   get generation(): number {
     return this.#generation;
+  }
+
+  /** Whether a synchronization has begun. */
+  get hasSynced(): boolean {
+    return this.#sync > 0;
+  }
+
+  /** An estimate of the heap that known and pending keys use. */
+  get bytes(): number {
+    return this.#known.bytes + this.#pendingBytes;
+  }
+
+  get isIdle(): boolean {
+    return this.#pending.size === 0;
   }
 
   /** Begins a generation. */
@@ -50,101 +63,116 @@ export class FeedCore {
     return ++this.#generation;
   }
 
-  /** Records a version that a replica reported to a poll sent in `generation`. */
-  hear(node: string, name: VersionReport, generation: number, nowMs: number): void {
-    const { mapKey, version } = name;
-    if (compareVersions(this.#knownOf(mapKey)?.version, version) >= 0) return;
+  /** Records a version that a replica holds. It replaces the replica's earlier report. */
+  hear(mapKey: string, report: Report, nowMs: number): void {
+    if (compareVersions(this.#known.get(mapKey), report.version) >= 0) return;
     const open = this.#ensurePending(mapKey, nowMs);
-    const order = compareVersions(version, open.version);
-    if (order > 0) {
-      open.version = version;
-      open.outline = name.outline;
-      open.by = [node];
-      open.generation = generation;
-    } else if (order === 0 && !open.by.includes(node)) {
-      open.by.push(node);
-      open.generation = Math.min(open.generation, generation);
+    open.reports = [...open.reports.filter(({ node }) => node !== report.node), report];
+    const own = this.#reports.get(report.node) ?? new Map<string, Report>();
+    this.#reports.set(report.node, own);
+    // A watch that resumes from the latest report still sees the key.
+    own.delete(mapKey);
+    own.set(mapKey, report);
+    if (this.#isMajority(mapKey, newestOf(open.reports))) this.#ready.add(mapKey);
+  }
+
+  /** Discards the reports of a replica that is no longer followed, or that may have lost them. */
+  dropReports(node: string): void {
+    for (const mapKey of this.#reports.get(node)?.keys() ?? []) {
+      const open = this.#pending.get(mapKey);
+      if (open === undefined) continue;
+      open.reports = open.reports.filter((report) => report.node !== node);
+      if (open.reports.length + open.wantedBy.size === 0 && !open.isTaken) this.#close(mapKey);
     }
-    this.#track(node, mapKey, name.since);
-    if (this.#hasMajority(mapKey, open)) this.#ready.add(mapKey);
+    this.#reports.delete(node);
   }
 
-  /**
-   * Records a version from a replica's full listing. If the feed knows a newer one, that may have
-   * been deleted and garbage-collected since, so the key is read again.
-   */
-  reportListed(node: string, name: VersionReport, generation: number, nowMs: number): void {
-    const known = this.#present.get(name.mapKey);
-    if (known !== undefined && compareVersions(known.version, name.version) > 0) {
-      this.want(node, name.mapKey, nowMs);
-    } else this.hear(node, name, generation, nowMs);
-  }
-
-  /** After a full listing, rereads the live keys that the replica omitted: they may be deleted. */
-  reportMissing(node: string, listed: ReadonlySet<string>, nowMs: number): void {
-    for (const mapKey of this.#present.keys()) {
-      if (listed.has(mapKey)) continue;
-      const isHolder = this.#quorumsOf(mapKey).some(({ nodes }) => nodes.includes(node));
-      if (isHolder) this.want(node, mapKey, nowMs);
-    }
-  }
-
-  /** The number of live keys tracked. */
-  get keys(): number {
-    return this.#present.size;
-  }
-
-  /**
-   * Compares a live version with the known state of its key: positive if it is newer, negative if
-   * the key has changed since.
-   */
-  compare(mapKey: string, version: Version): number {
-    const known = this.#knownOf(mapKey);
-    return compareVersions(version, known?.version) || (known?.isPresent === true ? 0 : -1);
-  }
-
-  /** Forces a QUORUM read of a key on behalf of a replica or watcher. */
+  /** Requests a QUORUM read of a key that starts after this call. A watcher receives the result. */
   want(by: Requester, mapKey: string, nowMs: number): void {
-    this.#ensurePending(mapKey, nowMs).isWanted = true;
+    const open = this.#ensurePending(mapKey, nowMs);
+    if (!open.wantedBy.has(by)) this.#wants.set(by, this.wantsOf(by) + 1);
+    open.wantedBy.add(by);
     this.#ready.add(mapKey);
-    this.#track(by, mapKey);
   }
 
-  get isIdle(): boolean {
-    return this.#pending.size === 0;
+  /** The number of reads that a requester is waiting for. */
+  wantsOf(by: Requester): number {
+    return this.#wants.get(by) ?? 0;
   }
 
-  /** Whether a replica or watcher has no pending keys. */
-  isSettled(by: Requester): boolean {
-    return !this.#pendingBy.has(by);
-  }
-
-  /** The number of pending keys that a replica has reported. */
-  unsettledOf(node: string): number {
-    return this.#pendingBy.get(node)?.size ?? 0;
+  /** The number of pending reports of a replica. */
+  reportsOf(node: string): number {
+    return this.#reports.get(node)?.size ?? 0;
   }
 
   /** The position of the replica's oldest pending report; `undefined` if there is none. */
   settledUpTo(node: string): ChangePosition | undefined {
-    const [first] = this.#pendingBy.get(node)?.values() ?? [];
-    return first;
+    const [first] = this.#reports.get(node)?.values() ?? [];
+    return first?.since;
+  }
+
+  /** Begins a comparison of the known keys with the replicas; see FeedSync. */
+  beginSync(nowMs: number): void {
+    this.#sync++;
+    // The result of a running read could predate a change that no followed log reports.
+    for (const [mapKey, { isTaken }] of this.#pending)
+      if (isTaken) this.want('sync', mapKey, nowMs);
+  }
+
+  /** Records that a replica holds a version. @returns whether that is the key's known live version. */
+  confirm(mapKey: string, version: Version): boolean {
+    const known = this.#known.live.get(mapKey);
+    if (known === undefined || compareVersions(known, version) !== 0) return false;
+    known.sync = this.#sync;
+    return true;
   }
 
   /**
-   * Claims the next keys to read.
-   *
-   * @param waitMs how long to wait for a majority to report the same version.
+   * Accepts a live version that a majority holds without reading it, which is possible only while
+   * there is no watcher to notify. @returns whether it was accepted.
    */
-  take(limit: number, nowMs: number, waitMs: number): readonly Reading[] {
+  adopt(mapKey: string, version: Version): boolean {
+    const isNew = this.#known.get(mapKey) === undefined && !this.#pending.has(mapKey);
+    if (this.#generation > 0 || !isNew) return false;
+    this.#known.set(mapKey, this.#knownKey(version, 0), true);
+    return true;
+  }
+
+  /** The live keys that the current synchronization has not found. They may have been deleted. */
+  *unconfirmed(): Iterable<string> {
+    for (const [mapKey, { sync }] of this.#known.live) {
+      if (sync !== this.#sync && !this.#pending.get(mapKey)?.wantedBy.has('sync')) yield mapKey;
+    }
+  }
+
+  /**
+   * Checks a live version from a watcher's initial listing. If the feed knows another version, the
+   * key is read for the watcher instead.
+   *
+   * @returns whether to send the listed version.
+   */
+  checkListed(watcher: number, mapKey: string, version: Version, nowMs: number): boolean {
+    const known = this.#known.live.get(mapKey);
+    if (known && compareVersions(known, version) === 0) return known.generation < watcher;
+    this.want(watcher, mapKey, nowMs);
+    return false;
+  }
+
+  /** Claims the next keys to read. */
+  take(limit: number, nowMs: number): readonly Reading[] {
     const taken: Reading[] = [];
     const take = (mapKey: string, open: PendingKey | undefined) => {
       if (open === undefined || open.isTaken || open.notBeforeMs > nowMs) return;
-      const { version, outline, by: holders, isWanted } = open;
       const { generation } = this;
-      const isAgreed =
-        !isWanted && open.generation === generation && this.#hasMajority(mapKey, open);
+      const newest = newestOf(open.reports);
+      const current = newest.filter((report) => report.generation === generation);
+      const wantedBy = [...open.wantedBy];
+      const isFirst = wantedBy.length === 0 && open.notBeforeMs <= open.sinceMs;
+      const isAgreed = isFirst && this.#isMajority(mapKey, current);
+      const [version, holders] = [newest[0]?.version, newest.map(({ node }) => node)];
       open.isTaken = true;
-      taken.push({ mapKey, version, outline, holders, isAgreed, generation });
+      open.wantedBy.clear();
+      taken.push({ mapKey, version, holders, isAgreed, generation, wantedBy });
     };
     for (const mapKey of this.#ready) {
       if (taken.length >= limit) return taken;
@@ -152,127 +180,132 @@ export class FeedCore {
       take(mapKey, this.#pending.get(mapKey));
     }
     for (const [mapKey, open] of this.#pending) {
-      if (taken.length >= limit || nowMs < open.sinceMs + waitMs) break;
+      if (taken.length >= limit || nowMs < open.sinceMs + agreeMs) break;
       take(mapKey, open);
     }
     return taken;
   }
 
   /** Schedules a QUORUM read of the key after a backoff. */
-  retry(mapKey: string, nowMs: number): void {
-    const open = this.#pending.get(mapKey);
-    if (open === undefined) return;
+  retry({ mapKey, wantedBy }: Reading, nowMs: number): void {
+    const open = this.#ensurePending(mapKey, nowMs);
+    this.#release(wantedBy);
+    for (const by of wantedBy) this.want(by, mapKey, nowMs);
     open.isTaken = false;
-    open.isWanted = true;
     open.notBeforeMs = nowMs + retryMs;
   }
 
-  /**
-   * Records the result of a read.
-   *
-   * @returns the generations of the watchers to notify, if any.
-   */
-  settle(reading: Settled, found: Found, nowMs: number): Generations | undefined {
-    const { mapKey, generation } = reading;
-    const known = this.#knownOf(mapKey);
-    const isChanged = isNewer(found, known);
-    const after = isChanged ? 0 : (known?.generation ?? 0);
-    const isOld = compareVersions(found.version, known?.version) < 0;
-    if (!isOld) this.#remember(mapKey, { ...found, generation: Math.max(generation, after) });
-    // A watcher that joined during the read may have seen a newer version.
-    const isEarly = generation < this.#generation && isChanged;
-    this.#closeOrRequeue(reading, isOld ? known?.version : found.version, isEarly, nowMs);
-    return isOld || after >= generation ? undefined : { after, upTo: generation };
+  /** Records the result of a read. @returns the watchers to notify. */
+  settle(reading: Reading, found: Found, nowMs: number): Audience {
+    const { mapKey, generation, wantedBy } = reading;
+    const known = this.#known.get(mapKey);
+    const order = compareVersions(found.version, known);
+    this.#release(wantedBy);
+    if (order < 0) {
+      this.#settleReports(reading, known, nowMs);
+      return { after: generation, upTo: generation, others: [] };
+    }
+    const isChanged = this.#isEvent(mapKey, found, known);
+    const notified = isChanged ? 0 : (known?.generation ?? 0);
+    // A watcher that joined after an earlier deletion may have seen the key alive on another node.
+    const isSent = isChanged || wantedBy.includes('newcomers') || (known && order > 0);
+    const next = this.#knownKey(found.version, isSent ? generation : notified);
+    this.#known.set(mapKey, next, found.isPresent);
+    if (isChanged && generation < this.#generation) this.want('newcomers', mapKey, nowMs);
+    this.#settleReports(reading, found.version, nowMs);
+    if (isSent) return { after: notified, upTo: generation, others: [] };
+    const others = wantedBy.filter((by): by is number => typeof by === 'number' && by > notified);
+    return { after: generation, upTo: generation, others };
   }
 
-  /** Settles a key that was read, unless it needs another read. */
-  #closeOrRequeue(
-    { mapKey, generation, version: named }: Settled,
-    newest: Version | undefined,
-    isEarly: boolean,
-    nowMs: number,
-  ): void {
-    const open = this.#pending.get(mapKey);
-    if (open === undefined) return;
+  /** Whether a result, which is not older than the known state, is an event for every watcher. */
+  #isEvent(mapKey: string, found: Found, known: KnownKey | undefined): boolean {
+    if (found.isPresent) return compareVersions(found.version, known) > 0;
+    // An expiry is an event, although the version is unchanged. A repeated deletion is not.
+    if (known !== undefined) return this.#known.live.has(mapKey);
+    // An unknown key was created and deleted between two polls, unless one replica is only now
+    // receiving an old deletion.
+    const logged = this.#pending.get(mapKey)?.reports.filter(({ since }) => since) ?? [];
+    const isRecent = found.absentSinceMs >= this.#known.deletedSinceMs - clockErrorMsMax;
+    return isRecent || this.#isMajority(mapKey, logged);
+  }
+
+  /** Removes the reports up to a version, and closes the key unless it needs another read. */
+  #settleReports({ mapKey, version }: Reading, read: Version | undefined, nowMs: number): void {
+    const open = this.#ensurePending(mapKey, nowMs);
+    // Positions must not pass a change that a watcher is still to receive.
+    if (!open.wantedBy.has('newcomers')) {
+      const isRead = (report: Report) => compareVersions(report.version, read) <= 0;
+      for (const { node } of open.reports.filter(isRead)) this.#reports.get(node)?.delete(mapKey);
+      open.reports = open.reports.filter((report) => !isRead(report));
+    }
+    if (open.reports.length + open.wantedBy.size === 0) return this.#close(mapKey);
+    // The read's quorum may not have included the reporting replica.
+    const notBeforeMs = compareVersions(read, version) < 0 ? nowMs + retryMs : nowMs;
     this.#pending.delete(mapKey);
-    if (compareVersions(newest, named) < 0) {
-      // The read's quorum did not include the reporting replica.
-      this.#pending.set(mapKey, { ...open, isTaken: false });
-      return this.retry(mapKey, nowMs);
-    }
-    const isWanted = isEarly || (generation < this.#generation && open.isWanted);
-    if (!isWanted && compareVersions(newest, open.version) >= 0) return this.#close(mapKey);
-    // A newer version was reported, or a watcher joined, during the read.
-    const next = { ...open, isTaken: false, isWanted, sinceMs: nowMs };
-    this.#pending.set(mapKey, next);
-    if (isWanted || this.#hasMajority(mapKey, next)) this.#ready.add(mapKey);
+    this.#pending.set(mapKey, { ...open, isTaken: false, sinceMs: nowMs, notBeforeMs });
+    const isReady = open.wantedBy.size > 0 || this.#isMajority(mapKey, newestOf(open.reports));
+    if (isReady) this.#ready.add(mapKey);
   }
 
-  #knownOf(mapKey: string): KnownState | undefined {
-    return this.#present.get(mapKey) ?? this.#deleted.get(mapKey);
-  }
-
-  #remember(mapKey: string, known: KnownState): void {
-    if (known.isPresent) {
-      this.#present.set(mapKey, known);
-      this.#deleted.delete(mapKey);
-    } else {
-      this.#present.delete(mapKey);
-      this.#deleted.set(mapKey, known);
+  #release(requesters: readonly Requester[]): void {
+    for (const by of requesters) {
+      if (this.wantsOf(by) > 1) this.#wants.set(by, this.wantsOf(by) - 1);
+      else this.#wants.delete(by);
     }
   }
 
-  /** Whether a majority has reported the newest version. */
-  #hasMajority(mapKey: string, { by }: PendingKey): boolean {
-    return by.length > 0 && isMet(this.#quorumsOf(mapKey), (node) => by.includes(node));
+  #knownKey(version: Version | undefined, generation: number): KnownKey {
+    const { clock = 0n, node = '', number = 0 } = version ?? {};
+    return { clock, node, number, generation, sync: this.#sync };
+  }
+
+  #isMajority(mapKey: string, reports: readonly Report[]): boolean {
+    const hasReported = (node: string) => reports.some((report) => report.node === node);
+    return reports.length > 0 && isMet(this.#quorumsOf(mapKey), hasReported);
   }
 
   #ensurePending(mapKey: string, nowMs: number): PendingKey {
-    const open = this.#pending.get(mapKey) ?? {
-      version: undefined,
-      outline: undefined,
-      by: [],
-      generation: this.#generation,
-      sinceMs: nowMs,
-      notBeforeMs: nowMs,
-      isWanted: false,
-      isTaken: false,
-    };
+    let open = this.#pending.get(mapKey);
+    if (open !== undefined) return open;
+    open = { reports: [], wantedBy: new Set(), sinceMs: nowMs, notBeforeMs: nowMs, isTaken: false };
     this.#pending.set(mapKey, open);
+    this.#pendingBytes += pendingKeyBytes + mapKey.length;
     return open;
-  }
-
-  #track(by: Requester, mapKey: string, since?: ChangePosition): void {
-    const asked = this.#pendingBy.get(by) ?? new Map<string, ChangePosition | undefined>();
-    this.#pendingBy.set(by, asked);
-    // A watch that resumes from the latest report still sees the key, so earlier ones are dropped.
-    asked.delete(mapKey);
-    asked.set(mapKey, since);
   }
 
   #close(mapKey: string): void {
     this.#pending.delete(mapKey);
     this.#ready.delete(mapKey);
-    for (const [by, asked] of this.#pendingBy) {
-      if (asked.delete(mapKey) && asked.size === 0) this.#pendingBy.delete(by);
-    }
+    this.#pendingBytes -= pendingKeyBytes + mapKey.length;
   }
 }
 
+/** Backpressure: a replica or requester with this many pending keys waits before it adds more. */
+export const pendingKeysMax = 2_048;
+const pendingKeyBytes = 800;
+/**
+ * How long to wait for a majority to report a version before reading at QUORUM. An acknowledged
+ * write never needs that read, which would only add load to slow nodes.
+ */
+const agreeMs = 100;
 const retryMs = 100;
-/** Deleted keys to remember. An evicted deletion may be delivered twice. */
-const deletedKeysMax = 32 * 1024;
+/** The largest difference between two trusted clocks. */
+const clockErrorMsMax = 500;
 
-/** A replica by its name, or a watcher by its generation. */
-export type Requester = string | number;
+/**
+ * A watcher by its generation, or a task of the feed. `newcomers` are the watchers that joined while
+ * a change was being read.
+ */
+export type Requester = number | 'sync' | 'expiry' | 'newcomers';
 
-/** A key with a version that some replica holds. */
-export interface VersionReport {
-  readonly mapKey: string;
+/** A version that a replica holds. */
+export interface Report {
+  readonly node: string;
   readonly version: Version;
-  /** The record without its value bytes, if the replica sent it. */
-  readonly outline?: VersionedValue;
-  /** The position of the poll that reported this version. */
+  /** The generation in which the replica was asked. */
+  readonly generation: number;
+  /** The position of the poll that reported the version; `undefined` in a synchronization. */
   readonly since?: ChangePosition | undefined;
 }
 
@@ -280,55 +313,44 @@ export interface VersionReport {
 export interface Found {
   readonly version: Version | undefined;
   readonly isPresent: boolean;
+  /** The Unix time of the deletion or expiry; 0 if there is none. */
+  readonly absentSinceMs: number;
 }
 
-/** The watchers whose generation is in the interval (`after`, `upTo`]. */
-export interface Generations {
+/** The watchers whose generation is in the interval (`after`, `upTo`] or among `others`. */
+export interface Audience {
   readonly after: number;
   readonly upTo: number;
-}
-
-/** A key that was read. */
-export interface Settled {
-  readonly mapKey: string;
-  /** The generation in which the read started. */
-  readonly generation: number;
-  /** The newest version reported before the read, if any. */
-  readonly version: Version | undefined;
+  readonly others: readonly number[];
 }
 
 /** A key to read. */
-export interface Reading extends Settled {
-  readonly outline: VersionedValue | undefined;
-  /** The replicas that reported `version`. */
+export interface Reading {
+  readonly mapKey: string;
+  /** The generation in which the read started. */
+  readonly generation: number;
+  /** The newest reported version, if any, and the replicas that reported it. */
+  readonly version: Version | undefined;
   readonly holders: readonly string[];
   /** Whether the holders are a majority, so that reading from one can replace a QUORUM read. */
   readonly isAgreed: boolean;
-}
-
-interface KnownState extends Found {
-  /** Watchers up to this generation have been notified. */
-  readonly generation: number;
+  readonly wantedBy: readonly Requester[];
 }
 
 interface PendingKey {
-  /** The newest reported version. */
-  version: Version | undefined;
-  outline: VersionedValue | undefined;
-  /** The replicas that reported exactly that version. */
-  by: string[];
-  /** The earliest generation in which one of them was polled. */
-  generation: number;
+  /** At most one per replica. */
+  reports: readonly Report[];
+  /** The requesters of the next read. */
+  readonly wantedBy: Set<Requester>;
   readonly sinceMs: number;
+  /** Later than `sinceMs` after a read that failed or missed the reported version. */
   notBeforeMs: number;
-  /** Whether to read at QUORUM without waiting for reports. */
-  isWanted: boolean;
   isTaken: boolean;
 }
 
-function isNewer(found: Found, known: KnownState | undefined): boolean {
-  if (known === undefined) return true;
-  const order = compareVersions(found.version, known.version);
-  // A newer version of an absent key is no event. An expiry is one, with an unchanged version.
-  return found.isPresent ? order > 0 : order >= 0 && known.isPresent;
+/** The reports of the newest version. */
+function newestOf(reports: readonly Report[]): readonly Report[] {
+  return reports.filter((report) =>
+    reports.every((other) => compareVersions(report.version, other.version) >= 0),
+  );
 }

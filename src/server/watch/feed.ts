@@ -1,51 +1,27 @@
-import { bytesToMapKey, mapKeyToBytes } from '../../base/bytes.ts';
+import { mapKeyToBytes } from '../../base/bytes.ts';
+import { QuorateError } from '../../base/quorate-error.ts';
 import type { KeyRange } from '../../model/key-range.ts';
 import type { PackedRecord } from '../../model/packed-records.ts';
 import { tokensIn } from '../../model/partitioner.ts';
 import type { KeyedResult } from '../../model/range-request.ts';
 import { TokenSet } from '../../model/token-set.ts';
-import { compareVersions } from '../../model/version.ts';
+import { clockToMs, isThresholdVersion } from '../../model/version.ts';
+import { madeAt } from '../../model/versioned-value.ts';
 import type { Timer } from '../../runtime/clock.ts';
-import { type Deadline, Deadlines } from '../../runtime/deadlines.ts';
-import type { Coordinator } from '../coordinator/coordinator.ts';
-import { hadExpired } from '../coordinator/plan/expiry.ts';
 import { quorumsOf } from '../coordinator/plan/replica-plan.ts';
-import { askReplica } from '../protocol/ask-replica.ts';
-import type { ClockMonitor } from '../protocol/clock-monitor.ts';
-import type { NodeContext } from '../protocol/node-context.ts';
-import type { ReplicaDirectory } from '../protocol/ports.ts';
 import { isMet, type Quorum } from '../protocol/quorum-tally.ts';
-import { FeedCore, type Generations, type Reading, type Settled } from './feed-core.ts';
-import { RecentExpiries } from './recent-expiries.ts';
+import { Expiries } from './expiries.ts';
+import type { FeedContext, FeedPartContext } from './feed-context.ts';
+import { type Audience, FeedCore, type Found, pendingKeysMax, type Reading } from './feed-core.ts';
+import { FeedSync } from './feed-sync.ts';
+import { KnownKeys } from './known-keys.ts';
+import { MissedKeys } from './missed-keys.ts';
+import { readChange } from './read-change.ts';
 import { ReplicaFollower } from './replica-follower.ts';
 import type { WatchPosition } from './watch-position.ts';
 
-/** The dependencies of a {@link Feed}. */
-export interface FeedContext extends NodeContext {
-  readonly clockMonitor: ClockMonitor;
-  readonly replicas: ReplicaDirectory;
-  readonly coordinator: Pick<Coordinator, 'get' | 'list'>;
-  /** Receives each change with the generations of the watchers to notify. */
-  readonly onChange: (change: KeyedResult, audience: Generations) => void;
-}
-
-const readMsMax = 2_000;
 const concurrentReadsMax = 64;
-/**
- * How long to wait for a majority to report a version before reading at QUORUM. An acknowledged
- * write never needs that read, which would only add load to slow nodes.
- */
-const agreeMs = 100;
-/** The same wait during the initial listing, which replicas complete at different speeds. */
-const listMs = 200;
 const dispatchIntervalMs = 10;
-const expiryStepMs = 10;
-/** Upper bound on the delay of an expiry event, by any node's clock. */
-const expiryDelayMsMax = 5_000;
-/** Timers cannot wait for years. */
-const expiryWaitMsMax = 60 * 60 * 1_000;
-/** The requester recorded for reads that an expiry triggers. */
-const expiry = 'expiry';
 
 /**
  * The change feed of one key range. A ReplicaFollower polls each replica, and the feed reads the
@@ -55,50 +31,71 @@ const expiry = 'expiry';
  * was overwritten by a write that has.
  */
 export class Feed {
-  readonly #context: FeedContext;
-  readonly #range: KeyRange;
+  readonly #context: FeedPartContext;
+  readonly #onChange: (change: KeyedResult, audience: Audience) => void;
+  readonly #known: KnownKeys;
   readonly #core: FeedCore;
-  /** The tokens that the range covers. */
-  readonly #tokens: TokenSet;
+  readonly #sync: FeedSync;
   readonly #followers = new Map<string, ReplicaFollower>();
-  /** The distinct quorums of those tokens. */
+  /** The distinct quorums of the range's tokens. */
   #quorums: readonly Quorum[] = [];
-  readonly #expiries = new Map<string, Deadline<string>>();
-  readonly #deadlines: Deadlines<string>;
-  readonly #expired = new RecentExpiries();
-  readonly #running = new Set<Promise<void>>();
   #reads = 0;
-  /** Whether the last read has failed. */
-  #hasFailed = false;
+  /** The error of the last read, if it failed. */
+  #readError: QuorateError | undefined;
   /** Whether an immediate dispatch is scheduled. */
   #isDispatchDue = false;
   #dispatchTimer: Timer | undefined;
+  /** A few per replica. Watchers wait elsewhere, because every event scans this list. */
   #waiting: { readonly condition: () => boolean; readonly resolve: () => void }[] = [];
+  #following: Promise<void> | undefined;
+  /** The watchers that are waiting for reads, by generation. */
+  readonly #settling = new Map<number, () => void>();
   #isEnded = false;
 
-  constructor(context: FeedContext, range: KeyRange) {
+  /** @param onChange receives each result with the watchers to notify. */
+  constructor(
+    context: FeedContext,
+    range: KeyRange,
+    onChange: (change: KeyedResult, audience: Audience) => void,
+  ) {
     const { clock, ring } = context;
     const { partitioner } = ring.current;
-    this.#context = context;
-    this.#range = range;
-    this.#tokens = TokenSet.of(tokensIn(partitioner, range));
-    this.#core = new FeedCore((mapKey) =>
-      quorumsOf(ring.current, partitioner.tokenOf(mapKeyToBytes(mapKey)), 'QUORUM'),
+    this.#onChange = onChange;
+    this.#known = new KnownKeys(clock.realtimeMs());
+    this.#core = new FeedCore(
+      (mapKey) => quorumsOf(ring.current, partitioner.tokenOf(mapKeyToBytes(mapKey)), 'QUORUM'),
+      this.#known,
     );
-    this.#deadlines = new Deadlines(clock, expiryStepMs, (mapKey) => {
-      this.#core.want(expiry, mapKey, clock.monotonicMs());
-      this.#scheduleDispatch();
+    this.#context = {
+      ...context,
+      range,
+      tokens: TokenSet.of(tokensIn(partitioner, range)),
+      core: this.#core,
+      expiries: new Expiries(clock, () => this.#scheduleDispatch()),
+      until: (condition) => this.#until(condition),
+      onProgress: () => this.#onProgress(),
+      hasEnded: () => this.#isEnded,
+      hasMajorities: (condition, required) => this.#hasMajorities(condition, required),
+    };
+    this.#sync = new FeedSync({
+      ...this.#context,
+      followed: () => [...this.#followers.keys()],
+      isSynchronized: (node) => this.#isSynchronized(node),
     });
     this.followRing();
   }
 
   /** Follows the replicas of the current ring, and no others. */
   followRing(): void {
-    const ring = this.#context.ring.current;
-    const quorums = this.#tokens.tokens().flatMap((token) => quorumsOf(ring, token, 'QUORUM'));
+    const { ring, tokens } = this.#context;
+    const quorums = tokens.tokens().flatMap((token) => quorumsOf(ring.current, token, 'QUORUM'));
     this.#quorums = [...new Map(quorums.map((quorum) => [quorum.nodes.join(), quorum])).values()];
     const nodes = new Set(this.#quorums.flatMap((quorum) => quorum.nodes));
-    for (const node of this.#followers.keys()) if (!nodes.has(node)) this.#followers.delete(node);
+    for (const node of this.#followers.keys()) {
+      if (nodes.has(node)) continue;
+      this.#followers.delete(node);
+      this.#core.dropReports(node);
+    }
     for (const node of nodes) if (!this.#followers.has(node)) this.#follow(node);
     this.#onProgress();
   }
@@ -107,41 +104,43 @@ export class Feed {
     const follower: ReplicaFollower = new ReplicaFollower(
       {
         ...this.#context,
-        range: this.#range,
-        tokens: this.#tokens,
-        core: this.#core,
-        until: (condition) => this.until(condition),
         hasEnded: () => this.#isEnded || this.#followers.get(node) !== follower,
-        onProgress: () => this.#onProgress(),
+        synchronize: () => this.#sync.run(node),
       },
       node,
     );
     this.#followers.set(node, follower);
-    const running = follower.run().finally(() => this.#running.delete(running));
-    this.#running.add(running);
+    void follower.run();
   }
 
   /**
    * The position up to which all changes are settled. Omits replicas that are not yet synchronized.
    */
   get position(): WatchPosition {
-    const timeMs = Math.max(0, this.#context.clock.realtimeMs() - expiryDelayMsMax);
     const places = [...this.#followers.values()].flatMap(({ node, position }) =>
       position === undefined ? [] : [[node, position] as const],
     );
-    return { places: new Map(places), timeMs };
+    return { places: new Map(places), timeMs: this.#context.expiries.deliveredUntilMs };
   }
 
   /** The number of live keys tracked. */
   get keys(): number {
-    return this.#core.keys;
+    return this.#known.live.size;
   }
 
-  /** The replicas whose corrupt records prevent the feed from starting. */
-  get blockingReplicas(): readonly string[] {
-    const isBlocked = (node: string) => this.#followers.get(node)?.isBlocked === true;
-    if (this.isFollowing || this.hasMajorities((node) => !isBlocked(node))) return [];
-    return [...this.#followers.keys()].filter(isBlocked);
+  /** Whether the feed has yet to look at the replicas, and so will find every write made so far. */
+  get isNew(): boolean {
+    return !this.#core.hasSynced;
+  }
+
+  /** See KnownKeys.range. */
+  get liveRange(): KeyRange | undefined {
+    return this.#known.range;
+  }
+
+  /** An estimate of the heap in use. */
+  get bytes(): number {
+    return this.#core.bytes + this.#context.expiries.bytes;
   }
 
   /** Whether no key is pending. */
@@ -149,19 +148,32 @@ export class Feed {
     return this.#core.isIdle;
   }
 
-  /** Whether keys are pending and reads are failing. */
-  get isStalled(): boolean {
-    return this.#hasFailed && !this.#core.isIdle;
+  /** Whether a watcher has ever joined, which shows that the range fitted in memory. */
+  get isEstablished(): boolean {
+    return this.#core.generation > 0;
   }
 
-  /** Whether enough replicas are synchronized to observe every future change. */
-  get isFollowing(): boolean {
-    return this.hasMajorities((node) => this.#followers.get(node)?.position !== undefined);
+  /** Why the feed makes no progress: an error, or `true` if a majority is down. */
+  get problem(): QuorateError | true | undefined {
+    if (!this.#hasMajorities((node) => this.#context.replicas.servesReads(node))) return true;
+    if (this.#readError !== undefined && !this.#core.isIdle) return this.#readError;
+    return this.#isFollowing ? undefined : this.#sync.error;
   }
 
-  /** Whether a majority of every key's replicas satisfies the condition. */
-  hasMajorities(condition: (node: string) => boolean): boolean {
-    return isMet(this.#quorums, condition);
+  /** Forgets old deletions and expiries. */
+  age(): void {
+    const { clock, expiries } = this.#context;
+    this.#known.age(clock.monotonicMs(), clock.realtimeMs());
+    expiries.trim();
+  }
+
+  /** Resolves when enough replicas are synchronized to observe every future change. */
+  following(): Promise<void> {
+    if (this.#isFollowing) return Promise.resolve();
+    this.#following ??= this.#until(() => this.#isFollowing).then(() => {
+      this.#following = undefined;
+    });
+    return this.#following;
   }
 
   /** Begins a generation of watchers. */
@@ -173,73 +185,77 @@ export class Feed {
    * Rereads, for a resuming watcher, the keys that changed or expired since a position.
    *
    * @param watcher the watcher's generation.
-   * @returns `false` if too little history remains to find all of them.
+   * @param isActive whether the watcher is still open and in that generation.
+   * @param drained resolves when the watcher can take more events.
+   * @returns `false` if not all of those keys can be found.
+   * @throws QuorateError as MissedKeys.find
    */
-  async catchUp(watcher: number, { places, timeMs }: WatchPosition): Promise<boolean> {
-    const expired = this.#expired.since(timeMs);
-    if (places.size === 0 || expired === undefined) return false;
-    const nowMs = this.#context.clock.monotonicMs();
-    for (const mapKey of expired) this.#core.want(watcher, mapKey, nowMs);
-    const caughtUp = new Set<string>();
-    let asked = 0;
-    for (const follower of this.#followers.values()) {
-      const since = places.get(follower.node);
-      if (since === undefined) continue;
-      asked++;
-      const checks = [follower.catchUp(watcher, since), follower.retainsExpiriesSince(timeMs)];
-      void Promise.all(checks).then((results) => {
-        asked--;
-        if (results.every(Boolean)) caughtUp.add(follower.node);
-        this.#onProgress();
-      });
+  async catchUp(
+    watcher: number,
+    position: WatchPosition,
+    isActive: () => boolean,
+    drained: () => Promise<void>,
+  ): Promise<boolean> {
+    const { clock, resumes } = this.#context;
+    const missed = new MissedKeys(this.#context, position);
+    try {
+      const find = async () => isActive() && missed.find([...this.#followers.values()]);
+      if (!(await resumes.run(find))) return false;
+      for (const mapKey of missed.keys) {
+        this.#core.want(watcher, mapKey, clock.monotonicMs());
+        if (this.#core.wantsOf(watcher) < concurrentReadsMax) continue;
+        await this.settled(watcher);
+        await drained();
+        if (!isActive()) break;
+      }
+      await this.settled(watcher);
+      return true;
+    } finally {
+      missed.release();
     }
-    const isCaughtUp = () => this.hasMajorities((node) => caughtUp.has(node));
-    await this.until(() => asked === 0 || isCaughtUp());
-    await this.settled(watcher);
-    return isCaughtUp();
   }
 
   /**
    * Reconciles a page of a watcher's initial listing with the feed's state.
    *
    * @param watcher the watcher's generation, which started before the listing.
-   * @returns the records to send to this watcher only.
+   * @returns the records to send to this watcher. The feed reads the others again.
    */
-  reportListed(watcher: number, listed: readonly PackedRecord[]): readonly KeyedResult[] {
+  checkListed(watcher: number, listed: readonly PackedRecord[]): readonly KeyedResult[] {
     const nowMs = this.#context.clock.monotonicMs();
-    const changes = listed.map(({ key, record, expireTimeMs }) => ({ key, record, expireTimeMs }));
-    const unchanged = changes.filter((change) => {
-      const { version } = change.record;
-      const mapKey = bytesToMapKey(change.key);
-      const order = this.#core.compare(mapKey, version);
-      // The key has changed since, and the watcher may have joined too late for that event.
-      if (order < 0) this.#core.want(watcher, mapKey, nowMs);
-      else if (order > 0) this.#settle({ mapKey, generation: watcher, version }, change, nowMs);
-      return order === 0;
-    });
-    // Followers may be waiting for the keys just settled.
-    this.#onProgress();
-    return unchanged;
+    return listed.filter((one) => this.#core.checkListed(watcher, one.mapKey, one.version, nowMs));
   }
 
-  /** Resolves when the watcher has no pending keys. */
+  /** Resolves when all reads for the watcher have completed, or the feed has ended. */
   settled(watcher: number): Promise<void> {
+    if (this.#isEnded || this.#core.wantsOf(watcher) === 0) return Promise.resolve();
     this.#scheduleDispatch();
-    return this.until(() => this.#core.isSettled(watcher));
+    return new Promise((resolve) => this.#settling.set(watcher, resolve));
   }
 
-  /** Settles when a condition holds, or when the feed has ended. */
-  until(condition: () => boolean): Promise<void> {
+  end(): void {
+    this.#isEnded = true;
+    this.#context.expiries.stop();
+    for (const resolve of this.#settling.values()) resolve();
+    this.#onProgress();
+  }
+
+  get #isFollowing(): boolean {
+    return this.#hasMajorities((node) => this.#isSynchronized(node));
+  }
+
+  #isSynchronized(node: string): boolean {
+    return this.#followers.get(node)?.position !== undefined;
+  }
+
+  #hasMajorities(condition: (node: string) => boolean, required?: number): boolean {
+    if (required === undefined) return isMet(this.#quorums, condition);
+    return this.#quorums.every(({ nodes }) => nodes.filter(condition).length >= required);
+  }
+
+  #until(condition: () => boolean): Promise<void> {
     if (this.#isEnded || condition()) return Promise.resolve();
     return new Promise((resolve) => this.#waiting.push({ condition, resolve }));
-  }
-
-  /** Stops the feed. Resolves when the followers' outstanding long polls have returned. */
-  async end(): Promise<void> {
-    this.#isEnded = true;
-    for (const deadline of this.#expiries.values()) this.#deadlines.remove(deadline);
-    this.#onProgress();
-    await Promise.all(this.#running);
   }
 
   /** Wakes the waiters after a key was reported or settled. */
@@ -250,11 +266,11 @@ export class Feed {
       if (this.#isEnded || one.condition()) one.resolve();
       else this.#waiting.push(one);
     }
-    this.#scheduleDispatch();
+    if (!this.#core.isIdle) this.#scheduleDispatch();
   }
 
   #scheduleDispatch(): void {
-    if (this.#isDispatchDue || this.#isEnded || this.#core.isIdle) return;
+    if (this.#isDispatchDue || this.#isEnded) return;
     this.#isDispatchDue = true;
     this.#dispatchTimer?.cancel();
     this.#dispatchTimer = this.#context.clock.schedule(0, () => {
@@ -265,101 +281,48 @@ export class Feed {
 
   #dispatchReads(): void {
     if (this.#isEnded) return;
-    const nowMs = this.#context.clock.monotonicMs();
-    const waitMs = this.#core.generation === 0 ? listMs : agreeMs;
-    for (const reading of this.#core.take(concurrentReadsMax - this.#reads, nowMs, waitMs)) {
-      this.#reads++;
-      void this.#read(reading).then(() => {
-        this.#reads--;
-        this.#onProgress();
-      });
+    const { clock, expiries } = this.#context;
+    const nowMs = clock.monotonicMs();
+    for (const mapKey of expiries.takeDue(pendingKeysMax - this.#core.wantsOf('expiry'))) {
+      this.#core.want('expiry', mapKey, nowMs);
+    }
+    for (const reading of this.#core.take(concurrentReadsMax - this.#reads, nowMs)) {
+      void this.#read(reading);
     }
     // Some keys are still waiting for a majority or a backoff.
     if (!this.#isDispatchDue && !this.#core.isIdle) {
-      this.#dispatchTimer = this.#context.clock.schedule(dispatchIntervalMs, () =>
-        this.#dispatchReads(),
-      );
+      this.#dispatchTimer = clock.schedule(dispatchIntervalMs, () => this.#dispatchReads());
     }
   }
 
   async #read(reading: Reading): Promise<void> {
-    const { mapKey } = reading;
-    const key = mapKeyToBytes(mapKey);
-    const change =
-      this.#fromOutline(key, reading) ??
-      (await this.#fetch(key, reading)) ??
-      (await this.#readQuorum(key, reading));
+    this.#reads++;
+    const result = await readChange(this.#context, reading);
+    this.#reads--;
+    if (this.#isEnded) return;
     const nowMs = this.#context.clock.monotonicMs();
-    this.#hasFailed = change === undefined;
-    if (change === undefined) this.#core.retry(mapKey, nowMs);
-    else this.#settle(reading, change, nowMs);
+    this.#readError = result instanceof QuorateError ? result : undefined;
+    if (result instanceof QuorateError) this.#core.retry(reading, nowMs);
+    else this.#settle(reading, result, nowMs);
+    this.#onProgress();
   }
 
-  #settle(read: Settled, change: KeyedResult, nowMs: number): void {
-    const { mapKey } = read;
-    const { record, expireTimeMs } = change;
-    const found = { version: record?.version, isPresent: record?.value !== undefined };
-    const audience = this.#core.settle(read, found, nowMs);
-    this.#expireLater(mapKey, found.isPresent ? expireTimeMs : undefined);
-    if (!found.isPresent && expireTimeMs !== undefined) {
-      this.#expired.note(mapKey, expireTimeMs, this.#context.clock.realtimeMs());
-    }
-    if (audience !== undefined) this.#context.onChange(change, audience);
-  }
-
-  /** Before the first watcher joins, values are not needed, so a listed record suffices. */
-  #fromOutline(
-    key: Uint8Array,
-    { generation, isAgreed, outline }: Reading,
-  ): KeyedResult | undefined {
-    if (generation > 0 || !isAgreed || outline === undefined) return undefined;
-    const { expireTimeMs, isDropped } = outline.value ?? {};
-    const nowMs = this.#context.clock.monotonicMs();
-    const isGone =
-      isDropped ?? (expireTimeMs && hadExpired(this.#context, outline, nowMs)) === true;
-    return { key, record: isGone ? { ...outline, value: undefined } : outline, expireTimeMs };
-  }
-
-  /** Reads an agreed version from one replica; `undefined` if a QUORUM read is needed. */
-  async #fetch(key: Uint8Array, reading: Reading): Promise<KeyedResult | undefined> {
-    const { node } = this.#context;
-    const { holders, isAgreed, version } = reading;
-    const holder = holders.includes(node) ? node : holders[0];
-    if (!isAgreed || holder === undefined) return undefined;
-    const request = { operation: 'read-value', key } as const;
-    const reply = await askReplica(this.#context, holder, request, 'urgent', readMsMax);
-    const record = reply.outcome === 'ok' ? reply.record : undefined;
-    // Values with a TTL go through the coordinator, which evaluates expiry.
-    const isPlain = record !== undefined && record.value?.expireTimeMs === undefined;
-    const isSame = isPlain && compareVersions(record.version, version) === 0;
-    return isSame ? { key, record, expireTimeMs: undefined } : undefined;
-  }
-
-  async #readQuorum(key: Uint8Array, reading: Reading): Promise<KeyedResult | undefined> {
-    const [asked] = reading.holders;
-    const request = {
-      key,
-      level: 'QUORUM',
-      timeoutMs: readMsMax,
-      isExplained: false,
-      asked,
-    } as const;
-    try {
-      const { record, expireTimeMs } = await this.#context.coordinator.get(request);
-      return { key, record, expireTimeMs };
-    } catch {
-      // The read is retried until the feed ends.
-      return undefined;
+  #settle(reading: Reading, change: KeyedResult, nowMs: number): void {
+    const found = foundIn(change);
+    const audience = this.#core.settle(reading, found, nowMs);
+    this.#context.expiries.set(reading.mapKey, change.expireTimeMs, found.isPresent);
+    this.#onChange(change, audience);
+    for (const by of reading.wantedBy) {
+      if (typeof by !== 'number' || this.#core.wantsOf(by) > 0) continue;
+      this.#settling.get(by)?.();
+      this.#settling.delete(by);
     }
   }
+}
 
-  #expireLater(mapKey: string, expireTimeMs: number | undefined): void {
-    const { clock } = this.#context;
-    this.#deadlines.remove(this.#expiries.get(mapKey));
-    this.#expiries.delete(mapKey);
-    if (expireTimeMs === undefined || this.#isEnded) return;
-    const leftMs = Math.max(1, expireTimeMs - clock.realtimeMs());
-    const atMs = clock.monotonicMs() + Math.min(leftMs, expiryWaitMsMax);
-    this.#expiries.set(mapKey, this.#deadlines.add(mapKey, atMs));
-  }
+function foundIn({ record, expireTimeMs }: KeyedResult): Found {
+  const isPresent = record?.value !== undefined;
+  const isDeletion = record !== undefined && !isPresent && !isThresholdVersion(record.version);
+  const absentSinceMs = isDeletion ? (expireTimeMs ?? clockToMs(madeAt(record))) : 0;
+  return { version: record?.version, isPresent, absentSinceMs };
 }

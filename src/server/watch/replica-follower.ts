@@ -1,89 +1,66 @@
 import { bytesToMapKey } from '../../base/bytes.ts';
-import { type KeyRange, rangeBehind } from '../../model/key-range.ts';
-import type { TokenSet } from '../../model/token-set.ts';
 import { clockToMs } from '../../model/version.ts';
 import { sleep } from '../../runtime/clock.ts';
+import { askReplica } from '../protocol/ask-replica.ts';
 import { GcThresholds } from '../protocol/gc-thresholds.ts';
-import type { NodeContext } from '../protocol/node-context.ts';
-import type { ReplicaDirectory } from '../protocol/ports.ts';
 import type { ReplicaReply, ReplicaRequest } from '../protocol/replica-messages.ts';
 import type { ChangePosition } from '../protocol/watch-messages.ts';
-import type { FeedCore } from './feed-core.ts';
+import type { FeedPartContext } from './feed-context.ts';
+import { pendingKeysMax } from './feed-core.ts';
 
 /** The dependencies of a {@link ReplicaFollower}. */
-export interface FollowerContext extends NodeContext {
-  readonly replicas: ReplicaDirectory;
-  readonly range: KeyRange;
-  /** The tokens that the range covers. */
-  readonly tokens: TokenSet;
-  readonly core: FeedCore;
-  /** Settles when a condition holds, or when the feed has ended. */
-  readonly until: (condition: () => boolean) => Promise<void>;
-  readonly hasEnded: () => boolean;
-  /** Called when keys were reported or the position has changed. */
-  readonly onProgress: () => void;
+export interface FollowerContext extends FeedPartContext {
+  /** See FeedSync.run. */
+  readonly synchronize: () => Promise<boolean>;
 }
 
 /** Exceeds the replica's long-poll timeout. */
-const requestTimeoutMs = 15_000;
+const pollTimeoutMs = 15_000;
+const requestTimeoutMs = 5_000;
 const retryMs = 100;
-const sliceKeys = 1_000;
-const sliceBytes = 256 * 1024;
 /**
  * Batches changes. Polls of all replicas are aligned to this interval, so that a majority reports
  * the same versions together.
  */
 const pollIntervalMs = 20;
-/** Backpressure: polling pauses while this many of the replica's keys are pending. */
-const unsettledMax = 4_096;
 
 /**
  * Long-polls one replica's change log for a key range. Polling runs ahead of the feed's reads, but
- * the position advances only past settled keys. At the start and after a gap in the log, the
- * follower first lists all versions that the replica holds.
+ * the position advances only past settled keys. At the start and after a gap in the log, the feed
+ * first synchronizes with the replica.
  */
 export class ReplicaFollower {
   readonly node: string;
   readonly #context: FollowerContext;
   /** The position up to which changes have been received. */
   #received: ChangePosition | undefined;
-  #isBlocked = false;
 
   constructor(context: FollowerContext, node: string) {
     this.#context = context;
     this.node = node;
   }
 
-  /** The position up to which changes are settled; `undefined` until the listing completes. */
+  /** The position up to which changes are settled; `undefined` until the feed has synchronized. */
   get position(): ChangePosition | undefined {
     return this.#received && (this.#context.core.settledUpTo(this.node) ?? this.#received);
   }
 
-  /** Whether a corrupt record prevents the replica from listing the range. */
-  get isBlocked(): boolean {
-    return this.#isBlocked;
-  }
-
   /** Settles when the feed has ended. */
   async run(): Promise<void> {
-    while (!this.#context.hasEnded()) await this.#sleep(await this.#poll());
+    while (!this.#context.hasEnded()) await sleep(this.#context.clock, await this.#poll());
   }
 
   /**
-   * Requests a read, for a resuming watcher, of every key changed since a position.
+   * Reports every key that the replica has logged since a position.
    *
-   * @param watcher the watcher's generation.
-   * @returns whether the replica could report all of those changes.
+   * @param onKey returns whether to continue.
+   * @returns whether all of them were reported.
    */
-  async catchUp(watcher: number, position: ChangePosition): Promise<boolean> {
-    const { clock, core, hasEnded, onProgress } = this.#context;
-    for (let since = position; !hasEnded(); ) {
+  async keysSince(position: ChangePosition, onKey: (mapKey: string) => boolean): Promise<boolean> {
+    for (let since = position; !this.#context.hasEnded(); ) {
       const reply = await this.#ask({ ...this.#pollRequest(since), isPatient: false });
       if (reply?.outcome !== 'changes' || !reply.isComplete) return false;
-      for (const { key } of reply.changes) {
-        core.want(watcher, bytesToMapKey(key), clock.monotonicMs());
-      }
-      onProgress();
+      if (!reply.changes.every(({ key }) => onKey(bytesToMapKey(key)))) return false;
       if (!reply.hasMore) return true;
       since = reply.position;
     }
@@ -105,53 +82,35 @@ export class ReplicaFollower {
 
   /** @returns the delay before the next poll. */
   async #poll(): Promise<number> {
-    const { clock, core, onProgress, until } = this.#context;
+    const { clock, core, hasEnded, onProgress, synchronize, until } = this.#context;
+    const { node } = this;
     const { generation } = core;
     const since = this.#received;
-    const reply = await this.#ask(this.#pollRequest(since));
-    if (reply?.outcome !== 'changes') return retryMs;
+    const reply = await this.#ask(this.#pollRequest(since), pollTimeoutMs);
+    if (reply?.outcome !== 'changes' || hasEnded()) return retryMs;
     if (reply.isComplete) {
       for (const { key, version } of reply.changes) {
-        const name = { mapKey: bytesToMapKey(key), version, since };
-        core.hear(this.node, name, generation, clock.monotonicMs());
+        core.hear(bytesToMapKey(key), { node, version, generation, since }, clock.monotonicMs());
       }
     } else {
       this.#received = undefined;
-      if (!(await this.#listAll())) return retryMs;
-      onProgress();
-      await until(() => core.isSettled(this.node));
+      core.dropReports(node);
+      if (!(await synchronize())) return retryMs;
+      if (!(await this.#untilSettled())) return retryMs;
     }
     this.#received = reply.position;
     onProgress();
-    await until(() => core.unsettledOf(this.node) < unsettledMax);
+    await until(() => core.reportsOf(node) < pendingKeysMax || hasEnded());
     return reply.hasMore ? 0 : pollIntervalMs - (clock.monotonicMs() % pollIntervalMs);
   }
 
-  /** Lists all of the replica's versions in the range. @returns whether that succeeded. */
-  async #listAll(): Promise<boolean> {
-    const { clock, core, hasEnded, onProgress, ring, tokens } = this.#context;
-    const held = ring.current.tokensHeld(this.node).common(tokens).toBytes();
-    const slice = { operation: 'read-slice', tokens: held, sent: held, groups: [] } as const;
-    const limits = { limit: sliceKeys, bytesMax: sliceBytes } as const;
-    const listed = new Set<string>();
-    for (let remaining: KeyRange | undefined = this.#context.range; remaining !== undefined; ) {
-      const { generation } = core;
-      const request = { ...slice, ...limits, range: remaining, isReverse: false, isOutline: true };
-      const reply: ReplicaReply | undefined = await this.#ask(request);
-      if (reply?.outcome !== 'slice' || hasEnded()) return false;
-      this.#isBlocked = reply.damaged.length > 0;
-      if (this.#isBlocked) return false;
-      for (const { key, record: outline } of reply.records.entries) {
-        const name = { mapKey: bytesToMapKey(key), version: outline.version, outline };
-        listed.add(name.mapKey);
-        core.reportListed(this.node, name, generation, clock.monotonicMs());
-      }
-      onProgress();
-      remaining = reply.last && rangeBehind(remaining, reply.last, false);
-    }
-    // An unlisted key may have been deleted and its tombstone collected.
-    core.reportMissing(this.node, listed, clock.monotonicMs());
-    return true;
+  /** Gives up if the replica goes down, since it may hold the only copy of a reported version. */
+  async #untilSettled(): Promise<boolean> {
+    const { core, replicas, until } = this.#context;
+    await until(() => core.reportsOf(this.node) === 0 || !replicas.servesReads(this.node));
+    const isSettled = core.reportsOf(this.node) === 0;
+    core.dropReports(this.node);
+    return isSettled;
   }
 
   #pollRequest(since: ChangePosition | undefined) {
@@ -159,17 +118,13 @@ export class ReplicaFollower {
     return { operation: 'watch', key, end, since, isPatient: true } as const;
   }
 
-  #ask(request: ReplicaRequest): Promise<ReplicaReply | undefined> {
-    const { clock, replicas, ring } = this.#context;
-    if (!replicas.servesReads(this.node)) return Promise.resolve(undefined);
-    const deadlineMs = clock.monotonicMs() + requestTimeoutMs;
+  async #ask(
+    request: ReplicaRequest,
+    timeoutMs = requestTimeoutMs,
+  ): Promise<ReplicaReply | undefined> {
+    const { replicas, ring } = this.#context;
+    if (!replicas.servesReads(this.node)) return undefined;
     const { epoch } = ring.current;
-    return new Promise((resolve) => {
-      replicas.clientOf(this.node).send({ ...request, epoch }, deadlineMs, resolve);
-    });
-  }
-
-  #sleep(delayMs: number): Promise<void> {
-    return sleep(this.#context.clock, delayMs);
+    return askReplica(this.#context, this.node, { ...request, epoch }, 'urgent', timeoutMs);
   }
 }

@@ -37,6 +37,11 @@ export class WatchBufferQuota {
     return isAlone || held.bytes <= smallBytesMax || held.bytes * freeFactor <= freeBytes;
   }
 
+  /** The size of a batch that is held; 0 for any other. */
+  bytesOf(batch: object | undefined): number {
+    return (batch && this.#held.get(batch)?.bytes) ?? 0;
+  }
+
   /** Drops one reference to a batch. */
   release(batch: object | undefined): void {
     const held = batch && this.#held.get(batch);

@@ -2,15 +2,22 @@ import { QuorateError } from '../../base/quorate-error.ts';
 import type { KeyRange } from '../../model/key-range.ts';
 import type { KeyedResult, WatchEvents, WatchQuery } from '../../model/range-request.ts';
 import type { Clock } from '../../runtime/clock.ts';
-import { Feed, type FeedContext } from './feed.ts';
-import type { Generations } from './feed-core.ts';
+import { Feed } from './feed.ts';
+import type { FeedContext } from './feed-context.ts';
+import type { Audience } from './feed-core.ts';
+import { unreadable } from './missed-keys.ts';
+import type { SendPacer } from './send-pacer.ts';
 import { decodePosition, encodePosition, type WatchPosition } from './watch-position.ts';
-import type { Watcher } from './watcher.ts';
+import { bytesOf, type Watcher } from './watcher.ts';
 
-/** A change and the watchers that must receive it. */
-interface Change {
+/** The dependencies of a {@link WatchedRange}. */
+export interface RangeContext extends FeedContext {
+  readonly pacer: SendPacer;
+}
+
+/** A change for the watchers whose generation is in the interval (`after`, `upTo`]. */
+interface Change extends Omit<Audience, 'others'> {
   readonly change: KeyedResult;
-  readonly audience: Generations;
 }
 
 /** Batching delay while more keys are pending. A lone change is not delayed by it. */
@@ -19,43 +26,41 @@ const lingerMs = 5;
  * A message costs about 50 µs regardless of size. This caps delivery at half of the node's time.
  */
 const flushMsPerWatcher = 0.1;
+/** More queued changes are flushed without that delay. */
+const queuedBytesMax = 4 * 1024 * 1024;
 /** How long a majority may be unreachable before clients are sent to another node. */
 const unreachableMsMax = 3_000;
 /** Interval of position updates when there are no events. */
 const positionEveryMs = 15_000;
 const noPosition = new Uint8Array();
 
-/** Delivers the changes of one key range's feed to all its watchers. */
+/**
+ * Delivers the changes of one key range's feed to all its watchers. Adding, resuming or removing a
+ * watcher does no work for the others.
+ */
 export class WatchedRange {
   readonly name: string;
+  readonly feed: Feed;
   readonly #clock: Clock;
-  readonly #context: Omit<FeedContext, 'onChange'>;
+  readonly #context: RangeContext;
   readonly #range: KeyRange;
-  readonly #feed: Feed;
   readonly #watchers = new Set<Watcher>();
+  /** The watchers that are catching up, by generation. */
+  readonly #starting = new Map<number, Watcher>();
   #queued: Change[] = [];
+  #queuedBytes = 0;
   #isFlushScheduled = false;
   #flushedAtMs: number;
   #reachedAtMs: number;
-  #isEnded = false;
 
-  constructor(context: Omit<FeedContext, 'onChange'>, range: KeyRange, name: string) {
+  constructor(context: RangeContext, range: KeyRange, name: string) {
     this.name = name;
     this.#context = context;
     this.#clock = context.clock;
     this.#range = range;
     this.#flushedAtMs = this.#clock.monotonicMs();
     this.#reachedAtMs = this.#flushedAtMs;
-    const onChange = (change: KeyedResult, audience: Generations) => {
-      this.#queued.push({ change, audience });
-      this.#scheduleFlush();
-    };
-    this.#feed = new Feed({ ...context, onChange }, range);
-  }
-
-  /** The number of live keys tracked. */
-  get keys(): number {
-    return this.#feed.keys;
+    this.feed = new Feed(context, range, (change, audience) => this.#onChange(change, audience));
   }
 
   get isIdle(): boolean {
@@ -77,107 +82,24 @@ export class WatchedRange {
   /** Resends the whole range to a watcher whose buffer overflowed. */
   restart(watcher: Watcher): void {
     watcher.isOverrun = false;
-    this.#start(watcher, { places: new Map(), timeMs: 0 }, true);
+    this.#start(watcher, 'lost', true);
   }
 
   remove(watcher: Watcher): void {
     this.#watchers.delete(watcher);
   }
 
-  followRing(): void {
-    this.#feed.followRing();
-  }
-
-  /** Ends the feed and its watches, with `error` if given. */
-  end(error?: QuorateError): void {
-    this.#isEnded = true;
+  /** Ends the feed, and its watches with an error. */
+  fail(error: QuorateError): void {
     for (const watcher of this.#watchers) watcher.end(error);
-    void this.#feed.end();
+    this.feed.end();
   }
 
-  #start(watcher: Watcher, since: WatchPosition | undefined, includesCurrent: boolean): void {
-    this.#begin(watcher, since, includesCurrent).catch((thrown: unknown) =>
-      watcher.end(QuorateError.from(thrown)),
-    );
-  }
-
-  async #begin(
-    watcher: Watcher,
-    since: WatchPosition | undefined,
-    includesCurrent: boolean,
-  ): Promise<void> {
-    const feed = this.#feed;
-    watcher.isCurrent = false;
-    await feed.until(() => feed.isFollowing);
-    let generation = feed.join();
-    watcher.generation = generation;
-    const isKnown = since !== undefined && (await feed.catchUp(generation, since));
-    if (!isKnown && (includesCurrent || since !== undefined)) {
-      this.#flush();
-      if (since !== undefined) watcher.tell(events({ isRestart: true }));
-      // The restart makes the client discard all earlier events.
-      generation = feed.join();
-      watcher.generation = generation;
-      await this.#sendAll(watcher);
-    }
-    if (watcher.generation !== generation || watcher.isOverrun || this.#isEnded) return;
+  /** Ends the feed, and its watches after the remaining changes and a final position. */
+  finish(): void {
     this.#flush();
-    watcher.isCurrent = true;
-    watcher.tell(events({ position: this.#position(), isCurrent: true }));
-  }
-
-  /** Sends the current contents. Keys that change during the listing arrive as ordinary events. */
-  async #sendAll(watcher: Watcher): Promise<void> {
-    const { generation } = watcher;
-    const query = { range: this.#range, level: 'QUORUM', limit: undefined } as const;
-    const lists = this.#context.coordinator.list({ ...query, isKeysOnly: false, isReverse: false });
-    for await (const listed of lists) {
-      if (watcher.generation !== generation || watcher.isOver) return;
-      const changes = this.#feed.reportListed(generation, listed);
-      // Flush earlier changes first, to keep each key's events in order.
-      this.#flush();
-      if (changes.length > 0) watcher.tell(events({ changes }));
-      await watcher.taken();
-    }
-    await this.#feed.settled(generation);
-  }
-
-  #position(): Uint8Array {
-    return encodePosition(this.#range, this.#feed.position);
-  }
-
-  #scheduleFlush(): void {
-    if (this.#isFlushScheduled) return;
-    this.#isFlushScheduled = true;
-    const throttleMs =
-      this.#flushedAtMs + this.#watchers.size * flushMsPerWatcher - this.#clock.monotonicMs();
-    this.#clock.schedule(Math.max(throttleMs, this.#feed.isIdle ? 0 : lingerMs), () => {
-      this.#isFlushScheduled = false;
-      if (this.#queued.length > 0) this.#flush();
-    });
-  }
-
-  /** Delivers the queued changes. Up-to-date watchers that receive all of them share one object. */
-  #flush(): void {
-    const queued = this.#queued;
-    this.#queued = [];
-    this.#flushedAtMs = this.#clock.monotonicMs();
-    const position = this.#position();
-    const all = events({ changes: queued.map(({ change }) => change), position });
-    for (const watcher of this.#watchers) {
-      const { generation } = watcher;
-      const own = queued.filter(
-        ({ audience }) => audience.after < generation && generation <= audience.upTo,
-      );
-      if (own.length === 0 && !(watcher.isCurrent && queued.length === 0)) continue;
-      if (own.length === queued.length && watcher.isCurrent) watcher.tell(all);
-      else {
-        const changes = own.map(({ change }) => change);
-        watcher.tell(
-          events({ changes, position: watcher.isCurrent ? position : watcher.position }),
-        );
-      }
-    }
+    for (const watcher of this.#watchers) watcher.finish();
+    this.feed.end();
   }
 
   /**
@@ -185,22 +107,139 @@ export class WatchedRange {
    */
   check(): void {
     const nowMs = this.#clock.monotonicMs();
-    const { replicas } = this.#context;
-    const isReached = this.#feed.hasMajorities((node) => replicas.servesReads(node));
-    const { blockingReplicas } = this.#feed;
-    if (isReached && !this.#feed.isStalled && blockingReplicas.length === 0)
-      this.#reachedAtMs = nowMs;
-    if (nowMs > this.#reachedAtMs + unreachableMsMax) {
-      const message =
-        blockingReplicas.length === 0
-          ? `${this.#context.node} cannot read the watched keys: resume the watch at another node`
-          : `corrupt records on ${blockingReplicas.join(' and ')} block this watch until they are repaired: see quorate status`;
-      const error = new QuorateError('NOT_ENOUGH_REPLICAS', { mayHaveApplied: false }, message);
+    const { problem } = this.feed;
+    this.feed.age();
+    if (problem === undefined) this.#reachedAtMs = nowMs;
+    else if (nowMs > this.#reachedAtMs + unreachableMsMax) {
+      const error = unreadable(this.#context.node, problem === true ? undefined : problem);
       for (const watcher of this.#watchers) watcher.end(error);
     }
     if (nowMs > this.#flushedAtMs + positionEveryMs) this.#flush();
   }
+
+  #start(watcher: Watcher, since: Start, includesCurrent: boolean): void {
+    watcher.isCurrent = false;
+    // Invalidates an earlier start that is still running.
+    watcher.generation = 0;
+    this.#begin(watcher, since, includesCurrent).catch((thrown: unknown) =>
+      watcher.end(QuorateError.from(thrown)),
+    );
+  }
+
+  async #begin(watcher: Watcher, since: Start, includesCurrent: boolean): Promise<void> {
+    const { isNew } = this.feed;
+    await this.feed.following();
+    await this.#context.pacer.pace();
+    if (watcher.isOver) return;
+    const generation = this.feed.join();
+    watcher.generation = generation;
+    watcher.offered = this.#queued.length;
+    this.#starting.set(generation, watcher);
+    const isActive = () =>
+      watcher.generation === generation && !watcher.isOver && !watcher.isOverrun;
+    const drained = () => watcher.taken();
+    try {
+      if (since === 'lost') watcher.tell(events({ isRestart: true }));
+      if (typeof since !== 'object') {
+        // A new feed has just found the live keys, so the tombstones around them need no second scan.
+        const range = isNew ? this.feed.liveRange : this.#range;
+        watcher.position = noPosition;
+        if (includesCurrent && range) await this.#sendAll(watcher, range, isActive);
+      } else if (!(await this.feed.catchUp(generation, since, isActive, drained))) {
+        // A restart makes the client discard all earlier events, so it needs a new generation.
+        if (isActive()) this.#start(watcher, 'lost', true);
+      }
+    } finally {
+      this.#starting.delete(generation);
+    }
+    if (!isActive()) return;
+    this.#tell(watcher, []);
+    watcher.isCurrent = true;
+    watcher.tell(events({ position: this.#position(), isCurrent: true }));
+  }
+
+  /** Sends the current contents. Keys that change during the listing arrive as ordinary events. */
+  async #sendAll(watcher: Watcher, range: KeyRange, isActive: () => boolean): Promise<void> {
+    const { generation } = watcher;
+    const { coordinator, pacer } = this.#context;
+    const query = { range, level: 'QUORUM', limit: undefined } as const;
+    for await (const listed of coordinator.list({
+      ...query,
+      isKeysOnly: false,
+      isReverse: false,
+    })) {
+      await pacer.pace(bytesOf(listed));
+      if (!isActive()) return;
+      this.#tell(watcher, this.feed.checkListed(generation, listed));
+      await this.feed.settled(generation);
+      await watcher.taken();
+    }
+  }
+
+  #position(): Uint8Array {
+    return encodePosition(this.#range, this.feed.position);
+  }
+
+  #onChange(change: KeyedResult, { after, upTo, others }: Audience): void {
+    for (const generation of others) {
+      const watcher = this.#starting.get(generation);
+      if (watcher?.generation === generation) this.#tell(watcher, [change]);
+    }
+    if (after >= upTo) return;
+    this.#queued.push({ change, after, upTo });
+    this.#queuedBytes += bytesOf([change]);
+    if (this.#queuedBytes > queuedBytesMax) this.#flush();
+    else this.#scheduleFlush();
+  }
+
+  /** Sends changes to a watcher that is catching up, after its queued ones to keep them in order. */
+  #tell(watcher: Watcher, own: readonly KeyedResult[]): void {
+    const changes = [...this.#queuedFor(watcher), ...own];
+    watcher.offered = this.#queued.length;
+    if (changes.length > 0) watcher.tell(events({ changes, position: watcher.position }));
+  }
+
+  #queuedFor({ generation, offered }: Watcher): readonly KeyedResult[] {
+    return this.#queued
+      .filter(({ after, upTo }, at) => at >= offered && after < generation && generation <= upTo)
+      .map(({ change }) => change);
+  }
+
+  #scheduleFlush(): void {
+    if (this.#isFlushScheduled) return;
+    this.#isFlushScheduled = true;
+    const throttleMs =
+      this.#flushedAtMs + this.#watchers.size * flushMsPerWatcher - this.#clock.monotonicMs();
+    this.#clock.schedule(Math.max(throttleMs, this.feed.isIdle ? 0 : lingerMs), () => {
+      this.#isFlushScheduled = false;
+      if (this.#queued.length > 0) this.#flush();
+    });
+  }
+
+  /**
+   * Delivers the queued changes, or only the position if there are none. Up-to-date watchers that
+   * receive all of them share one object.
+   */
+  #flush(): void {
+    const position = this.#position();
+    const all = events({ changes: this.#queued.map(({ change }) => change), position });
+    for (const watcher of this.#watchers) {
+      const { isCurrent } = watcher;
+      const changes = this.#queuedFor(watcher);
+      watcher.offered = 0;
+      if (isCurrent && changes.length === all.changes.length) watcher.tell(all);
+      else if (changes.length > 0) {
+        watcher.tell(events({ changes, position: isCurrent ? position : watcher.position }));
+      }
+    }
+    this.#queued = [];
+    this.#queuedBytes = 0;
+    this.#flushedAtMs = this.#clock.monotonicMs();
+  }
 }
+
+/** Where a watcher starts: at a position, after losing its position, or without one. */
+type Start = WatchPosition | 'lost' | undefined;
 
 function events(fields: Partial<WatchEvents>): WatchEvents {
   return { changes: [], position: noPosition, isCurrent: false, isRestart: false, ...fields };

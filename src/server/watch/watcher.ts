@@ -1,7 +1,9 @@
 import { bytesToMapKey } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
+import { PackedRecord } from '../../model/packed-records.ts';
 import type { KeyedResult, WatchEvents } from '../../model/range-request.ts';
 import { recordBytes } from '../../model/versioned-value.ts';
+import type { SendPacer } from './send-pacer.ts';
 import type { WatchBufferQuota } from './watch-buffer-quota.ts';
 
 /**
@@ -16,6 +18,8 @@ export class Watcher {
   isCurrent = false;
   /** The starting position, which is reported until the watcher has caught up. */
   position: Uint8Array = new Uint8Array();
+  /** How many of its range's queued changes the watcher has been offered. */
+  offered = 0;
   /** Whether the buffer overflowed, so that the watch must restart. */
   isOverrun = false;
   #waiting: WatchEvents | undefined;
@@ -24,14 +28,17 @@ export class Watcher {
   #bytes = 0;
   /** The quota entry of the batch being sent. */
   #sending: object | undefined;
+  #onSent: (() => void) | undefined;
   readonly #quota: WatchBufferQuota;
+  readonly #pacer: SendPacer;
   #isOver = false;
   #error: QuorateError | undefined;
   #wake: (() => void) | undefined;
   #onTaken: (() => void) | undefined;
 
-  constructor(quota: WatchBufferQuota) {
+  constructor(quota: WatchBufferQuota, pacer: SendPacer) {
     this.#quota = quota;
+    this.#pacer = pacer;
   }
 
   get isOver(): boolean {
@@ -69,11 +76,16 @@ export class Watcher {
     this.#wake?.();
   }
 
+  /** Ends the watch once the waiting events have been delivered. */
+  finish(): void {
+    this.#isOver = true;
+    this.#wake?.();
+  }
+
   /** Ends the watch and also releases the batch being sent. */
   close(): void {
     this.end();
-    this.#quota.release(this.#sending);
-    this.#sending = undefined;
+    this.#endSending();
   }
 
   /** Resolves when the buffer is drained or the watch has ended. */
@@ -90,17 +102,23 @@ export class Watcher {
    * @throws QuorateError the error passed to {@link end}.
    */
   async next(): Promise<WatchEvents | undefined> {
-    this.#quota.release(this.#sending);
-    this.#sending = undefined;
+    this.#endSending();
     while (this.#waiting === undefined && !this.#isOver && !this.isOverrun) {
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
       });
     }
+    this.#onSent = await this.#pacer.send(this.#quota.bytesOf(this.#held));
     if (this.#error !== undefined) throw this.#error;
-    if (this.#isOver) return undefined;
     this.#sending = this.#held;
     return this.#take();
+  }
+
+  #endSending(): void {
+    this.#quota.release(this.#sending);
+    this.#onSent?.();
+    this.#sending = undefined;
+    this.#onSent = undefined;
   }
 
   /** The quota entry of the waiting events. */
@@ -127,8 +145,8 @@ export class Watcher {
     for (const change of changes) {
       const mapKey = bytesToMapKey(change.key);
       const before = newest.get(mapKey);
-      if (before !== undefined) this.#bytes -= recordBytes(before.key, before.record);
-      this.#bytes += recordBytes(change.key, change.record);
+      if (before !== undefined) this.#bytes -= changeBytes(before);
+      this.#bytes += changeBytes(change);
       newest.set(mapKey, change);
     }
     return newest;
@@ -140,10 +158,17 @@ export class Watcher {
   }
 }
 
-function bytesOf(changes: readonly KeyedResult[]): number {
-  return changes.reduce((sum, { key, record }) => sum + recordBytes(key, record), 0);
+/** The size of some events, as the quotas count it. */
+export function bytesOf(changes: readonly KeyedResult[]): number {
+  return changes.reduce((sum, change) => sum + changeBytes(change), 0);
 }
 
+function changeBytes(change: KeyedResult): number {
+  if (change instanceof PackedRecord) return packedOverheadBytes + change.length;
+  return recordBytes(change.key, change.record);
+}
+
+const packedOverheadBytes = 64;
 const waitingBytesMax = 8 * 1024 * 1024;
 const quotaExceededMessage =
   'Slow clients have filled the watch buffers of this node: resume the watch at another node';

@@ -1,46 +1,60 @@
 import { bytesToMapKey } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
+import { Semaphore } from '../../base/semaphore.ts';
 import type { KeyRange } from '../../model/key-range.ts';
 import type { WatchEvents, WatchQuery } from '../../model/range-request.ts';
 import type { RingKeeper } from '../../model/ring.ts';
 import type { Timer } from '../../runtime/clock.ts';
 import { memoryBudget } from '../../runtime/resource-limits.ts';
-import type { FeedContext } from './feed.ts';
+import type { WatchComponents } from './feed-context.ts';
+import { SendPacer } from './send-pacer.ts';
 import { heldBytesMax, WatchBufferQuota } from './watch-buffer-quota.ts';
-import { WatchedRange } from './watched-range.ts';
+import { emptyFeedBytes, WatchStateQuota, watcherBytes } from './watch-state-quota.ts';
+import { type RangeContext, WatchedRange } from './watched-range.ts';
 import { Watcher } from './watcher.ts';
 
 /** The dependencies of {@link Watches}. */
-export interface WatchesContext extends Omit<FeedContext, 'onChange'> {
+export interface WatchesContext extends WatchComponents {
   readonly ring: RingKeeper;
-  readonly memoryBytes?: number;
 }
 
 const watchersMax = 10_000;
 const rangesMax = 1_000;
+const sendingBytesMax = 64 * 1024 * 1024;
+const resyncsMax = 2;
+const resumesMax = 32;
 const lingerMs = 10_000;
 const checkEveryMs = 500;
-/** Limit on the keys tracked by all feeds, at about 200 bytes each. */
-const keysMax = 500_000;
 
 /**
- * All watches on this node. Watchers of the same range share a feed, which outlives the last of
- * them briefly because most clients reconnect.
+ * All watches on this node, and their limits. Watchers of the same range share a feed, which
+ * outlives the last of them briefly because most clients reconnect.
  */
 export class Watches {
-  readonly #context: WatchesContext;
+  readonly #context: RangeContext;
   readonly #ranges = new Map<string, WatchedRange>();
   readonly #quota: WatchBufferQuota;
+  readonly #state: WatchStateQuota;
   #open = 0;
   #timer: Timer | undefined;
   #isStopped = false;
 
   constructor(context: WatchesContext) {
-    this.#context = context;
-    this.#quota = new WatchBufferQuota(memoryBudget(heldBytesMax, context.memoryBytes));
+    const { clock, memoryBytes } = context;
+    this.#context = {
+      ...context,
+      pacer: new SendPacer(clock, memoryBudget(sendingBytesMax, memoryBytes)),
+      resyncs: new Semaphore(resyncsMax),
+      resumes: new Semaphore(resumesMax),
+      enforceLimits: () => this.#enforceLimits(),
+      reserve: (bytes) => this.#state.reserve(bytes),
+      release: (bytes) => this.#state.release(bytes),
+    };
+    this.#quota = new WatchBufferQuota(memoryBudget(heldBytesMax, memoryBytes));
+    this.#state = new WatchStateQuota(context.node, memoryBytes);
     context.ring.onChange((ring, before) => {
       if (ring.lastMove === before.lastMove) return;
-      for (const range of this.#ranges.values()) range.followRing();
+      for (const { feed } of this.#ranges.values()) feed.followRing();
     });
   }
 
@@ -61,7 +75,7 @@ export class Watches {
     onCancel?: (cancel: () => void) => void,
   ): AsyncIterable<WatchEvents> {
     const range = this.#rangeOf(query.range);
-    const watcher = new Watcher(this.#quota);
+    const watcher = new Watcher(this.#quota, this.#context.pacer);
     onCancel?.(() => watcher.end());
     this.#open++;
     try {
@@ -74,31 +88,38 @@ export class Watches {
       }
     } finally {
       this.#open--;
+      this.#state.release(watcherBytes);
       watcher.close();
       range.remove(watcher);
       if (range.isIdle) this.#endLater(range);
     }
   }
 
-  /** Ends all watches, so that their clients resume at other nodes. */
+  /** Ends all watches with a final position, so that their clients resume at other nodes. */
   stop(): void {
     this.#isStopped = true;
     this.#timer?.cancel();
-    for (const range of this.#ranges.values()) range.end();
+    for (const range of this.#ranges.values()) range.finish();
     this.#ranges.clear();
   }
 
+  /** Admits one more watcher of a range. */
   #rangeOf(range: KeyRange): WatchedRange {
     if (this.#isStopped) throw this.#notReady();
     const { start, end } = range;
     const name = `${bytesToMapKey(start)} ${end === undefined ? '' : bytesToMapKey(end)}`;
     const known = this.#ranges.get(name);
+    const { node } = this.#context;
     const isFull = known === undefined && this.#ranges.size >= rangesMax && !this.#endIdle();
     if (isFull || this.#open >= watchersMax) {
       throw QuorateError.overloaded(
         { watches: this.#open, ranges: this.#ranges.size },
-        `${this.#context.node} has reached its limit with ${this.#open} watches of ${this.#ranges.size} different keys or prefixes: use another node, or watch a common prefix`,
+        `${node} has reached its limit with ${this.#open} watches of ${this.#ranges.size} different keys or prefixes: use another node, or watch a common prefix`,
       );
+    }
+    while (!this.#state.reserve(watcherBytes + (known === undefined ? emptyFeedBytes : 0))) {
+      if (!this.#endIdle(known)) throw this.#state.refusal();
+      this.#measure();
     }
     const watched = known ?? new WatchedRange(this.#context, range, name);
     this.#ranges.set(name, watched);
@@ -106,26 +127,34 @@ export class Watches {
     return watched;
   }
 
-  /** Checks health and the key limit periodically while any range exists. */
+  /** Checks health and the limits periodically while any range exists. */
   #check(): void {
-    const ranges = [...this.#ranges.values()];
     this.#timer = undefined;
-    for (const range of ranges) range.check();
-    const keys = ranges.reduce((sum, range) => sum + range.keys, 0);
-    if (keys > keysMax) this.#endLargest(ranges);
+    for (const range of this.#ranges.values()) range.check();
+    this.#enforceLimits();
     if (this.#ranges.size === 0) return;
     this.#timer = this.#context.clock.schedule(checkEveryMs, () => this.#check());
   }
 
-  #endLargest(ranges: readonly WatchedRange[]): void {
-    const largest = ranges.reduce((most, range) => (range.keys > most.keys ? range : most));
-    const message = `there are ${largest.keys} keys under this prefix, and a node can watch ${keysMax}: watch a longer prefix`;
-    this.#end(largest, QuorateError.invalid('prefix', message));
+  /** Ends ranges until the rest fit, unused ones first. */
+  #enforceLimits(): void {
+    for (let range = this.#measure(); range !== undefined; range = this.#measure()) {
+      if (!this.#endIdle()) this.#end(range, this.#state.refusal(range.feed));
+    }
+  }
+
+  /** @returns the range to end, if they do not all fit. */
+  #measure(): WatchedRange | undefined {
+    const ranges = [...this.#ranges.values()];
+    const feed = this.#state.measure(ranges.map((range) => range.feed));
+    return feed && ranges.find((range) => range.feed === feed);
   }
 
   #end(range: WatchedRange, error?: QuorateError): void {
     this.#ranges.delete(range.name);
-    range.end(error);
+    this.#state.release(emptyFeedBytes);
+    if (error === undefined) range.finish();
+    else range.fail(error);
   }
 
   #endLater(range: WatchedRange): void {
@@ -135,8 +164,8 @@ export class Watches {
   }
 
   /** Evicts a range without watchers. @returns whether there was one. */
-  #endIdle(): boolean {
-    const idle = [...this.#ranges.values()].find(({ isIdle }) => isIdle);
+  #endIdle(except?: WatchedRange): boolean {
+    const idle = [...this.#ranges.values()].find((range) => range.isIdle && range !== except);
     if (idle !== undefined) this.#end(idle);
     return idle !== undefined;
   }

@@ -3,7 +3,11 @@ import { beforeEach, describe, it } from 'node:test';
 import { encodeText } from '../../../src/base/bytes.ts';
 import { rangeOfKey, rangeOfPrefix } from '../../../src/model/key-range.ts';
 import type { Version } from '../../../src/model/version.ts';
-import type { ChangePosition, ChangesReply } from '../../../src/server/protocol/watch-messages.ts';
+import type {
+  ChangePosition,
+  ChangesReply,
+  SavedChanges,
+} from '../../../src/server/protocol/watch-messages.ts';
 import { RecentChanges } from '../../../src/server/replica/recent-changes.ts';
 import { versionAt } from '../../model/samples.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
@@ -19,6 +23,11 @@ describe('RecentChanges', () => {
     time = new SimulatedTime();
     held = new Map();
     doubted = '';
+    boot(5n);
+    start = (await ask('', undefined)).position;
+  });
+
+  const boot = (incarnation: bigint, saved?: SavedChanges) => {
     const versionOf = (key: Uint8Array) => held.get(Buffer.from(key).toString());
     changes = new RecentChanges({
       clock: new SimulatedHost(time),
@@ -27,10 +36,10 @@ describe('RecentChanges', () => {
         versionOf,
         isDoubted: (key) => doubted === Buffer.from(key).toString(),
       },
-      incarnation: 5n,
+      incarnation,
+      saved,
     });
-    start = (await ask('', undefined)).position;
-  });
+  };
 
   const store = (key: string, number: number) => {
     held.set(key, versionAt(number));
@@ -106,6 +115,24 @@ describe('RecentChanges', () => {
     changes.forget();
     store('a', 1);
     assert.equal((await time.settle(question)).isComplete, false);
+  });
+
+  it('continues a saved log, but not the positions of a run that continued it differently', async () => {
+    store('a', 1);
+    const saved = { ...changes.save(), entries: [...changes.save().entries] };
+    boot(6n, saved);
+    store('b', 2);
+    const { position } = await ask('', start);
+    boot(7n, changes.save());
+    assert.deepEqual(told(await ask('', start, true)), ['a', 'b']);
+    assert.equal((await ask('', position)).isComplete, true);
+    boot(8n, saved);
+    store('c', 3);
+    assert.deepEqual(told(await ask('', start)), ['a', 'c']);
+    assert.equal((await ask('', position)).isComplete, false);
+    assert.equal((await ask('', { ...start, number: 2 })).isComplete, false);
+    changes.forget();
+    assert.equal((await ask('', { ...start, number: 1 })).isComplete, false);
   });
 
   it('paginates a large result', async () => {

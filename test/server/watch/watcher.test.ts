@@ -2,6 +2,8 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import type { WatchEvents } from '../../../src/model/range-request.ts';
+import { SystemClock } from '../../../src/runtime/system-clock.ts';
+import { SendPacer } from '../../../src/server/watch/send-pacer.ts';
 import { WatchBufferQuota } from '../../../src/server/watch/watch-buffer-quota.ts';
 import { Watcher } from '../../../src/server/watch/watcher.ts';
 import { numberKey, textRecord, versionAt } from '../../model/samples.ts';
@@ -13,16 +15,19 @@ function eventsOf(key: number, number: number, valueBytes = 1): WatchEvents {
   return { changes, position: Uint8Array.of(number), isCurrent: false, isRestart: false };
 }
 
+const pacer = new SendPacer(new SystemClock(), Number.POSITIVE_INFINITY);
+const newWatcher = (quota = new WatchBufferQuota()) => new Watcher(quota, pacer);
+
 describe('Watcher', () => {
   it('passes the shared batch to a fast client, so that it is encoded once', async () => {
-    const watcher = new Watcher(new WatchBufferQuota());
+    const watcher = newWatcher();
     const news = eventsOf(1, 1);
     watcher.tell(news);
     assert.equal(await watcher.next(), news);
   });
 
   it('keeps the newest of each key for a slow client', async () => {
-    const watcher = new Watcher(new WatchBufferQuota());
+    const watcher = newWatcher();
     for (let number = 1; number <= 100; number++) watcher.tell(eventsOf(number % 2, number));
     const news = await watcher.next();
     const versions = news?.changes.map(({ record }) => record?.version);
@@ -31,13 +36,13 @@ describe('Watcher', () => {
   });
 
   it('drops the buffer and reports an overflow when a client is too slow', async () => {
-    const watcher = new Watcher(new WatchBufferQuota());
+    const watcher = newWatcher();
     for (let key = 0; key < 20; key++) watcher.tell(eventsOf(key, key + 1, 1024 * 1024));
     assert.equal(watcher.isOverrun, true);
   });
 
   it('wakes a waiting client on overflow', async () => {
-    const watcher = new Watcher(new WatchBufferQuota());
+    const watcher = newWatcher();
     const next = watcher.next();
     for (let key = 0; key < 20; key++) watcher.tell(eventsOf(key, key + 1, 1024 * 1024));
     assert.equal(await next, undefined);
@@ -45,7 +50,7 @@ describe('Watcher', () => {
   });
 
   it('discards buffered events on a restart', async () => {
-    const watcher = new Watcher(new WatchBufferQuota());
+    const watcher = newWatcher();
     watcher.tell(eventsOf(1, 1));
     const restart = { ...eventsOf(2, 2), isRestart: true };
     watcher.tell(restart);
@@ -53,7 +58,7 @@ describe('Watcher', () => {
   });
 
   it('throws the closing error even if events are buffered', async () => {
-    const watcher = new Watcher(new WatchBufferQuota());
+    const watcher = newWatcher();
     const next = watcher.next();
     watcher.end(new QuorateError('NODE_NOT_READY'));
     await assert.rejects(next, { code: 'NODE_NOT_READY' });
@@ -62,7 +67,7 @@ describe('Watcher', () => {
   it('stays within the node quota with a thousand stalled clients', async () => {
     const bytesMax = 16 * 1024 * 1024;
     const untaken = new WatchBufferQuota(bytesMax);
-    const silent = Array.from({ length: 1_000 }, () => new Watcher(untaken));
+    const silent = Array.from({ length: 1_000 }, () => newWatcher(untaken));
     // Each client takes its first batch, which its connection then retains.
     for (const [key, watcher] of silent.entries()) {
       const taken = watcher.next().catch(() => undefined);
@@ -72,7 +77,7 @@ describe('Watcher', () => {
       }
       assert.ok(untaken.bytes <= bytesMax);
     }
-    const reader = new Watcher(untaken);
+    const reader = newWatcher(untaken);
     for (let number = 1; number <= 100; number++) {
       const news = eventsOf(1, number, 10_000);
       reader.tell(news);
@@ -84,7 +89,7 @@ describe('Watcher', () => {
 
   it('counts a shared batch once', async () => {
     const untaken = new WatchBufferQuota(16 * 1024 * 1024);
-    const watchers = Array.from({ length: 1_000 }, () => new Watcher(untaken));
+    const watchers = Array.from({ length: 1_000 }, () => newWatcher(untaken));
     const news = eventsOf(1, 1, 1024 * 1024);
     for (const watcher of watchers) watcher.tell(news);
     for (const watcher of watchers) assert.equal(await watcher.next(), news);

@@ -551,7 +551,7 @@ export interface Watched {
   isPatient: boolean;
 }
 
-/** A position in a replica's in-memory change log. */
+/** A position in a replica's change log. */
 export interface ChangePosition {
   /** Random ID of the change log instance. */
   memory: bigint;
@@ -589,6 +589,11 @@ export interface SliceRequest {
   isOutline: boolean;
   /** Sets of tokens, each of which gets a digest. */
   groups: Buffer[];
+  /**
+   * If set, tombstones and values that expired by this Unix time in milliseconds are only digested:
+   * they are neither returned nor counted against the limits. Releases up to 0.2.0 ignore it.
+   */
+  expiredByMs?: bigint | undefined;
 }
 
 /** A record version or a Paxos ballot. Ballots do not use `number`. */
@@ -3424,6 +3429,7 @@ function createBaseSliceRequest(): SliceRequest {
     sent: Buffer.alloc(0),
     isOutline: false,
     groups: [],
+    expiredByMs: undefined,
   };
 }
 
@@ -3452,6 +3458,12 @@ export const SliceRequest: MessageFns<SliceRequest> = {
     }
     for (const v of message.groups) {
       writer.uint32(66).bytes(v!);
+    }
+    if (message.expiredByMs !== undefined) {
+      if (BigInt.asUintN(64, message.expiredByMs) !== message.expiredByMs) {
+        throw new globalThis.Error("value provided for field message.expiredByMs of type fixed64 too large");
+      }
+      writer.uint32(73).fixed64(message.expiredByMs);
     }
     return writer;
   },
@@ -3533,6 +3545,14 @@ export const SliceRequest: MessageFns<SliceRequest> = {
             message.groups.push(Buffer.from(reader.bytes()));
             continue;
           }
+          case 9: {
+            if (tag !== 73) {
+              break;
+            }
+
+            message.expiredByMs = reader.fixed64() as bigint;
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3558,6 +3578,9 @@ export const SliceRequest: MessageFns<SliceRequest> = {
     message.sent = object.sent ?? Buffer.alloc(0);
     message.isOutline = object.isOutline ?? false;
     message.groups = object.groups?.map((e) => e) || [];
+    message.expiredByMs = (object.expiredByMs !== undefined && object.expiredByMs !== null)
+      ? BigInt(object.expiredByMs)
+      : undefined;
     return message;
   },
 };

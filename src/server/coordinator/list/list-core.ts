@@ -1,7 +1,13 @@
 import { bytesToMapKey, compareBytes, mapKeyToBytes } from '../../../base/bytes.ts';
-import { isEmptyRange, type KeyRange, rangeBehind, rangeUpTo } from '../../../model/key-range.ts';
+import {
+  isEmptyRange,
+  isSameEnd,
+  type KeyRange,
+  rangeBehind,
+  rangeUpTo,
+} from '../../../model/key-range.ts';
 import { compareKeys, type PackedRecord } from '../../../model/packed-records.ts';
-import { compareVersions } from '../../../model/version.ts';
+import { compareVersions, type Version } from '../../../model/version.ts';
 import type { SliceReply } from '../../protocol/slice-messages.ts';
 import type { ListGroup, ListLane } from './list-plan.ts';
 
@@ -32,9 +38,13 @@ export class ListCore {
     return this.#last;
   }
 
-  /** The nodes to query now. One goes first, because its slice bounds the range for the others. */
+  /**
+   * The nodes to query now. Nodes with the same tokens normally end their slices at the same key.
+   * Otherwise one goes first, and its slice bounds the range for the others.
+   */
   toAsk(): readonly ListGroup[] {
-    if (this.#slices.size === 0) return this.#parts.slice(0, 1);
+    const isUniform = this.#parts.every(({ share }) => share === 1);
+    if (this.#slices.size === 0 && !isUniform) return this.#parts.slice(0, 1);
     return this.#parts.filter(({ node }) => !this.#slices.has(node));
   }
 
@@ -47,7 +57,9 @@ export class ListCore {
       this.#range = rangeUpTo(this.#range, last, this.#isReverse);
       this.#last = last;
       this.#slices.set(node, slice);
-    } else if (range === this.#range) this.#slices.set(node, slice);
+    } else if (range === this.#range || isSameEnd(last ?? noKey, this.#last)) {
+      this.#slices.set(node, slice);
+    }
   }
 
   /** Whether the lane's replicas hold the same keys at the same versions. */
@@ -70,6 +82,8 @@ export class ListCore {
     return [...this.#slices.values()].map(({ records }) => records.entries);
   }
 }
+
+const noKey = new Uint8Array();
 
 /** Merges sorted lists with disjoint keys. */
 export function mergeRecords(
@@ -98,51 +112,47 @@ function mergeTwo(
   return merged.concat(left.slice(at));
 }
 
-/** A key, with its record only if all queried replicas hold that version. */
+/** A key and what each compared replica holds. */
 export interface ComparedKey {
   readonly key: Uint8Array;
+  /** Set only if all of them hold this version. */
   readonly record: PackedRecord | undefined;
+  /** By node. Omits replicas whose record is missing or corrupt. */
+  readonly versions: ReadonlyMap<string, Version>;
 }
 
 /**
  * Compares mismatching slices key by key, up to the end of the shortest.
  *
- * @param witnesses slices that need not include values.
+ * @param slices by node. Only the first must include values.
  */
 export function compareSlices(
-  source: SliceReply,
-  witnesses: readonly SliceReply[],
+  slices: ReadonlyMap<string, SliceReply>,
   isReverse: boolean,
 ): { readonly keys: readonly ComparedKey[]; readonly last: Uint8Array | undefined } {
   const sign = isReverse ? -1 : 1;
-  const slices = [source, ...witnesses];
-  const last = slices
+  const [last] = [...slices.values()]
     .flatMap((slice) => slice.last ?? [])
-    .reduce<Uint8Array | undefined>(
-      (first, one) => (first && compareBytes(first, one) * sign <= 0 ? first : one),
-      undefined,
-    );
-  const isCovered = (key: Uint8Array) => !(last && compareBytes(key, last) * sign > 0);
-  const found = new Map<string, { readonly record: PackedRecord; holders: number }>();
-  const doubtful = new Set<string>();
-  for (const record of source.records.entries) {
-    const { key } = record;
-    if (isCovered(key)) found.set(bytesToMapKey(key), { record, holders: 1 });
+    .sort((left, right) => compareBytes(left, right) * sign);
+  const found = new Map<string, Map<string, PackedRecord>>();
+  const holdersOf = (key: Uint8Array) => {
+    if (last !== undefined && compareBytes(key, last) * sign > 0) return undefined;
+    const mapKey = bytesToMapKey(key);
+    return found.get(mapKey) ?? found.set(mapKey, new Map()).get(mapKey);
+  };
+  for (const [node, { records, damaged }] of slices) {
+    for (const record of records.entries) holdersOf(record.key)?.set(node, record);
+    for (const key of damaged) holdersOf(key);
   }
-  for (const { key, version } of witnesses.flatMap(({ records }) => records.entries)) {
-    const held = found.get(bytesToMapKey(key));
-    if (held !== undefined && compareVersions(held.record.version, version) === 0) {
-      held.holders++;
-    } else if (isCovered(key)) doubtful.add(bytesToMapKey(key));
-  }
-  for (const key of slices.flatMap(({ damaged }) => damaged)) {
-    if (isCovered(key)) doubtful.add(bytesToMapKey(key));
-  }
-  const names = [...new Set([...found.keys(), ...doubtful])].sort();
-  const keys = names.map((name) => {
-    const held = found.get(name);
-    const isUnanimous = held?.holders === slices.length && !doubtful.has(name);
-    return { key: mapKeyToBytes(name), record: isUnanimous ? held?.record : undefined };
-  });
-  return { keys: isReverse ? keys.reverse() : keys, last };
+  const keys = [...found]
+    .sort(([left], [right]) => (left < right ? -sign : sign))
+    .map(([mapKey, holders]) => {
+      const versions = new Map([...holders].map(([node, { version }]) => [node, version]));
+      const [record] = holders.values();
+      const [first, ...others] = versions.values();
+      const isUnanimous =
+        holders.size === slices.size && others.every((one) => compareVersions(one, first) === 0);
+      return { key: mapKeyToBytes(mapKey), record: isUnanimous ? record : undefined, versions };
+    });
+  return { keys, last };
 }

@@ -55,6 +55,7 @@ export function groupByNode(lanes: readonly ListLane[]): readonly ListGroup[] {
  * number of nodes small. Lanes are sorted by the distance of their source.
  *
  * @param avoided nodes to use only as a last resort.
+ * @param included nodes to query for all their tokens, even if the level needs fewer.
  * @throws QuorateError LEVEL_UNREACHABLE, NOT_ENOUGH_REPLICAS
  */
 export function planList(
@@ -62,6 +63,7 @@ export function planList(
   liveness: Pick<LivenessView, 'servesReads' | 'distanceMs'>,
   { range, level }: { readonly range: KeyRange; readonly level: ConsistencyLevel },
   avoided: ReadonlySet<string>,
+  included: readonly string[] = [],
 ): readonly ListLane[] {
   const costOf = (node: string) =>
     avoided.has(node) ? Number.POSITIVE_INFINITY : liveness.distanceMs(node);
@@ -74,7 +76,7 @@ export function planList(
   const lanes = new Map<string, { readonly asked: readonly string[]; readonly tokens: Token[] }>();
   for (const token of tokens) {
     const quorums = quorumsOf(ring, token, level);
-    const asked = fewestOf(readable, quorums);
+    const asked = fewestOf(readable, quorums, included);
     if (asked === undefined) throw unavailableError(token, quorums, readable);
     const name = asked.join();
     const lane = lanes.get(name) ?? { asked, tokens: [] };
@@ -92,8 +94,11 @@ export function planList(
 function fewestOf(
   nodes: readonly string[],
   quorums: readonly Quorum[],
+  included: readonly string[],
 ): readonly string[] | undefined {
-  const chosen = new Set<string>();
+  const isIncluded = (node: string) =>
+    included.includes(node) && quorums.some((quorum) => quorum.nodes.includes(node));
+  const chosen = new Set(nodes.filter(isIncluded));
   for (const { nodes: members, required } of quorums) {
     let left = required - members.filter((node) => chosen.has(node)).length;
     for (const node of nodes) {

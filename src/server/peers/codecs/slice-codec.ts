@@ -18,21 +18,23 @@ import { check, endOf, noBytes, type PeerReader } from './peer-record-codec.ts';
 export type SliceParts = Omit<SliceRequest, 'operation' | 'tokens'>;
 
 export function writeSliceRequest(writer: BinaryWriter, request: SliceParts): void {
-  const { range, isReverse, limit, bytesMax, sent, isOutline, groups } = request;
+  const { range, isReverse, limit, bytesMax, sent, isOutline, groups, expiredByMs } = request;
   const [start, end] = [asBuffer(range.start), asBuffer(range.end ?? noBytes)];
   const others = { sent: asBuffer(sent), isOutline, groups: groups.map(asBuffer) };
-  const wire = { start, end, isReverse, limit, bytesMax, ...others };
+  const expiry = expiredByMs === undefined ? {} : { expiredByMs: BigInt(expiredByMs) };
+  const wire = { start, end, isReverse, limit, bytesMax, ...others, ...expiry };
   WireSliceRequest.encode(wire, writer.fork()).join();
 }
 
 export function readSliceRequest(reader: PeerReader): SliceParts {
-  const { start, end, ...others } = WireSliceRequest.decode(reader, reader.uint32());
+  const { start, end, expiredByMs, ...others } = WireSliceRequest.decode(reader, reader.uint32());
   // A bound can be the successor of a key, which is one byte longer.
   const isRange = Math.max(start.length, end.length) <= keyBytesMax + 1;
   check(isRange, 'a range bound that is too long');
   const areTokens = [others.sent, ...others.groups].every(({ length }) => length === tokenSetBytes);
   check(areTokens, 'tokens of invalid length');
-  return { range: { start, end: end.length === 0 ? undefined : end }, ...others };
+  const expiry = expiredByMs === undefined ? {} : { expiredByMs: Number(expiredByMs) };
+  return { range: { start, end: end.length === 0 ? undefined : end }, ...others, ...expiry };
 }
 
 export function writeSlice(writer: BinaryWriter, slice: SliceReply): void {

@@ -4,11 +4,13 @@ import { QuorateError } from '../../../base/quorate-error.ts';
 import type { Ring } from '../../../model/ring.ts';
 import { ringOfOrigin } from '../../../model/ring-origin.ts';
 import type { DiskStats } from '../../protocol/disk-stats.ts';
+import type { SavedChanges } from '../../protocol/watch-messages.ts';
 import type { NodeState } from '../state/node-state.ts';
 import type { StateFile } from '../state/state-file.ts';
 import type { StoredRing } from '../state/stored-ring.ts';
 import type { JournaledTables } from '../tables/journaled-tables.ts';
 import { metaChanges } from '../tables/meta-rows.ts';
+import { saveChangeLog, takeChangeLog } from './change-log-file.ts';
 import { type DirectoryIdentity, metaKeys } from './directory-identity.ts';
 import {
   type Database,
@@ -40,6 +42,7 @@ interface DirectoryComponents extends Omit<DiskComponents, 'files'> {
  *     data.mdb, data.mdb-lock   records, proposals, hints and metadata
  *     journal                   changes since the last checkpoint
  *     state, ring               see DiskStateFile
+ *     change-log                only after a graceful stop; see change-log-file.ts
  *     lock/                     see DirectoryLock
  *     discarded-<time>/         files moved aside by --rebuild
  */
@@ -58,6 +61,7 @@ export class DataDirectory {
   #isRebuilding: boolean;
   /** The identities of the files when they were opened. */
   readonly #fileIds: Promise<readonly (string | undefined)[]>;
+  readonly #openedFingerprint: Uint8Array;
 
   private constructor(
     components: DiskComponents,
@@ -74,6 +78,7 @@ export class DataDirectory {
     this.stateFile = stateFile;
     this.ringFile = ringFile;
     this.#isRebuilding = tables.get('meta', metaKeys.rebuilding) !== undefined;
+    this.#openedFingerprint = this.#fingerprint();
     this.#fileIds = this.#identifyFiles();
     // `check` reports a failure.
     this.#fileIds.catch(() => undefined);
@@ -221,13 +226,31 @@ export class DataDirectory {
     await this.#database.copyTo(path);
   }
 
-  /** Waits for a running snapshot, closes the files and releases the lock. */
-  async close(): Promise<void> {
+  /** Returns, once, the change log that the previous run passed to {@link close}. */
+  takeChangeLog(): SavedChanges | undefined {
+    return takeChangeLog(this.#components.files, this.#path, this.#openedFingerprint);
+  }
+
+  /** Every release adds a mark when it starts, and a frame for each journaled write. */
+  #fingerprint(): Uint8Array {
+    const mark = this.stateFile.read().provenance.marks.at(-1);
+    return encodeText(`${this.dataId} ${mark} ${this.tables.lastFrame}`);
+  }
+
+  /**
+   * Waits for a running snapshot, closes the files and releases the lock.
+   *
+   * @param changeLog returns the replica's change log; called after the last write.
+   */
+  async close(changeLog?: () => SavedChanges): Promise<void> {
     this.#closing.abort();
     await Promise.allSettled([this.#snapshot, this.#readingAhead]);
     await this.tables.close();
     await this.stateFile.close();
     await this.ringFile.close();
+    if (changeLog !== undefined) {
+      saveChangeLog(this.#components.files, this.#path, this.#fingerprint(), changeLog());
+    }
     this.#lock.release();
   }
 }

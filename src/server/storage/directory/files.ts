@@ -9,6 +9,7 @@ export const dataFileName = 'data.mdb';
 export const stateFileName = 'state';
 export const ringFileName = 'ring';
 export const journalFileName = 'journal';
+export const changeLogFileName = 'change-log';
 const creatingFileName = 'creating';
 /** The files that a rebuild moves aside together. */
 const ownFiles = [
@@ -21,7 +22,7 @@ const ownFiles = [
 /** The database of an unfinished snapshot, under a name that no node opens. */
 export const partFileName = 'data.mdb.part';
 /** Entries that may exist in a directory that is considered empty. */
-const harmless = /^(lock|lost\+found|discarded-.*|creating\.new|\.DS_Store)$/;
+const harmless = /^(lock|change-log|lost\+found|discarded-.*|creating\.new|\.DS_Store)$/;
 
 /** Whether the directory contains any of a node's files, intact or not. */
 export function hasOwnFiles(files: FileAccess, directory: string): boolean {

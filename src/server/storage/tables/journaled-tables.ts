@@ -85,6 +85,11 @@ export class JournaledTables implements Tables {
     return this.#commits.state;
   }
 
+  /** The number of the newest journal frame. */
+  get lastFrame(): number {
+    return this.#appliedFrame;
+  }
+
   /** Latencies of group commits. */
   get commits(): Latencies {
     return this.#commits.commits;

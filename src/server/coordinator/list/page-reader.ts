@@ -1,0 +1,259 @@
+import { compareBytes } from '../../../base/bytes.ts';
+import { QuorateError } from '../../../base/quorate-error.ts';
+import type { Semaphore } from '../../../base/semaphore.ts';
+import {
+  isEmptyRange,
+  isWithin,
+  type KeyRange,
+  rangeBehind,
+  rangeUpTo,
+} from '../../../model/key-range.ts';
+import { PackedRecord } from '../../../model/packed-records.ts';
+import type { ListQuery } from '../../../model/range-request.ts';
+import type { ReadRequest, ReadResult } from '../../../model/request.ts';
+import { isThresholdVersion } from '../../../model/version.ts';
+import { sleep } from '../../../runtime/clock.ts';
+import { askReplica } from '../../protocol/ask-replica.ts';
+import { isOverdue, isStale } from '../../protocol/replica-messages.ts';
+import type { SliceReply, SliceRequest } from '../../protocol/slice-messages.ts';
+import type { CoordinatorContext } from '../plan/context.ts';
+import { hadExpired, trustedTimeMs, unjudged } from '../plan/expiry.ts';
+import { type ComparedKey, compareSlices, ListCore, mergeRecords } from './list-core.ts';
+import { groupByNode, type ListLane, planList } from './list-plan.ts';
+
+/** The dependencies of a {@link PageReader}. */
+export interface PageContext extends CoordinatorContext {
+  readonly get: (request: ReadRequest) => Promise<ReadResult>;
+  /** The error to fail with while the node is closed to clients. */
+  readonly refusal: () => QuorateError | undefined;
+  /** Bounds the memory of all page reads on the node. */
+  readonly pageReads: Semaphore;
+}
+
+export interface PageQuery extends Pick<ListQuery, 'level' | 'isKeysOnly' | 'isReverse'> {
+  /** Which records a page omits. Replicas always compare them. */
+  readonly omits: 'none' | 'deleted' | 'deleted-and-expired';
+  /**
+   * Replicas to compare even if the level needs fewer. If set, keys that differ are reported
+   * instead of read.
+   */
+  readonly compared?: readonly string[];
+}
+
+/** One page of a range. */
+export interface Page {
+  readonly records: readonly PackedRecord[];
+  /** See {@link PageQuery.compared}. */
+  readonly differing: readonly ComparedKey[];
+  readonly remaining: KeyRange | undefined;
+}
+
+/** A {@link PageReader} with {@link PageQuery.compared}. */
+export type Comparison = Pick<PageReader, 'read' | 'compared'>;
+
+/** Page size limits. The byte limit applies to the first node queried. */
+export const pageKeysMax = 1_000;
+const pageBytesMax = 256 * 1024;
+/** After a digest mismatch: concurrent gets, and the bytes after which the page is cut short. */
+const concurrentGetsMax = 32;
+const readBytesMax = 1024 * 1024;
+/** Long enough for an unresponsive node to be marked down. */
+const sliceTimeoutMs = 2_000;
+const getTimeoutMs = 2_000;
+/** Retries per page, and the delay between them. */
+const failuresMax = 5;
+const retryDelayMs = 100;
+
+/**
+ * Reads the pages of one range scan.
+ *
+ * For each lane (tokens read from the same replicas), one replica sends records and the others that
+ * the level requires send digests. Matching digests prove that every key satisfies the level. On a
+ * mismatch the versions are compared, and each differing key is read with a get, which also
+ * completes partial writes. Digests cover tombstones, so a replica that missed a delete mismatches.
+ *
+ * If a node fails or the ring changes, only the current page is read again, with a new plan.
+ */
+export class PageReader {
+  readonly #context: PageContext;
+  readonly #query: PageQuery;
+  readonly #avoided = new Set<string>();
+  #compared: readonly string[] | undefined;
+
+  constructor(context: PageContext, query: PageQuery) {
+    this.#context = context;
+    this.#query = query;
+    this.#compared = query.compared;
+  }
+
+  /** The nodes of {@link PageQuery.compared} that have taken part in every page so far. */
+  get compared(): readonly string[] {
+    return this.#compared ?? [];
+  }
+
+  /** Reads the first page of a range. Errors are those of a get, and are returned, not thrown. */
+  read(range: KeyRange, keysMax: number = pageKeysMax): Promise<Page | QuorateError> {
+    return this.#context.pageReads.run(async () => {
+      for (let failures = 0; ; failures++) {
+        try {
+          return await this.#readOnce(range, keysMax);
+        } catch (error: unknown) {
+          const problem = QuorateError.from(error);
+          if (failures === failuresMax || !problem.retryable) return problem;
+        }
+        await sleep(this.#context.clock, retryDelayMs);
+      }
+    });
+  }
+
+  async #readOnce(all: KeyRange, keysMax: number): Promise<Page> {
+    const { clock, ring } = this.#context;
+    const { isReverse } = this.#query;
+    const { epoch, partitioner } = ring.current;
+    const lanes = this.#plan(all);
+    const askedAtMs = clock.monotonicMs();
+    const core = new ListCore(all, groupByNode(lanes), isReverse);
+    await this.#askAll(core, epoch, keysMax);
+    const mismatched = lanes.filter((lane) => !core.isAgreed(lane));
+    const judged = await Promise.all(
+      mismatched.map((lane) => this.#readLane(lane, { range: core.range, epoch })),
+    );
+    const isVerified = ({ key }: PackedRecord) => {
+      const token = partitioner.tokenOf(key);
+      return mismatched.every(({ tokens }) => !tokens.has(token));
+    };
+    const sent = core.sent();
+    const verified =
+      mismatched.length === 0 ? sent : sent.map((records) => records.filter(isVerified));
+    const merged = mergeRecords([...verified, ...judged.map(({ records }) => records)], isReverse);
+    const [cut] = judged
+      .flatMap(({ last }) => last ?? [])
+      .sort((left, right) => compareBytes(left, right) * (isReverse ? -1 : 1));
+    const covered = cut && rangeUpTo(all, cut, isReverse);
+    const isCovered = (one: { readonly key: Uint8Array }) => !covered || isWithin(one.key, covered);
+    const last = cut ?? core.last;
+    const remaining = last && rangeBehind(all, last, isReverse);
+    return {
+      records: merged.filter((one) => isCovered(one) && !this.#isOmitted(one, askedAtMs)),
+      differing: judged.flatMap(({ differing }) => differing).filter(isCovered),
+      remaining: remaining && isEmptyRange(remaining) ? undefined : remaining,
+    };
+  }
+
+  #plan(range: KeyRange): readonly ListLane[] {
+    const { refusal, replicas, ring } = this.#context;
+    const problem = refusal();
+    if (problem !== undefined) throw problem;
+    this.#compared = this.#compared?.filter(
+      (node) => replicas.servesReads(node) && !this.#avoided.has(node),
+    );
+    const { level } = this.#query;
+    return planList(ring.current, replicas, { range, level }, this.#avoided, this.#compared);
+  }
+
+  /** @param askedAtMs the monotonic time at which the replicas were queried. */
+  #isOmitted(packed: PackedRecord, askedAtMs: number): boolean {
+    const { omits } = this.#query;
+    if (omits === 'none' || packed.isLasting) return false;
+    const { record } = packed;
+    if (record.value === undefined || omits === 'deleted') return record.value === undefined;
+    const isExpired = record.value.isDropped ?? hadExpired(this.#context, record, askedAtMs);
+    if (isExpired !== undefined) return isExpired;
+    throw new QuorateError('CLOCK_SKEW', {}, unjudged(this.#context.node));
+  }
+
+  /** Queries the nodes until all slices cover the same range. */
+  async #askAll(core: ListCore, epoch: number, keysMax: number): Promise<void> {
+    const { isKeysOnly: isOutline, omits } = this.#query;
+    const nowMs = omits === 'deleted-and-expired' ? trustedTimeMs(this.#context) : undefined;
+    const expiredByMs = omits === 'none' ? undefined : Math.max(0, Math.floor(nowMs ?? 0));
+    const { range: all } = core;
+    for (let parts = core.toAsk(); parts.length > 0; parts = core.toAsk()) {
+      const { range } = core;
+      const share = parts.length === 1 ? parts[0]?.share : 1;
+      const limits = range === all ? limitsOf(keysMax, share ?? 1) : noLimits;
+      const requests = parts.map(async ({ node, tokens, sent, compared }) => {
+        const slice = await this.#ask(node, {
+          ...{ range, epoch, ...limits, isOutline, expiredByMs },
+          tokens: tokens.toBytes(),
+          sent: sent.toBytes(),
+          groups: compared.map((lane) => lane.tokens.toBytes()),
+        });
+        core.add(node, range, slice);
+      });
+      await Promise.all(requests);
+    }
+  }
+
+  /** Compares a lane's replicas key by key, and gets or reports the keys that differ. */
+  async #readLane({ source, witnesses, tokens }: ListLane, planned: Planned): Promise<LaneRecords> {
+    const { isReverse, isKeysOnly } = this.#query;
+    const slice = { ...planned, ...noLimits, tokens: tokens.toBytes(), sent: tokens.toBytes() };
+    const slices = [source, ...witnesses].map(async (node) => {
+      const isOutline = isKeysOnly || node !== source;
+      return [node, await this.#ask(node, { ...slice, groups: [], isOutline })] as const;
+    });
+    const { keys, last } = compareSlices(new Map(await Promise.all(slices)), isReverse);
+    if (this.#compared !== undefined) {
+      const differing = keys.filter(({ record }) => record === undefined);
+      return { records: keys.flatMap(({ record }) => record ?? []), differing, last };
+    }
+    const records: PackedRecord[] = [];
+    let bytes = 0;
+    for (let from = 0; from < keys.length; from += concurrentGetsMax) {
+      const some = keys.slice(from, from + concurrentGetsMax);
+      const read = await Promise.all(some.map(({ key, record }) => record ?? this.#get(key)));
+      for (const record of read) {
+        if (record === undefined) continue;
+        records.push(record);
+        bytes += record.length;
+      }
+      if (bytes > readBytesMax) return { records, differing: [], last: some.at(-1)?.key };
+    }
+    return { records, differing: [], last };
+  }
+
+  async #get(key: Uint8Array): Promise<PackedRecord | undefined> {
+    const { level } = this.#query;
+    const request = { key, level, timeoutMs: getTimeoutMs, isExplained: false, isRaw: true };
+    const { record } = await this.#context.get(request);
+    if (record === undefined || isThresholdVersion(record.version)) return undefined;
+    return PackedRecord.of({ key, record });
+  }
+
+  async #ask(
+    node: string,
+    slice: Omit<SliceRequest, 'operation' | 'isReverse'> & Planned,
+  ): Promise<SliceReply> {
+    const { isReverse } = this.#query;
+    const request = { operation: 'read-slice', isReverse, ...slice } as const;
+    const reply = await askReplica(this.#context, node, request, 'urgent', sliceTimeoutMs);
+    if (reply.outcome === 'slice') return reply;
+    if (!isStale(reply)) this.#avoided.add(node);
+    const code = isOverdue(reply) ? 'READ_TIMEOUT' : 'REPLICA_FAILURE';
+    throw new QuorateError(code, { node, mayHaveApplied: false });
+  }
+}
+
+type Limits = Pick<SliceRequest, 'limit' | 'bytesMax'>;
+
+/** Replicas still apply their own limits. */
+const noLimits: Limits = { limit: 0xffff_ffff, bytesMax: 0xffff_ffff };
+
+/** @param share the fraction of the keys that the node is expected to hold. */
+function limitsOf(keys: number, share: number): Limits {
+  // The mean plus three standard deviations of a binomial distribution.
+  const expected = keys * share + 3 * Math.sqrt(keys * share * (1 - share));
+  return { limit: Math.ceil(expected), bytesMax: pageBytesMax };
+}
+
+/** A range to read and the ring epoch of its plan. */
+interface Planned {
+  readonly range: KeyRange;
+  readonly epoch: number;
+}
+
+/** A lane's part of a page; `last` is set if it stops before the end of the range. */
+interface LaneRecords extends Omit<Page, 'remaining'> {
+  readonly last: Uint8Array | undefined;
+}

@@ -1,0 +1,116 @@
+/**
+ * Carries a replica's change log across a graceful restart, so that watches resume without a replay.
+ * The file exists only while the node is stopped. Losing it loses no data.
+ *
+ *     offset  bytes
+ *     0       4      CRC-32C of the data's fingerprint and of everything after these four bytes
+ *     4       1      format, 1
+ *     5       8      number of the first entry
+ *     13      1      number r of runs
+ *     14      16r    each run's ID and final position
+ *     then           entries to the end: 8 bytes each for the version's clock and number, 1 and 2
+ *                    bytes for the lengths of the node's name and the key, the name, the key
+ *
+ * Numbers are big-endian.
+ *
+ * Releases up to 0.2.0 neither read nor remove the file. The fingerprint changes when they run, which
+ * invalidates it.
+ */
+import { join } from 'node:path';
+import { asBuffer } from '../../../base/bytes.ts';
+import { nodeNameAt, nodeNameBytes } from '../../../model/node-names.ts';
+import { versionWith } from '../../../model/version.ts';
+import type { SavedChanges } from '../../protocol/watch-messages.ts';
+import { recordChecksum } from '../tables/checksum.ts';
+import type { FileAccess } from '../tables/file-access.ts';
+import { changeLogFileName } from './files.ts';
+
+const sumBytes = 4;
+const format = 1;
+const headerBytes = 14;
+const runBytes = 16;
+const entryHeaderBytes = 19;
+
+/** Writes the file, unless the disk is full or failing. */
+export function saveChangeLog(
+  files: FileAccess,
+  directory: string,
+  fingerprint: Uint8Array,
+  log: SavedChanges,
+): void {
+  const path = join(directory, changeLogFileName);
+  const bytes = encode(log);
+  bytes.writeUInt32BE(recordChecksum(fingerprint, bytes, sumBytes));
+  try {
+    files.write(path, bytes, 'w');
+  } catch {
+    // The next start rejects and removes a partial file.
+  }
+}
+
+/** Removes the file. @returns its log, unless it is missing, corrupt or outdated. */
+export function takeChangeLog(
+  files: FileAccess,
+  directory: string,
+  fingerprint: Uint8Array,
+): SavedChanges | undefined {
+  const path = join(directory, changeLogFileName);
+  if (!files.exists(path)) return undefined;
+  try {
+    const bytes = asBuffer(files.read(path));
+    files.remove(path);
+    files.flushFolder(directory);
+    const isIntact =
+      bytes[sumBytes] === format &&
+      bytes.readUInt32BE() === recordChecksum(fingerprint, bytes, sumBytes);
+    return isIntact ? decode(bytes) : undefined;
+  } catch {
+    // An unreadable file must not prevent the start.
+    return undefined;
+  }
+}
+
+function encode({ runs, first, entries }: SavedChanges): Buffer {
+  const header = Buffer.alloc(headerBytes + runs.length * runBytes);
+  header[sumBytes] = format;
+  header.writeBigUInt64BE(BigInt(first), sumBytes + 1);
+  header[headerBytes - 1] = runs.length;
+  for (const [index, { memory, number }] of runs.entries()) {
+    const at = header.writeBigUInt64BE(memory, headerBytes + index * runBytes);
+    header.writeBigUInt64BE(BigInt(number), at);
+  }
+  const parts = [header];
+  for (const [mapKey, { clock, node, number = 0 }] of entries) {
+    const name = nodeNameBytes(node);
+    const part = Buffer.allocUnsafe(entryHeaderBytes + name.length + mapKey.length);
+    part.writeBigUInt64BE(clock, 0);
+    part.writeBigUInt64BE(BigInt(number), 8);
+    part.writeUInt8(name.length, 16);
+    part.writeUInt16BE(mapKey.length, 17);
+    part.set(name, entryHeaderBytes);
+    part.write(mapKey, entryHeaderBytes + name.length, 'latin1');
+    parts.push(part);
+  }
+  return Buffer.concat(parts);
+}
+
+function decode(bytes: Buffer): SavedChanges {
+  const runs = Array.from({ length: bytes.readUInt8(headerBytes - 1) }, (_, index) => {
+    const at = headerBytes + index * runBytes;
+    return { memory: bytes.readBigUInt64BE(at), number: Number(bytes.readBigUInt64BE(at + 8)) };
+  });
+  const first = Number(bytes.readBigUInt64BE(sumBytes + 1));
+  return { runs, first, entries: decodeEntries(bytes, headerBytes + runs.length * runBytes) };
+}
+
+function* decodeEntries(bytes: Buffer, start: number): SavedChanges['entries'] {
+  for (let at = start; at < bytes.length; ) {
+    const keyStart = at + entryHeaderBytes + bytes.readUInt8(at + 16);
+    const end = keyStart + bytes.readUInt16BE(at + 17);
+    const node = nodeNameAt(bytes, at + entryHeaderBytes, keyStart);
+    const number = Number(bytes.readBigUInt64BE(at + 8));
+    const version = versionWith(bytes.readBigUInt64BE(at), node, number);
+    yield [bytes.toString('latin1', keyStart, end), version];
+    at = end;
+  }
+}

@@ -1,0 +1,111 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { encodeText } from '../../src/base/bytes.ts';
+import { QuorateError } from '../../src/base/quorate-error.ts';
+import { rangeOfPrefix } from '../../src/model/key-range.ts';
+import type { WatchEvents } from '../../src/model/range-request.ts';
+import { firstKey } from '../support/queue-head.ts';
+import { connectClient } from '../support/simulated-client.ts';
+import { SimulatedCluster } from '../support/simulated-cluster.ts';
+import { numberedKeys, storeKeys } from '../support/stored-keys.ts';
+
+/** Leaves 1 MiB for watches, which is about 4,900 short keys. */
+const memoryBytes = 8 * 1024 * 1024;
+const key = 'k'.charCodeAt(0);
+
+/** Opens a watch on replica0 and collects its messages. */
+function open(cluster: SimulatedCluster, prefix: string, position?: Uint8Array) {
+  const messages: WatchEvents[] = [];
+  const watch = { messages, error: undefined as string | undefined, cancel: () => {} };
+  const query = { range: rangeOfPrefix(encodeText(prefix)), includesCurrent: true, position };
+  const events = cluster.engine('replica0').watches.watch(query, (cancel) => {
+    watch.cancel = cancel;
+  });
+  (async () => {
+    for await (const message of events) messages.push(message);
+  })().catch((error: unknown) => {
+    watch.error = QuorateError.from(error).code;
+  });
+  return watch;
+}
+
+const keysOf = ({ messages }: { messages: WatchEvents[] }) =>
+  messages.flatMap(({ changes }) => changes).length;
+
+describe('the memory quota of watches', () => {
+  it('refuses a range that cannot fit, before sending anything, and keeps other watches', async () => {
+    const cluster = await SimulatedCluster.start({ nodes: 3, memoryBytes });
+    await storeKeys(cluster, numberedKeys('large', 10_000), 'x');
+    const small = open(cluster, 'k');
+    const large = open(cluster, 'large');
+    await cluster.time.advance(400);
+    assert.deepEqual([large.error, large.messages], ['INVALID_ARGUMENT', []]);
+    await cluster.put('replica1', key, 'x');
+    await cluster.time.advance(100);
+    assert.deepEqual([small.error, keysOf(small)], [undefined, 1]);
+  });
+
+  it('refuses the newer of two ranges, and admits it once the other has closed', async () => {
+    const cluster = await SimulatedCluster.start({ nodes: 3, memoryBytes });
+    await storeKeys(cluster, [...numberedKeys('a', 3_500), ...numberedKeys('b', 2_500)], 'x');
+    const first = open(cluster, 'a');
+    await cluster.time.advance(1_000);
+    const second = open(cluster, 'b');
+    await cluster.time.advance(1_000);
+    assert.deepEqual([first.error, keysOf(first), second.error], [undefined, 3_500, 'OVERLOADED']);
+    first.cancel();
+    await cluster.time.advance(10);
+    const third = open(cluster, 'b');
+    await cluster.time.advance(1_000);
+    assert.deepEqual([third.error, keysOf(third)], [undefined, 2_500]);
+  });
+
+  it('refuses further watchers without ending those that filled it, and leaks nothing', async () => {
+    const cluster = await SimulatedCluster.start({ nodes: 3, memoryBytes });
+    const counts: number[] = [];
+    for (let round = 0; round < 2; round++) {
+      const watches = Array.from({ length: 300 }, () => open(cluster, 'k'));
+      await cluster.time.advance(100);
+      await cluster.put('replica1', key, `${round}`);
+      await cluster.time.advance(2_000);
+      const admitted = watches.filter(({ error }) => error === undefined);
+      assert.ok(admitted.every((watch) => keysOf(watch) === round + 1));
+      counts.push(admitted.length);
+      for (const { cancel } of watches) cancel();
+      await cluster.time.advance(11_000);
+    }
+    assert.ok(
+      counts[0] === counts[1] && (counts[0] ?? 0) > 100 && (counts[0] ?? 0) < 300,
+      `${counts}`,
+    );
+  });
+
+  it('makes the typed client give up once every node has refused', async () => {
+    const cluster = await SimulatedCluster.start({ nodes: 3, memoryBytes: 1 });
+    const client = await cluster.time.settle(connectClient(cluster));
+    const first = cluster.time.settle(firstKey(client.watch({ prefix: 'k' })), 3_000);
+    await assert.rejects(first, { code: 'OVERLOADED', message: /for watches/ });
+  });
+});
+
+describe('the watchers of one range', () => {
+  it('get no message when others open, resume or close', async () => {
+    const cluster = await SimulatedCluster.start({ nodes: 3 });
+    const early = open(cluster, 'k');
+    await cluster.time.advance(100);
+    const position = early.messages.at(-1)?.position;
+    early.cancel();
+    await cluster.time.advance(11_000);
+    await cluster.put('replica1', key, 'x');
+    const watches: ReturnType<typeof open>[] = [];
+    for (let count = 0; count < 60; count++) {
+      watches.push(open(cluster, 'k', count % 2 === 0 ? undefined : position));
+      await cluster.time.advance(50);
+      if (count % 3 === 0) watches.at(-1)?.cancel();
+    }
+    for (const watch of watches) {
+      assert.equal(keysOf(watch), 1);
+      assert.ok(watch.messages.length <= 2 && !watch.messages.some(({ isRestart }) => isRestart));
+    }
+  });
+});
