@@ -1,7 +1,9 @@
+import { Queue } from './queue.ts';
+
 /** Limits the number of concurrent tasks. Waiting tasks start in FIFO order. */
 export class Semaphore {
   #free: number;
-  readonly #waiting: (() => void)[] = [];
+  readonly #waiting = new Queue<() => void>();
 
   /** @param permits how many tasks may run at the same time. */
   constructor(permits: number) {

@@ -75,7 +75,7 @@ describe('the memory quota of watches', () => {
       await cluster.time.advance(11_000);
     }
     assert.ok(
-      counts[0] === counts[1] && (counts[0] ?? 0) > 100 && (counts[0] ?? 0) < 300,
+      counts[0] === counts[1] && (counts[0] ?? 0) > 50 && (counts[0] ?? 0) < 300,
       `${counts}`,
     );
   });

@@ -10,6 +10,7 @@ import {
 } from 'node:http2';
 import type { Server } from '@grpc/grpc-js';
 import type { Clock } from '../../runtime/clock.ts';
+import { Pacer } from '../../runtime/pacer.ts';
 import { methods } from '../../wire/methods.ts';
 import type { DirectCalls } from './grpc/direct-calls.ts';
 import { normalizeTimeout } from './grpc/grpc-timeout.ts';
@@ -44,6 +45,9 @@ const requestStreamPaths: readonly string[] = [
   methods.pipeline.path,
   '/quorate.internal.v1.PeerService/Connect',
 ];
+/** A fleet opens its watches all at once when their node fails. */
+const watchPath = /^\/(quorate\.v1\.KeyValueService\/Watch|v1\/watch)($|\?)/;
+const openingWork = 3;
 const headerBytesMax = 64 * 1024;
 
 /**
@@ -75,11 +79,20 @@ export function routeHttp2Streams(components: Http2RouterComponents): void {
       stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM),
     );
   };
+  const pacer = new Pacer(clock);
+  const servePaced: StreamListener = (stream, ...rest) => {
+    // The client may reset the stream while it waits. Each error is followed by a close.
+    stream.on('error', () => undefined);
+    pacer.run(() => stream.closed || stream.destroyed || serveOther(stream, ...rest), openingWork);
+  };
   server?.on('stream', (stream, headers, ...rest) => {
     const { session } = stream;
     const protocol = isGrpc(headers) ? 'grpc' : 'http';
     if (session !== undefined) keepalives.get(session)?.onRequest(protocol);
-    const fallBack = (): void => serveOther(stream, headers, ...rest);
+    const fallBack = (): void => {
+      const serve = watchPath.test(headers[':path'] ?? '') ? servePaced : serveOther;
+      serve(stream, headers, ...rest);
+    };
     if (protocol === 'http') return fallBack();
     if (tls?.isRequired === true && session?.encrypted !== true) return refuseWithoutTls(stream);
     const timeout = headers['grpc-timeout'];

@@ -28,8 +28,11 @@ const lingerMs = 5;
 const flushMsPerWatcher = 0.1;
 /** More queued changes are flushed without that delay. */
 const queuedBytesMax = 4 * 1024 * 1024;
-/** How long a majority may be unreachable before clients are sent to another node. */
-const unreachableMsMax = 3_000;
+/**
+ * Failed checks in a row, about 3 s, after which clients are sent to another node. Counting time
+ * instead would end every watch after a pause of this process.
+ */
+const failedChecksMax = 6;
 /** Interval of position updates when there are no events. */
 const positionEveryMs = 15_000;
 const noPosition = new Uint8Array();
@@ -51,7 +54,7 @@ export class WatchedRange {
   #queuedBytes = 0;
   #isFlushScheduled = false;
   #flushedAtMs: number;
-  #reachedAtMs: number;
+  #failedChecks = 0;
 
   constructor(context: RangeContext, range: KeyRange, name: string) {
     this.name = name;
@@ -59,7 +62,6 @@ export class WatchedRange {
     this.#clock = context.clock;
     this.#range = range;
     this.#flushedAtMs = this.#clock.monotonicMs();
-    this.#reachedAtMs = this.#flushedAtMs;
     this.feed = new Feed(context, range, (change, audience) => this.#onChange(change, audience));
   }
 
@@ -109,8 +111,8 @@ export class WatchedRange {
     const nowMs = this.#clock.monotonicMs();
     const { problem } = this.feed;
     this.feed.age();
-    if (problem === undefined) this.#reachedAtMs = nowMs;
-    else if (nowMs > this.#reachedAtMs + unreachableMsMax) {
+    if (problem === undefined) this.#failedChecks = 0;
+    else if (++this.#failedChecks > failedChecksMax) {
       const error = unreadable(this.#context.node, problem === true ? undefined : problem);
       for (const watcher of this.#watchers) watcher.end(error);
     }

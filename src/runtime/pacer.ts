@@ -1,0 +1,40 @@
+import { Queue } from '../base/queue.ts';
+import type { Clock } from './clock.ts';
+
+/** The work allowed per event loop iteration. A unit is about 0.1 ms, the cost of a small message. */
+const workMax = 128;
+
+/**
+ * Spreads a burst of work over event loop iterations, in FIFO order, so that heartbeats and other
+ * requests are served in between. Outside a burst, work runs at once.
+ */
+export class Pacer {
+  readonly #clock: Clock;
+  readonly #waiting = new Queue<{ readonly task: () => void; readonly work: number }>();
+  #work = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** @param work the cost of the task and of the promise callbacks that it triggers. */
+  run(task: () => void, work = 1): void {
+    this.#waiting.push({ task, work });
+    this.#runWaiting();
+  }
+
+  #runWaiting(): void {
+    while (this.#work < workMax) {
+      const next = this.#waiting.shift();
+      if (next === undefined) return;
+      if (this.#work === 0) this.#clock.schedule(0, () => this.#beginIteration());
+      this.#work += next.work;
+      next.task();
+    }
+  }
+
+  #beginIteration(): void {
+    this.#work = 0;
+    this.#runWaiting();
+  }
+}
