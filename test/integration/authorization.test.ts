@@ -182,7 +182,12 @@ function statusBy(
 }
 
 const metrics = { text: async () => '', activity: { samplesAfter: () => [] } };
-const routes = httpRoutes({ engine: new SingleReplicaEngine(), logger: silentLogger, metrics });
+const routes = httpRoutes({
+  engine: new SingleReplicaEngine(),
+  logger: silentLogger,
+  metrics,
+  joinError: () => undefined,
+});
 
 /** Routes that access keys. */
 const keyPaths = /^\/(v1\/(keys|watch)|get|put|delete)\b/;

@@ -12,7 +12,7 @@ import type { CallContext, KeyRequest } from '../../src/model/request.ts';
 import type { VersionedValue } from '../../src/model/versioned-value.ts';
 import { silentLogger } from '../../src/runtime/logger.ts';
 import { SystemClock } from '../../src/runtime/system-clock.ts';
-import { httpHandler } from '../../src/server/api/http/core/http-handler.ts';
+import { type HttpHandler, httpHandler } from '../../src/server/api/http/core/http-handler.ts';
 import { KnownHosts } from '../../src/server/api/http/core/known-hosts.ts';
 import type { Route } from '../../src/server/api/http/core/route.ts';
 import { httpRoutes } from '../../src/server/api/http/routes/routes.ts';
@@ -118,17 +118,27 @@ export class HttpTestServer {
   requests = 0;
 
   /** @param more routes that extend or override the standard ones. */
-  async start(more: readonly Route[] = []): Promise<void> {
+  handler(more: readonly Route[], requestQuota = new RequestQuota()): HttpHandler {
     const logger = silentLogger;
-    const handler = httpHandler({
+    const components = {
+      engine: this.engine,
+      logger,
+      metrics: noMetrics,
+      joinError: () => undefined,
+    };
+    return httpHandler({
       logger,
       transportClock: new SystemClock(),
-      requestQuota: new RequestQuota(),
+      requestQuota,
       responseQuota: this.responseQuota,
       guard: { requireUser: () => undefined },
       hosts: new KnownHosts(['node0.example', 'shop.example']),
-      routes: [...more, ...httpRoutes({ engine: this.engine, logger, metrics: noMetrics })],
+      routes: [...more, ...httpRoutes(components)],
     });
+  }
+
+  async start(more: readonly Route[] = []): Promise<void> {
+    const handler = this.handler(more);
     for (const event of ['request', 'checkContinue']) this.#server.on(event, handler);
     this.#server.on('request', () => this.requests++);
     this.#server.listen(0, '127.0.0.1');

@@ -19,6 +19,7 @@ import { httpHandler } from './http/core/http-handler.ts';
 import { KnownHosts } from './http/core/known-hosts.ts';
 import { httpRoutes } from './http/routes/routes.ts';
 import { Metrics } from './metrics/metrics.ts';
+import { type JoinError, rejectUntilJoined } from './request/reject-until-joined.ts';
 import { RequestQuota } from './request/request-quota.ts';
 import { ResponseQuota } from './request/response-quota.ts';
 import type { PortTls } from './request/tls-sockets.ts';
@@ -26,6 +27,7 @@ import { WorkerPool, type WorkerPoolComponents } from './workers/worker-pool.ts'
 
 interface ApiServerComponents extends Omit<GrpcServerComponents, 'responseQuota'> {
   readonly random: Random;
+  readonly joinError: JoinError;
   readonly memoryBytes?: number;
 }
 
@@ -58,7 +60,7 @@ export class ApiServer {
       audit,
       proofOf: (peer) => this.proofOf(peer),
     });
-    const handlers = guard.guarded(given.engine.handlers);
+    const handlers = guard.guarded(rejectUntilJoined(given.engine.handlers, given.joinError));
     const metrics = new Metrics(given.clock, given.engine, handlers, () => ({
       connections: this.#listener.connections + (this.#workers?.connections ?? 0),
       unreadBytes: responseQuota.bytes,

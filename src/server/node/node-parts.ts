@@ -120,7 +120,7 @@ function createServers(
   // Heartbeats must not queue behind client traffic in a worker process.
   const sharesPort = own.port !== 0 && own.port === own.peerPort;
   const apiServer = new ApiServer(
-    { ...transport, engine: service },
+    { ...transport, engine: service, joinError: () => links.joinError() },
     { hosts, tls: identity?.tls, users, processes: sharesPort ? 0 : options.doors },
   );
   const admission = new JoinAdmission({

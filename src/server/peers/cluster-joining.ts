@@ -14,7 +14,7 @@ import {
   nextFoundingStep,
 } from './cluster-founding.ts';
 import type { OwnData } from './data-history.ts';
-import { clockAdvice, splitAdvice, waitAdvice } from './founding-advice.ts';
+import { clockAdvice, notJoinedWarning, splitAdvice, waitAdvice } from './founding-advice.ts';
 
 /** Dependencies of {@link ClusterJoining}. */
 export interface ClusterJoiningContext extends NodeContext {
@@ -85,6 +85,17 @@ export class ClusterJoining {
     return splitAdvice(node);
   }
 
+  /** Why this node cannot obtain a cluster ID yet; `undefined` if it has one or is about to. */
+  obstacle(): string | undefined {
+    const { ownData } = this.#context;
+    if (ownData.clusterId !== '') return undefined;
+    const step = this.#nextStep();
+    if (this.#awaitsClocks(step)) return clockAdvice;
+    if (step.kind === 'take' || step.kind === 'draw') return undefined;
+    const { isRebuilding } = ownData.origin;
+    return waitAdvice(step, { isRebuilding, isRestoring: this.#isRestoring });
+  }
+
   /** Re-evaluates the rules, for example after a handshake. */
   look(): void {
     if (this.#isBusy || this.#isStopped || this.#context.ownData.clusterId !== '') return;
@@ -104,7 +115,7 @@ export class ClusterJoining {
     const isSoleFounder = ring.current.nodes.length === 1 && ownData.origin.id !== '';
     if (isSoleFounder && this.#waitedMs < redialMsMax) return;
     const first = this.#nextStep();
-    if (this.#awaitsClocks(first)) return this.#warn(clockAdvice);
+    if (this.#awaitsClocks(first)) return this.#warn();
     const agreed = await this.#agree(first);
     // Decide again: a peer may have supplied an ID during the call to the register.
     const step = this.#nextStep();
@@ -166,7 +177,7 @@ export class ClusterJoining {
 
   /** A new identity; `undefined` if the node must keep waiting. */
   #drawn(step: Exclude<FoundingStep, { readonly kind: 'take' }>): ClusterIdentity | undefined {
-    const { clock, ownData, register } = this.#context;
+    const { clock, register } = this.#context;
     const nowMs = clock.monotonicMs();
     if (step.kind === 'draw') {
       if (this.#awaitsClocks(step)) return undefined;
@@ -176,8 +187,7 @@ export class ClusterJoining {
     }
     if (step.kind === 'needs-seed') reached('founding: node needs a seed');
     this.#generateAtMs = undefined;
-    const { isRebuilding } = ownData.origin;
-    this.#warn(waitAdvice(step, { isRebuilding, isRestoring: this.#isRestoring }));
+    this.#warn();
     return undefined;
   }
 
@@ -195,15 +205,14 @@ export class ClusterJoining {
     };
   }
 
-  #warn(obstacle: string): void {
+  #warn(): void {
+    const obstacle = this.obstacle();
     const nowMs = this.#context.clock.monotonicMs();
-    if (this.#waitedMs < warnAfterMs) return;
+    if (obstacle === undefined || this.#waitedMs < warnAfterMs) return;
     if (obstacle === this.#lastWarning || nowMs - this.#warnedAtMs < warnAfterMs) return;
     this.#lastWarning = obstacle;
     this.#warnedAtMs = nowMs;
-    this.#context.logger.warn(
-      `this node has not joined a cluster and serves no requests: ${obstacle}`,
-    );
+    this.#context.logger.warn(notJoinedWarning(obstacle));
   }
 
   /** A node with `--rebuild` learns of the restore from its peers. */

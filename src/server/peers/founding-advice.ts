@@ -6,6 +6,11 @@ const seedAdvice =
 
 export const clockAdvice = 'the clocks of the nodes disagree; correct them to restore';
 
+/** The warning in the log and the status of a node that has no cluster ID. */
+export function notJoinedWarning(obstacle: string): string {
+  return `this node has not joined a cluster and serves no requests: ${obstacle}`;
+}
+
 /** For a node that has founded a second cluster. */
 export function splitAdvice(node: string): string {
   return `${node} serves as a cluster of its own, but other nodes call it as a member of theirs: if it has lost its data, ${seedAdvice}`;

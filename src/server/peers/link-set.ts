@@ -1,4 +1,5 @@
 import { assert } from '../../base/assert.ts';
+import { QuorateError } from '../../base/quorate-error.ts';
 import { CapabilityGate, type Release } from '../../model/capabilities.ts';
 import type { Timer } from '../../runtime/clock.ts';
 import type { Membership } from '../membership/membership.ts';
@@ -15,6 +16,7 @@ import {
   type PeerDataStore,
   validatePeerData,
 } from './data-history.ts';
+import { notJoinedWarning } from './founding-advice.ts';
 import {
   isLaterMember,
   ownRelease,
@@ -106,9 +108,20 @@ export class LinkSet {
     return this.#clusterId !== '';
   }
 
+  /** The error for client requests while this node cannot join its cluster, naming the cause. */
+  joinError(): QuorateError | undefined {
+    const obstacle = this.#joining.obstacle();
+    if (obstacle === undefined) return undefined;
+    const { node } = this.#context;
+    const message = `${node} is not ready: ${obstacle}`;
+    return new QuorateError('NODE_NOT_READY', { node, mayHaveApplied: false }, message);
+  }
+
   /** Messages about peers that need an operator's attention. */
   warnings(): readonly string[] {
-    const warning = this.#joining.splitWarning();
+    const obstacle = this.#joining.obstacle();
+    const warning =
+      obstacle === undefined ? this.#joining.splitWarning() : notJoinedWarning(obstacle);
     return warning === undefined ? [] : [warning];
   }
 
@@ -188,9 +201,12 @@ export class LinkSet {
     return link?.isLive() === true ? link.standing : unavailableStatus;
   }
 
-  /** Whether the first connection attempt to a node is still pending. */
+  /**
+   * Whether a node that is not live must not be reported as down: the first connection attempt is
+   * still pending, or the node has responded and this node has not joined a cluster yet.
+   */
   isUnknown(node: string): boolean {
-    return this.#unknown.has(node);
+    return this.#unknown.has(node) || (!this.isJoined && this.linkTo(node)?.welcome !== undefined);
   }
 
   /** Calls back with the name of each node that becomes reachable. */

@@ -364,7 +364,7 @@ export class PeerLink {
     if (refusal !== undefined) return this.#refuse(refusal);
     const isFirst = this.#state === 'connecting';
     this.#state = 'met';
-    this.#problem = 'not in a cluster yet';
+    this.#problem = 'running, but not in a cluster with this node yet';
     this.#welcome = welcome;
     this.#mark = welcome.data.marks.at(-1) ?? 0n;
     this.#replicaStatus = welcome.standing;

@@ -31,7 +31,10 @@ function notReady({ node, status, nodes }: ObservedCluster): HealthSummary | und
   const state = `${node} is starting`;
   if (missing.length === 0)
     return { tone: 'healing', state, effect: 'it takes requests in a moment' };
-  return { tone: 'warning', state, effect: `it has not met ${list(missing)} yet` };
+  // Peers that are running but also waiting have unknown liveness, and are not the cause.
+  const down = missing.filter(({ liveness }) => liveness === 'down');
+  const awaited = down.length > 0 ? down : missing;
+  return { tone: 'warning', state, effect: `it is waiting for ${list(awaited)}` };
 }
 
 /** Some keys have too few replicas for QUORUM. */

@@ -181,7 +181,15 @@ const cases: readonly (readonly [ObservedCluster, tone: string, summary: string]
   [
     seen({ replica2: { liveness: 'unknown' } }, { status: 'initializing' }),
     'warning',
-    'replica0 is starting · it has not met replica2 yet',
+    'replica0 is starting · it is waiting for replica2',
+  ],
+  [
+    seen(
+      { replica1: { liveness: 'unknown' }, replica3: { liveness: 'down' } },
+      { status: 'initializing' },
+    ),
+    'warning',
+    'replica0 is starting · it is waiting for replica3',
   ],
   [
     seen({}, { status: 'initializing' }),

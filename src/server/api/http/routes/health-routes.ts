@@ -1,5 +1,6 @@
 import { QuorateError } from '../../../../base/quorate-error.ts';
 import type { EngineService } from '../../request/engine.ts';
+import type { JoinError } from '../../request/reject-until-joined.ts';
 import { errorResponse } from '../core/errors.ts';
 import { booleanIn, levelIn } from '../core/query.ts';
 import type { Route } from '../core/route.ts';
@@ -7,6 +8,7 @@ import type { Route } from '../core/route.ts';
 /** Liveness and readiness probes. Supervisors and load balancers may use any host name. */
 export function healthRoutes(
   engine: Pick<EngineService, 'health' | 'unavailability' | 'relativeUnavailability'>,
+  joinError: JoinError,
 ): readonly Route[] {
   const shared = {
     method: 'GET',
@@ -33,7 +35,7 @@ export function healthRoutes(
         const error = engine.health.isReady
           ? level &&
             (isRelative ? engine.relativeUnavailability(level) : engine.unavailability(level))
-          : new QuorateError('NODE_NOT_READY');
+          : (joinError() ?? new QuorateError('NODE_NOT_READY'));
         return error === undefined ? okResponse : { ...errorResponse(error), status: 503 };
       },
     },

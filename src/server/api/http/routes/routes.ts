@@ -2,6 +2,7 @@ import type { Logger } from '../../../../runtime/logger.ts';
 import type { ActivityHistory } from '../../metrics/activity-history.ts';
 import type { Metrics } from '../../metrics/metrics.ts';
 import type { EngineService } from '../../request/engine.ts';
+import type { JoinError } from '../../request/reject-until-joined.ts';
 import type { Route } from '../core/route.ts';
 import { contractRoutes } from './contract-routes.ts';
 import { dashboardRoutes } from './dashboard-routes.ts';
@@ -15,6 +16,7 @@ import { reflectionRoutes } from './reflection-routes.ts';
 
 interface RouteComponents {
   readonly engine: EngineService;
+  readonly joinError: JoinError;
   readonly logger: Logger;
   readonly metrics: Pick<Metrics, 'text'> & {
     readonly activity: Pick<ActivityHistory, 'samplesAfter'>;
@@ -22,14 +24,19 @@ interface RouteComponents {
 }
 
 /** All HTTP routes of a node. */
-export function httpRoutes({ engine, logger, metrics }: RouteComponents): readonly Route[] {
+export function httpRoutes({
+  engine,
+  joinError,
+  logger,
+  metrics,
+}: RouteComponents): readonly Route[] {
   const { handlers } = engine;
   const routes = [
     ...keyRoutes(handlers),
     ...rangeRoutes({ handlers, logger }),
     ...contractRoutes({ handlers, logger }),
     ...hashRingRoutes(handlers),
-    ...healthRoutes(engine),
+    ...healthRoutes(engine, joinError),
     metricsRoute(metrics),
   ];
   return [
