@@ -2,9 +2,12 @@
  * Message framing shared by gRPC and Connect streams: one flags byte, a four-byte length, then the
  * message. In Connect, the last envelope carries the stream's status.
  */
+import type { IncomingHttpHeaders } from 'node:http';
 import { QuorateError } from '../../../base/quorate-error.ts';
+import { gunzip } from './gunzip.ts';
 
 export const headBytes = 5;
+const compressedFlag = 1;
 const endFlag = 2;
 
 export function envelope(message: Uint8Array, flags = 0): Buffer {
@@ -21,36 +24,72 @@ export function endOfStream(error?: unknown): Uint8Array {
 }
 
 /**
- * Yields the messages of a body as they arrive.
+ * Yields the messages of a Connect request as they arrive, decompressed.
  *
- * @throws QuorateError INVALID_ARGUMENT for a compressed, oversized or truncated message.
+ * @param bytesMax the size limit of a message, both before and after decompression.
+ * @throws QuorateError INVALID_ARGUMENT for a malformed, oversized or truncated message;
+ * UNIMPLEMENTED for any compression but gzip.
  */
 export async function* messagesIn(
   body: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
+  headers: IncomingHttpHeaders,
   bytesMax: number,
 ): AsyncIterable<Buffer> {
   let buffered = Buffer.alloc(0);
   for await (const chunk of body) {
     buffered = Buffer.concat([buffered, chunk]);
     while (buffered.length >= headBytes) {
-      const end = headBytes + buffered.readUInt32BE(1);
-      if (buffered[0] !== 0) throw invalidStream('its messages must be uncompressed');
-      if (end > bytesMax) throw invalidStream(`its messages may have ${bytesMax} bytes at most`);
+      const isGzip = hasGzipFlag(buffered.readUInt8(0), headers);
+      const length = buffered.readUInt32BE(1);
+      if (length > bytesMax) throw tooLong(bytesMax);
+      const end = headBytes + length;
       if (buffered.length < end) break;
-      yield buffered.subarray(headBytes, end);
+      const payload = buffered.subarray(headBytes, end);
+      yield isGzip ? decompress(payload, bytesMax) : payload;
       buffered = buffered.subarray(end);
     }
   }
   if (buffered.length > 0) throw invalidStream('it ends within a message');
 }
 
-/** Returns the only message of a body. @throws QuorateError INVALID_ARGUMENT */
-export async function messageIn(body: Buffer): Promise<Buffer> {
-  const messages: Buffer[] = [];
-  for await (const message of messagesIn([body], body.length)) messages.push(message);
-  const [message, ...others] = messages;
-  if (message !== undefined && others.length === 0) return message;
-  throw invalidStream(`it has ${messages.length} messages, and this method takes one`);
+/** Returns the only message of a Connect request. @throws QuorateError as {@link messagesIn} does. */
+export async function messageIn(
+  body: Buffer,
+  headers: IncomingHttpHeaders,
+  bytesMax: number,
+): Promise<Buffer> {
+  let first: Buffer | undefined;
+  for await (const message of messagesIn([body], headers, bytesMax)) {
+    // Stop here: a small body can hold hundreds of messages that each decompress to the limit.
+    if (first !== undefined)
+      throw invalidStream('it has several messages, and this method takes one');
+    first = message;
+  }
+  if (first === undefined) throw invalidStream('it has 0 messages, and this method takes one');
+  return first;
+}
+
+/** Validates a request envelope's flags, and returns whether its message is compressed. */
+function hasGzipFlag(flags: number, headers: IncomingHttpHeaders): boolean {
+  if (flags === 0) return false;
+  if (flags !== compressedFlag) throw invalidStream(`a message has the flags ${flags}, not 0 or 1`);
+  const encoding = String(headers['connect-content-encoding'] || 'identity').toLowerCase();
+  if (encoding === 'gzip') return true;
+  if (encoding === 'identity') {
+    throw invalidStream('without Connect-Content-Encoding, its messages must be uncompressed');
+  }
+  const message = `a message is compressed (${encoding}): send it uncompressed or with gzip`;
+  throw new QuorateError('UNIMPLEMENTED', { mayHaveApplied: false }, message);
+}
+
+function decompress(payload: Buffer, bytesMax: number): Buffer {
+  const message = gunzip(payload, bytesMax);
+  if (message === undefined) throw tooLong(bytesMax);
+  return message;
+}
+
+function tooLong(bytesMax: number): QuorateError {
+  return invalidStream(`its messages may have ${bytesMax} bytes at most`);
 }
 
 function invalidStream(reason: string): QuorateError {

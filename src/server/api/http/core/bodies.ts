@@ -2,6 +2,7 @@ import type { IncomingMessage } from 'node:http';
 import { timeoutMsMax } from '../../../../base/limits.ts';
 import { QuorateError } from '../../../../base/quorate-error.ts';
 import type { Clock } from '../../../../runtime/clock.ts';
+import { gunzip } from '../../request/gunzip.ts';
 import type { RequestQuota } from '../../request/request-quota.ts';
 import { errorResponse, refusal } from './errors.ts';
 import type { HttpResponse } from './route.ts';
@@ -69,6 +70,16 @@ export class Bodies {
 }
 
 function tooLong(bytesMax: number): HttpResponse {
+/**
+ * Decompresses a gzip body. The size limit applies to the result too.
+ *
+ * @returns the body or an error response.
+ * @throws QuorateError INVALID_ARGUMENT
+ */
+export function decompressBody(body: Buffer, bytesMax: number): Buffer | HttpResponse {
+  return gunzip(body, bytesMax) ?? tooLong(bytesMax);
+}
+
   return refusal(413, 'INVALID_VALUE', `the body may have ${bytesMax} bytes at most`);
 }
 

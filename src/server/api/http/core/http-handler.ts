@@ -10,7 +10,7 @@ import { handlerTimeoutMs, toHandlerError } from '../../request/call-context.ts'
 import { peerOf } from '../../request/peer-of.ts';
 import type { RequestQuota } from '../../request/request-quota.ts';
 import type { ResponseQuota } from '../../request/response-quota.ts';
-import { Bodies } from './bodies.ts';
+import { Bodies, decompressBody } from './bodies.ts';
 import { Deliveries } from './deliveries.ts';
 import { errorResponse, refusal } from './errors.ts';
 import type { KnownHosts } from './known-hosts.ts';
@@ -101,7 +101,8 @@ async function dispatch(
     ? undefined
     : guard.requireUser(`${method} ${route.path}`, { caller })?.name;
   const mediaType = mediaTypeOf(headers['content-type']);
-  const bodyError = checkBody(route, mediaType, headers['content-encoding']);
+  const encoding = headers['content-encoding']?.toLowerCase() || 'identity';
+  const bodyError = checkBody(route, mediaType, encoding);
   if (bodyError !== undefined) return bodyError;
   const query = parseQuery(search, route.parameters);
   const timeoutMs = timeoutIn(headers['connect-timeout-ms']);
@@ -111,6 +112,8 @@ async function dispatch(
       if (headers.expect !== undefined) response.writeContinue();
     };
     body = await bodies.read(request, route.bodyBytesMax, sendContinue);
+    if (encoding === 'gzip' && Buffer.isBuffer(body))
+      body = decompressBody(body, route.bodyBytesMax);
   }
   if (!Buffer.isBuffer(body)) return body;
   const context: CallContext = {
@@ -173,13 +176,14 @@ const json: readonly PostType[] = ['application/json'];
 
 /** Returns a 415 response if the route does not accept the encoding or media type. */
 function checkBody(
-  { method, accepts = json }: Route,
+  { method, accepts = json, acceptsGzip }: Route,
   mediaType: string,
-  encoding = 'identity',
+  encoding: string,
 ): HttpResponse | undefined {
-  if (!/^(identity)?$/i.test(encoding)) {
-    const message = `the body is compressed (${encoding}): send it uncompressed`;
-    const headers = { 'accept-encoding': 'identity' };
+  const encodings = acceptsGzip ? ['gzip', 'identity'] : ['identity'];
+  if (!encodings.includes(encoding)) {
+    const message = `the body is compressed (${encoding}): send it uncompressed${acceptsGzip ? ' or with gzip' : ''}`;
+    const headers = { 'accept-encoding': encodings.join(', ') };
     return refusal(415, 'UNIMPLEMENTED', message, { code: 'unimplemented', headers });
   }
   if (method !== 'POST' || accepts.includes(mediaType as PostType)) return undefined;

@@ -18,6 +18,8 @@ export interface Route {
   readonly parameters?: readonly string[];
   /** Body size limit. If absent, the body is not buffered. */
   readonly bodyBytesMax?: number;
+  /** Whether the buffered body may have `Content-Encoding: gzip`. */
+  readonly acceptsGzip?: boolean;
   /** JSON Schema of the body, for OpenAPI. */
   readonly bodySchema?: Schema;
   /** Accepted media types of a POST; JSON by default. */

@@ -28,6 +28,7 @@ export function contractRoutes(components: ContractComponents): readonly Route[]
     path: `/quorate.v1.${service}/{method}`,
     summary: 'the gRPC methods over Connect, in JSON or protobuf; see /openapi.json',
     bodyBytesMax: requestBytesMax,
+    acceptsGzip: true,
     accepts: [...unaryTypes, ...streamTypes],
     answers: {},
     handle: (request) => {
@@ -85,7 +86,7 @@ function checkVersion(version: string | string[] | undefined): void {
 /** Yields an envelope per response, then the end-of-stream envelope. */
 async function* envelopes(
   method: Extract<ContractMethod, { isStream: true }>,
-  { body, context, onDeadline }: HttpRequest,
+  { body, headers, context, onDeadline }: HttpRequest,
   isJson: boolean,
   logger: Logger,
 ): AsyncIterable<Uint8Array> {
@@ -99,7 +100,7 @@ async function* envelopes(
     signal.addEventListener('abort', cancel);
   };
   try {
-    const request = method.decode(await messageIn(body), isJson);
+    const request = method.decode(await messageIn(body, headers, requestBytesMax), isJson);
     signal.throwIfAborted();
     for await (const response of method.handle(request, { ...context, onCancel })) {
       signal.throwIfAborted();

@@ -6,7 +6,7 @@ import { reflectionService } from '../../grpc/reflection.ts';
 import { toHandlerError } from '../../request/call-context.ts';
 import { endOfStream, envelope, messagesIn } from '../../request/envelopes.ts';
 import { errorToConnect } from '../core/connect-error.ts';
-import type { Route } from '../core/route.ts';
+import type { HttpRequest, Route } from '../core/route.ts';
 
 /** A request contains only a file or symbol name. */
 const requestBytesMax = 64 * 1024;
@@ -26,10 +26,10 @@ export function reflectionRoutes(logger: Logger): readonly Route[] {
         isPublic: true,
         accepts: ['application/connect+proto'],
         answers: {},
-        handle: ({ incoming }) => ({
+        handle: (request) => ({
           status: 200,
           headers: { 'content-type': 'application/connect+proto' },
-          body: serveStream(method, handlers[name] as Handler, incoming, logger),
+          body: serveStream(method, handlers[name] as Handler, request, logger),
         }),
       });
     }
@@ -44,14 +44,14 @@ type Handler = (stream: EventEmitter & { write: (response: unknown) => void }) =
 async function* serveStream(
   method: ServiceDefinition[string],
   handle: Handler,
-  incoming: AsyncIterable<Uint8Array>,
+  { incoming, headers }: HttpRequest,
   logger: Logger,
 ): AsyncIterable<Uint8Array> {
   const responses: unknown[] = [];
   const stream = new EventEmitter();
   handle(Object.assign(stream, { write: (response: unknown) => responses.push(response) }));
   try {
-    for await (const request of messagesIn(incoming, requestBytesMax)) {
+    for await (const request of messagesIn(incoming, headers, requestBytesMax)) {
       stream.emit('data', decodeRequest(method, request));
       for (const response of responses.splice(0))
         yield envelope(method.responseSerialize(response));

@@ -1,8 +1,10 @@
 /** Tests the gRPC methods over the Connect protocol. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
+import { gzipSync } from 'node:zlib';
 import { ErrorInfo } from '../../../../../generated/google/rpc/error_details.ts';
 import { GetResponse, PutRequest } from '../../../../../generated/quorate/v1/key_value.ts';
+import { requestBytesMax } from '../../../../../src/base/limits.ts';
 import { HttpTestServer } from '../../../../support/http-test-server.ts';
 
 const api = new HttpTestServer();
@@ -16,7 +18,33 @@ const call = (method: string, body: string | Uint8Array, headers: Record<string,
     headers: { 'content-type': 'application/json', ...headers },
   });
 
+/** A request of `bytes` bytes after decompression. */
+const paddedGzip = (json: string, bytes: number): Buffer => gzipSync(json.padEnd(bytes));
+
 describe('a unary method', () => {
+  it('accepts gzip within the size limit', async () => {
+    const gzip = { 'content-encoding': 'gzip' };
+    const json = '{"key": 8, "value": "zipped"}';
+    const put = await call('KeyValueService/Put', paddedGzip(json, requestBytesMax), gzip);
+    assert.equal(put.status, 200);
+    assert.equal(await (await api.fetch('/v1/keys/8')).text(), 'zipped');
+
+    const executed = api.engine.asked.length;
+    const wrong: readonly (readonly [Buffer, Record<string, string>, number, RegExp])[] = [
+      [paddedGzip(json, requestBytesMax + 1), gzip, 413, /4128768 bytes at most/],
+      [gzipSync(json).subarray(0, -1), gzip, 400, /not valid gzip data: unexpected end/],
+      [Buffer.from(json), gzip, 400, /not valid gzip data/],
+      [Buffer.of(), { ...gzip, 'content-type': 'application/proto' }, 400, /no value/],
+      [gzipSync(json), { 'content-encoding': 'br' }, 415, /"unimplemented".*or with gzip/s],
+    ];
+    for (const [body, headers, status, message] of wrong) {
+      const refused = await call('KeyValueService/Put', body, headers);
+      assert.match(await refused.text(), message);
+      assert.equal(refused.status, status);
+    }
+    assert.equal(api.engine.asked.length, executed);
+  });
+
   it('accepts JSON and protobuf', async () => {
     const put = await call('KeyValueService/Put', '{"text_key": "a", "value": "hello"}');
     assert.equal(put.status, 200);
@@ -76,7 +104,7 @@ describe('a unary method', () => {
 });
 
 describe('a server-streaming method', () => {
-  const envelope = (flags: number, message: string) => {
+  const envelope = (flags: number, message: string | Buffer) => {
     const head = Buffer.of(flags, 0, 0, 0, 0);
     head.writeUInt32BE(Buffer.byteLength(message), 1);
     return Buffer.concat([head, Buffer.from(message)]);
@@ -94,13 +122,34 @@ describe('a server-streaming method', () => {
     assert.equal(end.error.code, 'resource_exhausted');
   });
 
+  it('accepts gzip within the size limit', async () => {
+    const largest = envelope(1, paddedGzip('{}', requestBytesMax));
+    const cases: readonly (readonly [Buffer, string, RegExp])[] = [
+      [largest, 'gzip', /nextPageToken/],
+      [envelope(0, '{}'), 'gzip', /nextPageToken/],
+      [envelope(1, paddedGzip('{}', requestBytesMax + 1)), 'gzip', /4128768 bytes at most/],
+      [Buffer.concat(Array(900).fill(largest)), 'gzip', /it has several messages/],
+      [envelope(1, '{}'), 'gzip', /not valid gzip data/],
+      [largest, 'zstd', /"unimplemented".*or with gzip/],
+    ];
+    for (const [body, encoding, expected] of cases) {
+      const headers = { ...type, 'connect-content-encoding': encoding };
+      assert.match(
+        await (await call('ClusterService/ListEntries', body, headers)).text(),
+        expected,
+      );
+    }
+  });
+
   it('explains why a request stream is malformed', async () => {
     const wrong: readonly (readonly [Buffer, RegExp])[] = [
       [Buffer.of(), /it has 0 messages/],
-      [Buffer.concat([envelope(0, '{}'), envelope(0, '{}')]), /it has 2 messages/],
+      [Buffer.concat([envelope(0, '{}'), envelope(0, '{}')]), /it has several messages/],
       [envelope(1, '{}'), /must be uncompressed/],
       [envelope(0, '{}').subarray(0, 3), /it ends within a message/],
-      [envelope(0, '{}').subarray(0, 6), /may have 6 bytes at most/],
+      [envelope(0, '{}').subarray(0, 6), /it ends within a message/],
+      [envelope(2, '{}'), /the flags 2/],
+      [Buffer.of(0, 255, 0, 0, 0), /may have 4128768 bytes at most/],
     ];
     for (const [body, message] of wrong) {
       const response = await call('ClusterService/ListEntries', body, type);
