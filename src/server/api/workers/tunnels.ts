@@ -43,9 +43,13 @@ export class Tunnels {
     const { session } = stream;
     if (session === undefined || stream.destroyed) return;
     try {
+      const cancellation = new AbortController();
       const upstream = this.#sessionFor(session).request(headers, {
         endStream: stream.endAfterHeaders,
+        signal: cancellation.signal,
       });
+      // `upstream.close()` would send END_STREAM before the reset and so complete a partial body.
+      stream.on('close', () => upstream.destroyed || cancellation.abort());
       relay(stream, upstream);
     } catch {
       // The engine is stopping, or Node's HTTP/2 client rejects these headers.
@@ -83,7 +87,7 @@ type ClientOf = (peer: string) => Pick<TunnelHeader, 'connection' | 'proof'>;
 
 function ignore(): void {}
 
-/** Relays headers, data, trailers and resets between a client's stream and the engine's. */
+/** Relays a request's body to the engine, and the response or a reset to the client. */
 function relay(stream: ServerHttp2Stream, upstream: ClientHttp2Stream): void {
   let trailers = {};
   upstream.on('error', ignore);
@@ -103,6 +107,7 @@ function relay(stream: ServerHttp2Stream, upstream: ClientHttp2Stream): void {
   upstream.on('close', () => {
     if (upstream.rstCode !== 0) stream.close(upstream.rstCode);
   });
-  stream.on('close', () => upstream.close(stream.rstCode));
-  stream.pipe(upstream);
+  // Node also emits `end` after RST_STREAM(NO_ERROR).
+  stream.on('end', () => stream.aborted || upstream.end());
+  stream.pipe(upstream, { end: false });
 }

@@ -11,7 +11,11 @@ import { Tunnels } from '../../../../src/server/api/workers/tunnels.ts';
 it('a worker survives a client that disconnects before 100 Continue', async () => {
   const engine = createServer();
   const components = { clock: new SystemClock(), random: new SystemRandom() };
-  const port = new TunnelPort(components, (socket) => engine.emit('connection', socket));
+  const port = new TunnelPort(components, (socket) => {
+    // As in ClientListener; a half-open socket would keep the process alive.
+    socket.allowHalfOpen = false;
+    engine.emit('connection', socket);
+  });
   const tunnels = new Tunnels(await port.listen(), () => ({ connection: 1, proof: undefined }));
   const worker = createServer().on('stream', (stream, headers) =>
     tunnels.proxyStream(stream, headers),
@@ -25,7 +29,7 @@ it('a worker survives a client that disconnects before 100 Continue', async () =
   const [passed] = (await once(engine, 'stream')) as [ServerHttp2Stream];
   const [left] = (await arrived) as [ServerHttp2Stream];
   // A stream is briefly in this state after a disconnect, until its data is consumed.
-  Object.defineProperty(left, 'closed', { value: true });
+  Object.defineProperty(left, 'closed', { value: true, configurable: true });
   passed.additionalHeaders({ ':status': 100 });
 
   const staying = ask();
@@ -35,6 +39,8 @@ it('a worker survives a client that disconnects before 100 Continue', async () =
   next.respond({ ':status': 204 }, { endStream: true });
   const [headers] = await once(staying, 'response');
   assert.equal(headers[':status'], 204);
+  // Node cannot tear down a stream that only pretends to be closed.
+  Reflect.deleteProperty(left, 'closed');
   client.destroy();
   worker.close();
   engine.close();

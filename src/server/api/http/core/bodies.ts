@@ -25,7 +25,7 @@ export class Bodies {
 
   /**
    * @param sendContinue sends `100 Continue` if the client expects it.
-   * @returns the body, an error response, or `undefined` if the client disconnected.
+   * @returns the body, an error response, or `undefined` if the client aborted the request.
    */
   read(
     request: IncomingMessage,
@@ -56,7 +56,8 @@ export class Bodies {
         this.#requestQuota.add(upload, chunk.length);
         if (upload.bytes > bytesMax) end(this.#reject(request, tooLong(bytesMax)));
       });
-      request.on('end', () => end(Buffer.concat(chunks)));
+      // Node also emits `end` after RST_STREAM(NO_ERROR), but only END_STREAM completes a request.
+      request.on('end', () => end(request.aborted ? undefined : Buffer.concat(chunks)));
       for (const event of ['error', 'close']) request.on(event, () => end(undefined));
     });
   }
@@ -69,7 +70,6 @@ export class Bodies {
   }
 }
 
-function tooLong(bytesMax: number): HttpResponse {
 /**
  * Decompresses a gzip body. The size limit applies to the result too.
  *
@@ -80,6 +80,7 @@ export function decompressBody(body: Buffer, bytesMax: number): Buffer | HttpRes
   return gunzip(body, bytesMax) ?? tooLong(bytesMax);
 }
 
+function tooLong(bytesMax: number): HttpResponse {
   return refusal(413, 'INVALID_VALUE', `the body may have ${bytesMax} bytes at most`);
 }
 
