@@ -43,6 +43,8 @@ export const jsonGrowth = 7;
 
 /** The largest client request. It leaves headroom for a response that returns the same value. */
 export const requestBytesMax = messageBytesMax - 64 * 1024;
+/** The total size of a request's headers, over HTTP/1.1 and HTTP/2. */
+export const headerBytesMax = 64 * 1024;
 /** How many calls one connection may have open. */
 export const streamsPerConnectionMax = 256;
 

@@ -9,6 +9,7 @@ import {
   type ServerHttp2Stream,
 } from 'node:http2';
 import type { Server } from '@grpc/grpc-js';
+import { headerBytesMax } from '../../base/limits.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { methods } from '../../wire/methods.ts';
 import type { DirectCalls } from './grpc/direct-calls.ts';
@@ -44,7 +45,6 @@ const requestStreamPaths: readonly string[] = [
   methods.pipeline.path,
   '/quorate.internal.v1.PeerService/Connect',
 ];
-const headerBytesMax = 64 * 1024;
 
 /**
  * Takes over the streams of the gRPC library's newest HTTP/2 server, which would reject plain HTTP with

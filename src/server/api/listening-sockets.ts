@@ -1,5 +1,6 @@
 import { createServer, type RequestListener, type Server } from 'node:http';
 import type { Socket } from 'node:net';
+import { headerBytesMax } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { formatHostPort } from '../../model/node-address.ts';
 import type { Clock } from '../../runtime/clock.ts';
@@ -85,6 +86,7 @@ export class ListeningSockets {
       keepAlive: true,
       keepAliveInitialDelay: probeAfterMs,
       keepAliveTimeout: httpIdleMsMax,
+      maxHeaderSize: headerBytesMax,
     };
     const listener = createServer(options, onRequest).on('checkContinue', onRequest);
     const [serveHttp1] = listener.listeners('connection') as ((socket: Socket) => void)[];
