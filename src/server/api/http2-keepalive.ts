@@ -8,18 +8,28 @@ import type { Clock, Timer } from '../../runtime/clock.ts';
 export const httpIdleMsMax = 620_000;
 
 const pingEveryMs = 10_000;
-const pingTimeoutMs = 3_000;
-const readGraceMs = 1_000;
+/** Bounds on how long a client may stay silent after a ping. */
+const silenceMsMin = 3_000;
+const silenceMsMax = 120_000;
+/** The slowest link that is assumed to be working: 64 kbit/s. */
+const bytesPerMsMin = 8;
+const checkEveryMs = 1_000;
 
 /**
- * Closes an HTTP/2 session whose client stops acknowledging pings. Sessions that carry only plain HTTP
+ * Closes an HTTP/2 session whose client stays silent after a ping. Sessions that carry only plain HTTP
  * get an idle timeout instead, because synchronous HTTP libraries do not read between requests.
+ *
+ * On a slow link, the acknowledgement queues behind the client's uploads, so any received byte counts as
+ * a sign of life. The ping itself queues behind responses in socket buffers and proxies, where their
+ * progress is invisible, so the timeout includes the time to deliver them.
  */
 export class Http2Keepalive {
   readonly #clock: Clock;
   readonly #session: Http2Session;
   #usage: 'unused' | 'http' | 'grpc' = 'unused';
   #lastRequestMs = 0;
+  /** How many bytes preceded the last acknowledged ping. */
+  #deliveredBytes = 0;
   #timer: Timer | undefined;
 
   constructor(clock: Clock, session: Http2Session) {
@@ -49,12 +59,25 @@ export class Http2Keepalive {
       if (this.#clock.monotonicMs() - this.#lastRequestMs >= httpIdleMsMax) session.close();
       return this.#schedulePing();
     }
-    this.#timer = this.#clock.schedule(pingTimeoutMs - readGraceMs, () => {
-      // After an event loop stall, timers fire before a waiting acknowledgement is read.
-      this.#timer = this.#clock.schedule(readGraceMs, () => session.destroy());
-    });
+    const { bytesWritten } = session.socket;
+    const deliveryMs = (bytesWritten - this.#deliveredBytes) / bytesPerMsMin;
+    this.#closeIfSilent(Math.min(silenceMsMin + deliveryMs, silenceMsMax), 0);
     session.ping((error) => {
-      if (error === null) this.#schedulePing();
+      if (error !== null) return;
+      this.#deliveredBytes = bytesWritten;
+      this.#schedulePing();
+    });
+  }
+
+  /** Counts checks, not elapsed time: after an event loop stall, timers fire before sockets are read. */
+  #closeIfSilent(timeoutMs: number, silentMs: number): void {
+    const session = this.#session;
+    if (silentMs + checkEveryMs > timeoutMs) return session.destroy();
+    const { bytesRead } = session.socket;
+    this.#timer = this.#clock.schedule(checkEveryMs, () => {
+      if (session.destroyed) return;
+      const isSilent = session.socket.bytesRead === bytesRead;
+      this.#closeIfSilent(timeoutMs, isSilent ? silentMs + checkEveryMs : 0);
     });
   }
 }

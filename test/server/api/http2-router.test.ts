@@ -1,11 +1,13 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect } from 'node:http2';
-import { connect as connectTcp } from 'node:net';
+import { connect as connectTcp, type Socket } from 'node:net';
 import { describe, it, type TestContext } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
 import { silentLogger } from '../../../src/runtime/logger.ts';
 import { ClientListener } from '../../../src/server/api/client-listener.ts';
 import { createServer } from '../../../src/server/api/grpc/create-server.ts';
+import { frame, headersFrame, http2Beginning } from '../../support/http2-frames.ts';
 import { until } from '../../support/processes.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
@@ -18,7 +20,7 @@ async function setUp(context: TestContext) {
   };
   const listener = new ClientListener({
     ...components,
-    onRequest: (_, response) => response.writeHead(204).end(),
+    onRequest: ({ url = '' }, response) => response.end(Buffer.alloc(Number(url.slice(1)))),
   });
   const port = await listener.listen('127.0.0.1', 0, '');
   const session = connect(`http://127.0.0.1:${port}`).on('error', () => undefined);
@@ -31,7 +33,28 @@ async function setUp(context: TestContext) {
     const [headers] = await once(stream.resume(), 'response');
     return 'grpc-status' in headers ? 'grpc' : 'http';
   };
-  return { time, port, session, handlerOf };
+  /** Advances the clock a second at a time, so that the node can read its sockets in between. */
+  const pass = async (seconds: number, eachSecond?: () => void): Promise<void> => {
+    for (let second = 0; second < seconds; second++) {
+      eachSecond?.();
+      await setImmediate();
+      await setImmediate();
+      await time.advance(1_000);
+    }
+  };
+  /** A gRPC client that has been sent `bytes`, and acknowledges no ping. */
+  const rawClient = async (bytes: number): Promise<Socket> => {
+    const socket = connectTcp({ port, host: '127.0.0.1', noDelay: true }).on(
+      'error',
+      () => undefined,
+    );
+    const download = { ':method': 'GET', ':path': `/${bytes}` };
+    const call = { ':method': 'POST', ':path': '/', 'content-type': 'application/grpc' };
+    socket.resume().write(Buffer.concat([http2Beginning(download), headersFrame(3, call)]));
+    await until('the responses arrive', () => socket.bytesRead > bytes + 150);
+    return socket;
+  };
+  return { time, port, listener, session, handlerOf, pass, rawClient };
 }
 
 describe('HTTP/2 on the client port', () => {
@@ -71,4 +94,34 @@ describe('HTTP/2 on the client port', () => {
     await time.advance(14_000);
     await until('the connection is closed', () => socket.closed);
   });
+
+  it('keeps a connection open while its client sends data ahead of the acknowledgement', async (context) => {
+    const { listener, session, pass, rawClient } = await setUp(context);
+    session.destroy();
+    const socket = await rawClient(0);
+    const windowUpdate = frame(8, 0, 0, Buffer.of(0, 0, 0, 1));
+    await pass(60, () => socket.write(windowUpdate));
+    assert.equal(listener.connections, 1);
+    await pass(4);
+    await until('the silent connection is closed', () => socket.closed);
+  });
+
+  it('allows time for the responses that are queued ahead of a ping', async (context) => {
+    const { listener, session, pass, rawClient } = await setUp(context);
+    session.destroy();
+    // 8 s at the slowest supported rate.
+    const socket = await rawClient(64_000);
+    await pass(10 + 3 + 7);
+    assert.equal(listener.connections, 1);
+    await pass(2);
+    await until('the silent connection is closed', () => socket.closed);
+  });
+});
+
+it('accepts HTTP/1.1 headers up to 64 KiB', async (context) => {
+  const { port } = await setUp(context);
+  const statusWith = async (bytes: number): Promise<number> =>
+    (await fetch(`http://127.0.0.1:${port}/`, { headers: { cookie: 'x'.repeat(bytes) } })).status;
+  assert.equal(await statusWith(65_000), 200);
+  assert.equal(await statusWith(65_536), 431);
 });
