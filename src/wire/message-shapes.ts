@@ -9,6 +9,8 @@ export interface MessageShape {
   readonly repeated?: number;
   /** Tags of the members of the oneof that contains a message-typed field, if any. */
   readonly oneof?: readonly number[];
+  /** For a JSON value or member: the tags that give it a kind, one of which must occur. */
+  readonly kindTags?: readonly number[];
 }
 
 const delimited = (...fields: readonly number[]): number[] =>
@@ -17,9 +19,10 @@ const delimited = (...fields: readonly number[]): number[] =>
 export const flatShape: MessageShape = { nested: {} };
 
 /** google.protobuf.Value; its null, number and bool members have the tags 8, 17 and 32. */
-const jsonValue: MessageShape = { nested: {}, oneof: [8, 17, 32, ...delimited(3, 5, 6)] };
+const jsonKinds = [8, 17, 32, ...delimited(3, 5, 6)];
+const jsonValue: MessageShape = { nested: {}, oneof: jsonKinds, kindTags: jsonKinds };
 /** One entry of google.protobuf.Struct. */
-export const jsonMemberShape: MessageShape = { nested: { 2: jsonValue } };
+export const jsonMemberShape: MessageShape = { nested: { 2: jsonValue }, kindTags: delimited(2) };
 jsonValue.nested[5] = { nested: { 1: jsonMemberShape }, repeated: 1 };
 jsonValue.nested[6] = { nested: { 1: jsonValue }, repeated: 1 };
 

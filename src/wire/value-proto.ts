@@ -169,10 +169,20 @@ export function outgoingValue(value: PlainValue): OutgoingValue {
     case 'bytes':
       checkValueBytes('value', value.bytes.length);
       return { field: 5, encoded: asBuffer(value.bytes) };
-    case 'json':
-      checkedJsonText('value', value.json);
-      return { field: 6, encoded: JsonValue.encode(JsonValue.wrap(value.json)).finish() };
+    case 'json': {
+      const text = checkedJsonText('value', value.json);
+      // `undefined` from a custom codec would be encoded with no kind. The JSON text has null instead.
+      const json: unknown = hasUndefined(value.json) ? JSON.parse(text) : value.json;
+      return { field: 6, encoded: JsonValue.encode(JsonValue.wrap(json)).finish() };
+    }
   }
+}
+
+/** Whether a value is `undefined`, or contains an array with an `undefined` or missing item. */
+function hasUndefined(json: unknown): boolean {
+  if (typeof json !== 'object' || json === null) return json === undefined;
+  if (Array.isArray(json)) return json.includes(undefined) || json.some(hasUndefined);
+  return Object.values(json).some((member) => member !== undefined && hasUndefined(member));
 }
 
 /** Converts the oneof to a user's value. */
