@@ -83,8 +83,8 @@ function listedRange(keys: ListRequest['keys']): KeyRange {
 
 function watchedRange(keys: WatchRequest['keys']): KeyRange {
   if (keys === undefined) return everything;
-  if (keys.$case === 'textKey' || keys.$case === 'rawKey') return rangeOfKey(keyFromWire(keys));
-  return prefixFromWire(keys);
+  if (keys.$case === 'prefix' || keys.$case === 'rawPrefix') return prefixFromWire(keys);
+  return rangeOfKey(keyFromWire(keys));
 }
 
 type BoundForm =

@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { ListRequest, ListResponse, WatchRequest } from '../../generated/quorate/v1/key_value.ts';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import { PackedRecord } from '../../src/model/packed-records.ts';
+import { jsonMethods } from '../../src/wire/json-methods.ts';
 import { encodeListed } from '../../src/wire/listed-codec.ts';
 import { decodeList, decodeWatch } from '../../src/wire/range-proto.ts';
 
@@ -53,6 +54,20 @@ describe('a requested key range', () => {
       assert.fail('it was taken');
     } catch (error: unknown) {
       assert.equal(QuorateError.from(error).details['field'], 'prefix');
+    }
+  });
+});
+
+describe('a watched key', () => {
+  it('may be a number, which stands for its decimal text', () => {
+    const watch =
+      jsonMethods().find(({ name }) => name === 'quorate.v1.KeyValueService/Watch') ??
+      assert.fail();
+    for (const key of [0, 7, 2 ** 32 - 1]) {
+      assert.deepEqual(
+        decodeWatch(watch.requestSerialize({ key })),
+        decodeWatch(watch.requestSerialize({ textKey: String(key) })),
+      );
     }
   });
 });

@@ -63,7 +63,7 @@ const fragments = {
   delete: [...keys, { ifPresent: true }, { ifVersion: '0000000000000001-a' }],
   increment: [...keys, ...ttls, { by: '-9007199254740993' }],
   list: [{ prefix: 'p' }, { range: { start: 'a' } }, { range: { end: 'z' } }, { limit: 3 }],
-  watch: [{ prefix: 'p' }, { textKey: 'k' }, { includeCurrent: true }],
+  watch: [{ prefix: 'p' }, { key: 7 }, { textKey: 'k' }, { includeCurrent: true }],
 } as const;
 
 const unknownFields = ['f80101', 'fa010161', 'fd0100000000', 'fb010801fc01'];

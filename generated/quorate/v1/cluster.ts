@@ -418,7 +418,10 @@ export const NodeDescription_Liveness = {
   UP: 1,
   /** DOWN - The node does not respond. */
   DOWN: 2,
-  /** UNKNOWN - The reporting node has had no contact with the node since starting. */
+  /**
+   * UNKNOWN - The reporting node is starting: it has not contacted the node yet, or the node responds but
+   * the two have not formed a cluster yet.
+   */
   UNKNOWN: 3,
 } as const;
 

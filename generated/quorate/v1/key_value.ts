@@ -470,6 +470,12 @@ export interface WatchRequest {
   /** The keys to watch. Defaults to all keys. */
   keys:
     | //
+    /**
+     * One key, as a number that is treated as its decimal text: 7 is the key "7". A node of an
+     * earlier release ignores this field and watches all keys, so use `text_key` during an upgrade.
+     */
+    { $case: "key"; value: number }
+    | //
     /** One key, as text. */
     { $case: "textKey"; value: string }
     | //
@@ -2513,6 +2519,9 @@ function createBaseWatchRequest(): WatchRequest {
 export const WatchRequest: MessageFns<WatchRequest> = {
   encode(message: WatchRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     switch (message.keys?.$case) {
+      case "key":
+        writer.uint32(56).uint32(message.keys.value);
+        break;
       case "textKey":
         writer.uint32(10).string(message.keys.value);
         break;
@@ -2548,6 +2557,14 @@ export const WatchRequest: MessageFns<WatchRequest> = {
       while (reader.pos < end) {
         const tag = reader.uint32();
         switch (tag >>> 3) {
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.keys = { $case: "key", value: reader.uint32() };
+            continue;
+          }
           case 1: {
             if (tag !== 10) {
               break;
@@ -2614,6 +2631,12 @@ export const WatchRequest: MessageFns<WatchRequest> = {
   fromPartial(object: DeepPartial<WatchRequest>): WatchRequest {
     const message = createBaseWatchRequest();
     switch (object.keys?.$case) {
+      case "key": {
+        if (object.keys?.value !== undefined && object.keys?.value !== null) {
+          message.keys = { $case: "key", value: object.keys.value };
+        }
+        break;
+      }
       case "textKey": {
         if (object.keys?.value !== undefined && object.keys?.value !== null) {
           message.keys = { $case: "textKey", value: object.keys.value };
