@@ -1,6 +1,7 @@
 /**
  * `npm run pack:client [-- FOLDER]`: packs `quorate-client`, which holds the client, recipes,
- * adapters and gRPC stubs without server or native dependencies. Prints the tarball's name.
+ * adapters, gRPC stubs and `.proto` files without server or native dependencies. Prints the
+ * tarball's name.
  *
  * The package is CommonJS only, which serves `import`, `require`, Jest and bundlers from one copy.
  */
@@ -11,6 +12,8 @@ import { importClosure, publicEntries } from './module-graph.js';
 import { prepare } from './prepare.js';
 import { fail, readJson, root, runNpm } from './process.js';
 
+/** The public API and its imports, at the same paths as in the `quorate` package. */
+const protoFolders = ['proto/quorate/v1', 'third_party/google'];
 const dependencies = ['@bufbuild/protobuf', '@grpc/grpc-js'];
 /** Only `zookeeper://` targets load it. It takes 4 MB installed and a tenth of that bundled. */
 const zookeeperClient = 'node-zookeeper-client';
@@ -31,6 +34,9 @@ try {
   writeFileSync(join(staging, 'package.json'), `${JSON.stringify(manifest(), undefined, 2)}\n`);
   cpSync(join(root, 'LICENSE'), join(staging, 'LICENSE'));
   cpSync(join(root, 'scripts/client-readme.md'), join(staging, 'README.md'));
+  for (const folder of protoFolders) {
+    cpSync(join(root, folder), join(staging, folder), { recursive: true });
+  }
   mkdirSync(destination, { recursive: true });
   const args = ['pack', '--loglevel=warn', '--pack-destination', destination];
   if (!runNpm(args, { cwd: staging, stdio: 'inherit' })) process.exitCode = 1;

@@ -138,6 +138,10 @@ describe('installation', () => {
       assert.equal(await runIn(project, 'service.cjs'), 'done');
     });
 
+    it(`ships the .proto files of ${name} with their imports`, async () => {
+      assert.equal(await runIn(project, 'proto-files.cjs'), '/quorate.v1.KeyValueService/Put');
+    });
+
     it(`runs ${name} under Jest without configuration`, async () => {
       const report = JSON.parse(await runIn(project, binOf(tools, 'jest'), '--json'));
       assert.equal(report.numPassedTests, name === 'quorate' ? 3 : 1);

@@ -27,7 +27,7 @@ const manifestOf = (folder: string) =>
 
 /** Source of a program that makes plain gRPC calls. */
 const plainCalls = `
-import { credentials, type ServiceError } from '@grpc/grpc-js';
+import { credentials, Metadata, type ServiceError, status } from 'quorate/grpc';
 import { ClusterServiceClient, ErrorInfo, GetRequest, KeyValueServiceClient, PutRequest, Status } from 'quorate/grpc';
 
 const address = process.argv[2] ?? '';
@@ -36,7 +36,7 @@ const keyForm = { $case: 'textKey', value: 'greeting' } as const;
 const put = (value: string) =>
   new Promise<ServiceError | null>((resolve) => {
     const request = PutRequest.fromPartial({ keyForm, valueForm: { $case: 'value', value } });
-    store.put(request, resolve);
+    store.put(request, new Metadata(), resolve);
   });
 await put('hello');
 store.get(GetRequest.fromPartial({ keyForm }), (error, answer) => {
@@ -45,7 +45,7 @@ store.get(GetRequest.fromPartial({ keyForm }), (error, answer) => {
 const refused = await put('x'.repeat(2 ** 20 + 1));
 const [details] = refused?.metadata.get('grpc-status-details-bin') ?? [];
 const info = Status.decode(details as Buffer).details[0];
-process.stdout.write(\`\${ErrorInfo.decode(info?.value ?? Buffer.of()).reason}\\n\`);
+process.stdout.write(\`\${refused?.code === status.INVALID_ARGUMENT} \${ErrorInfo.decode(info?.value ?? Buffer.of()).reason}\\n\`);
 store.close();
 const cluster = new ClusterServiceClient(address, credentials.createInsecure());
 cluster.describeCluster({}, (error, answer) => {
@@ -153,6 +153,6 @@ describe('the package', () => {
     await using cluster = await TestCluster.start();
     const program = join(project, 'dist', 'plain-calls.js');
     const { stdout } = await run(process.execPath, [program, cluster.address('replica1')]);
-    assert.equal(stdout, 'hello\nINVALID_VALUE\n4\n');
+    assert.equal(stdout, 'hello\ntrue INVALID_VALUE\n4\n');
   });
 });

@@ -25,6 +25,13 @@ export function consumerPrograms(name: string): Readonly<Record<string, string>>
       ${useClient}
       assert.equal(createRequire(import.meta.url)('${name}').QuorateError, QuorateError);
       console.log(await useClient(process.env.TARGET));`,
+    'proto-files.cjs': `
+      const { dirname, join } = require('node:path');
+      const root = dirname(require.resolve('${name}/package.json'));
+      const includeDirs = [join(root, 'proto'), join(root, 'third_party')];
+      const files = ['quorate/v1/key_value.proto', 'quorate/v1/cluster.proto', 'google/rpc/error_details.proto'];
+      const definition = require('@grpc/proto-loader').loadSync(files, { includeDirs });
+      console.log(definition['quorate.v1.KeyValueService'].Put.path);`,
     'service.cjs': `${commonJs}\nuseClient(process.env.TARGET).then(console.log);`,
     'service.test.js': `${commonJs}\ntest('client', () => useClient(process.env.TARGET), 60000);`,
     'typed.ts': imports + typedUse,
