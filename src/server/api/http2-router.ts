@@ -9,6 +9,7 @@ import {
   type ServerHttp2Stream,
 } from 'node:http2';
 import type { Server } from '@grpc/grpc-js';
+import { headerBytesMax } from '../../base/limits.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { Pacer } from '../../runtime/pacer.ts';
 import { methods } from '../../wire/methods.ts';
@@ -48,7 +49,6 @@ const requestStreamPaths: readonly string[] = [
 /** A fleet opens its watches all at once when their node fails. */
 const watchPath = /^\/(quorate\.v1\.KeyValueService\/Watch|v1\/watch)($|\?)/;
 const openingWork = 3;
-const headerBytesMax = 64 * 1024;
 
 /**
  * Takes over the streams of the gRPC library's newest HTTP/2 server, which would reject plain HTTP with

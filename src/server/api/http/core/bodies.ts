@@ -2,6 +2,7 @@ import type { IncomingMessage } from 'node:http';
 import { timeoutMsMax } from '../../../../base/limits.ts';
 import { QuorateError } from '../../../../base/quorate-error.ts';
 import type { Clock } from '../../../../runtime/clock.ts';
+import { gunzip } from '../../request/gunzip.ts';
 import type { RequestQuota } from '../../request/request-quota.ts';
 import { errorResponse, refusal } from './errors.ts';
 import type { HttpResponse } from './route.ts';
@@ -24,7 +25,7 @@ export class Bodies {
 
   /**
    * @param sendContinue sends `100 Continue` if the client expects it.
-   * @returns the body, an error response, or `undefined` if the client disconnected.
+   * @returns the body, an error response, or `undefined` if the client aborted the request.
    */
   read(
     request: IncomingMessage,
@@ -55,7 +56,8 @@ export class Bodies {
         this.#requestQuota.add(upload, chunk.length);
         if (upload.bytes > bytesMax) end(this.#reject(request, tooLong(bytesMax)));
       });
-      request.on('end', () => end(Buffer.concat(chunks)));
+      // Node also emits `end` after RST_STREAM(NO_ERROR), but only END_STREAM completes a request.
+      request.on('end', () => end(request.aborted ? undefined : Buffer.concat(chunks)));
       for (const event of ['error', 'close']) request.on(event, () => end(undefined));
     });
   }
@@ -66,6 +68,16 @@ export class Bodies {
     request.resume();
     return response;
   }
+}
+
+/**
+ * Decompresses a gzip body. The size limit applies to the result too.
+ *
+ * @returns the body or an error response.
+ * @throws QuorateError INVALID_ARGUMENT
+ */
+export function decompressBody(body: Buffer, bytesMax: number): Buffer | HttpResponse {
+  return gunzip(body, bytesMax) ?? tooLong(bytesMax);
 }
 
 function tooLong(bytesMax: number): HttpResponse {
