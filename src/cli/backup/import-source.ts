@@ -1,7 +1,8 @@
 import { compareBytes } from '../../base/bytes.ts';
 import { checkEntry } from '../../client/transport/check-entry.ts';
 import { readCsv } from './formats/csv.ts';
-import { type ColumnOptions, findLayout } from './formats/csv-layout.ts';
+import { type CsvDialect, detectDialect } from './formats/csv-dialect.ts';
+import { type ColumnOptions, chooseLayout } from './formats/csv-layout.ts';
 import { detectFormat } from './formats/detect-format.ts';
 import { readEnv } from './formats/env.ts';
 import { ExportTotals } from './formats/export-format.ts';
@@ -59,8 +60,8 @@ export class ImportSource {
 
   /** The fraction of the input that has been read, if known. */
   get progress(): number | undefined {
-    const isStreamed = ['jsonl', 'csv', 'tsv', 'list'].some((format) => format === this.format);
-    return isStreamed ? this.#input.progress : undefined;
+    const isReadWhole = ['json', 'etcd', 'consul', 'env'].some((format) => format === this.format);
+    return isReadWhole ? undefined : this.#input.progress;
   }
 
   /** After reading: whether no record is missing; `undefined` if the input has no checksums. */
@@ -102,18 +103,24 @@ export class ImportSource {
       case 'consul':
         return readConsul(await input.readAll(documentMebibytesMax), context);
       case 'env':
-        return readEnv(await input.readAll(envMebibytesMax), context);
+        return readEnv(await input.readAll(envMebibytesMax), !options.format, context);
       case 'list':
         return readListOutput(input.chunks(), context);
       case 'csv':
-      case 'tsv': {
-        const layout = findLayout(input.head, options, format === 'tsv' ? '\t' : undefined);
-        if (layout !== undefined) return readCsv(input.chunks(), layout, context);
-        throw new UnreadableInput(
-          'line 1: no key and value columns found; name their headers with --key-column and --value-column',
-        );
-      }
+      case 'tsv':
+        return this.#readDelimited(options.format && 'quoted');
+      case 'unquoted':
+      case 'escaped':
+        return this.#readDelimited(format);
     }
+  }
+
+  /** @param dialect `undefined` to detect it. */
+  async #readDelimited(dialect: CsvDialect | undefined): Promise<AsyncIterable<ImportItem>> {
+    const input = this.#input;
+    const layout = chooseLayout(input.head, this.#options, this.#options.format);
+    const chosen = dialect ?? (await detectDialect(input, layout));
+    return readCsv(input.chunks(), layout, chosen, this.#context);
   }
 
   #isSelected(item: ImportItem): boolean {

@@ -18,6 +18,8 @@ describe('import formats', () => {
   const pairs = Object.entries(expected).map(([key, value]) => ({ key, value }));
   const lines = (records: readonly object[]) =>
     records.map((record) => `${JSON.stringify(record)}\n`).join('');
+  const indented = (records: readonly object[]) =>
+    records.map((record) => `${JSON.stringify(record, undefined, 2)}\n`).join('');
   const cell = '"(à Zürich), ""CH"""';
   const samples = {
     CSV: `key,value\ncity,${cell}\nzip,007\n`,
@@ -30,6 +32,9 @@ describe('import formats', () => {
     'a JSON array': JSON.stringify(pairs, undefined, 2),
     'an array of pairs': JSON.stringify(Object.entries(expected)),
     'JSON lines': lines(pairs),
+    "jq '.[]'": indented(pairs),
+    "jq '.[]' of pairs": indented(Object.entries(expected)),
+    "jq -c '.[]' of pairs": lines(Object.entries(expected)),
     'list -o json': lines(pairs.map((pair) => ({ ...pair, found: true, kind: 'text' }))),
     'a list table': pairs.map(({ key, value }) => `${key.padEnd(24)}  ${value}\n`).join(''),
     '.env': `# settings\nzip=1\nexport city='${expected.city}'\n\nzip = 007 # note\n`,
@@ -85,11 +90,98 @@ describe('import formats', () => {
     assert.deepEqual([values, entries[0]?.expireTimeMs], [{ Tür: '5,10 €' }, 61_000]);
   });
 
+  it('reads an object with a member named key as settings, indented or not', async () => {
+    const settings = { name: 'shop', key: 'abc', version: '1.2' };
+    for (const indent of [0, 2]) {
+      const { values, code } = await read(JSON.stringify(settings, undefined, indent));
+      assert.deepEqual([values, code], [settings, 0]);
+    }
+  });
+
+  it('applies the TTL and keeps the numbers of a record that has a kind', async () => {
+    for (const expiry of [
+      '"ttl":"1m"',
+      '"ttl_seconds":60',
+      '"expires_at":"1970-01-01T00:01:01Z"',
+    ]) {
+      const record = `{"key":"a","kind":"json","value":12345678901234567890,${expiry}}`;
+      const { entries, values } = await read(record);
+      assert.deepEqual([values, entries[0]?.expireTimeMs], [{ a: '12345678901234567890' }, 61_000]);
+    }
+  });
+
+  it('warns of every expiry that it ignores', async () => {
+    assert.match((await read('key,value,ttl,ttl\na,1,,1h\n')).messages, /"ttl" is ignored/);
+    assert.match((await read('key,value,ttl,ttl_ms\na,1,1h,5\n')).messages, /ttlms is ignored/);
+    const typed = '{"key":"a","kind":"text","value":"1","expiry":5}\n';
+    assert.match((await read(typed.repeat(2))).messages, /"expiry" is ignored/);
+  });
+
+  const strayQuotes = 'key\tvalue\na\t"open\nb\tplain\nc\t24"\n';
+  const encoded = '{\n "key": "YQ==",\n "create_revision": 2,\n "flags": 0,\n "value": "MQ=="\n}\n';
+  const ambiguous: readonly (readonly [string, Partial<SourceOptions>, object])[] = [
+    [strayQuotes, { format: 'unquoted' }, { a: '"open', b: 'plain', c: '24"' }],
+    ['a|"open\nb|24"\n', { format: 'unquoted' }, { a: '"open', b: '24"' }],
+    ['key\tvalue\na\t"x, ""y"""\n', { format: 'tsv' }, { a: 'x, "y"' }],
+    ['key\tvalue\na\tx\\ny\\\\\n', { format: 'escaped' }, { a: 'x\ny\\' }],
+    ['a,b;c\n', { delimiter: ',' }, { a: 'b;c' }],
+    ['YQ==,1\n', { format: 'csv' }, { 'YQ==': '1' }],
+    [`${'a=b'.padEnd(24)}  c\n`, { format: 'list' }, { 'a=b': 'c' }],
+    ['key,abc\n', { format: 'csv' }, { key: 'abc' }],
+    ['A="x\\"y"\n', { format: 'env' }, { A: 'x\\"y' }],
+    ['{"key":"a","value":"1","id":"2"}', { format: 'json' }, { key: 'a', value: '1', id: '2' }],
+    ['{\n "key":"a",\n "value":"1",\n "id":"2"\n}', { format: 'jsonl' }, { a: '1' }],
+    [encoded.repeat(2), { format: 'etcd' }, { a: '1' }],
+    [encoded.replace('create_revision', 'index').repeat(2), { format: 'consul' }, { 'YQ==': '1' }],
+  ];
+  for (const [text, options, values] of ambiguous) {
+    it(`reads ${JSON.stringify(text).slice(0, 50)} only with ${Object.values(options)}`, async () => {
+      const refused = await read(text);
+      assert.deepEqual([refused.entries, refused.code], [[], 4]);
+      assert.match(refused.messages, /--format/);
+      const chosen = await read(text, options);
+      assert.deepEqual([chosen.values, chosen.code], [values, 0], chosen.messages);
+    });
+  }
+
+  it('stores nothing from a TSV file whose first ambiguous row is beyond the sample', async () => {
+    const { entries, messages } = await read(`${`k\t${'v'.repeat(99)}\n`.repeat(700)}a\t"x"\n`);
+    assert.deepEqual(entries, []);
+    assert.match(messages, /line 701: a quote may enclose a cell/);
+  });
+
+  it('reads a TSV file that fits only one dialect', async () => {
+    for (const [text, value] of [
+      ['key\tvalue\na\t"x\ny"\n', 'x\ny'],
+      ['"key"\t"value"\n"a"\t"x"\n', 'x'],
+      ['key\tvalue\na\t"x" or "y""\n', '"x" or "y""'],
+      ['key\tvalue\na\tC:\\Users\\tom\n', 'C:\\Users\\tom'],
+      ['a\tx, y\n', 'x, y'],
+    ] as const) {
+      const { values, code, messages } = await read(text);
+      assert.deepEqual([values, code], [{ a: value }, 0], messages);
+    }
+  });
+
+  it('warns if a quoted value hides what look like rows', async () => {
+    const warning = /spans lines that look like rows, the first on line 2/;
+    assert.match((await read(strayQuotes, { format: 'tsv' })).messages, warning);
+    assert.match((await read(strayQuotes.replaceAll('\t', ','))).messages, warning);
+  });
+
   const invalid: readonly (readonly [string | Buffer, RegExp])[] = [
     ['key,value\r\na,"1\r\n2"\r\n\r\nb,1,5\r\n', /line 5 .* too many columns/],
     ['key,value\na,1\nb,"open\nc,3\n', /line 3: a quote is not closed/],
     [Buffer.from('key,value\na,\xfc\n', 'latin1'), /line 2 .* not UTF-8/],
     ['key,value,ttl\na,1,soon\n', /line 2 .* TTL is invalid/],
+    ['key,ttl\na,1h\n', /"key,ttl" looks like a header/],
+    ['Name;Expires at\na;2030-01-31T12:00:00Z\n', /"Name;Expires at" looks like a header/],
+    [' key | value\n-----+------\n a   | 1\n', /table with padded cells/],
+    ['{"key":"a","ttl":"1h"}', /one record without a value/],
+    ['{"key":"a","version":"01a2831266d10000-replica0"}', /line 1 .* has no value/],
+    ['{"key":"a","value":"1","ttl":{"hours":1}}', /"ttl" is neither text nor a number/],
+    ['{"key":"a","tombstone":false,"kind":"text","value":"1","ttl":"1h"}', /cannot have "ttl"/],
+    ['{\n "key": "a",\n "value": 1\n}\n{\n "key": "b"\n{\n "key": "c"\n}', /line 5 .*\n.*line 7 /],
     ['a,b,c\n1,2,3\n', /format is not recognized/],
     ['A="1\n2"\n\nnonsense\n', /line 4 .* not NAME=value/],
     ['PASSWORD=a#b\n', /line 1 .*quote the value/],

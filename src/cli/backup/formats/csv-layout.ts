@@ -1,8 +1,12 @@
-/** Works out the delimiter and the columns of a CSV or TSV file from its first rows. */
+/** Works out the delimiter and the columns of delimited text from its first rows. */
 import { type Options, parse } from 'csv-parse/sync';
-import { normalizeName } from './expiry.ts';
+import { quote } from '../../../base/quote.ts';
+import { expiryFields, normalizeName } from './expiry.ts';
+import type { ImportFormat } from './import-flags.ts';
+import { UnreadableInput } from './import-item.ts';
 
 export interface ColumnOptions {
+  readonly delimiter?: string | undefined;
   readonly keyColumn?: string | undefined;
   readonly valueColumn?: string | undefined;
 }
@@ -13,9 +17,21 @@ export interface CsvLayout {
   readonly skippedRows: number;
   /** The header's cells; `undefined` if the file has no header. */
   readonly header: readonly string[] | undefined;
+  /** The normalized name of each column. */
+  readonly names: readonly string[];
   readonly keyIndex: number;
   readonly valueIndex: number;
 }
+
+/** A layout that the first rows allow. */
+interface Candidate extends CsvLayout {
+  /** Whether nothing in the sample speaks against the layout. */
+  readonly isExact: boolean;
+  /** The first row with two cells, if there is no header. */
+  readonly firstPair?: readonly string[] | undefined;
+}
+
+type Rows = readonly (readonly string[])[];
 
 export const csvOptions = {
   recordDelimiter: ['\r\n', '\n', '\r'],
@@ -23,38 +39,95 @@ export const csvOptions = {
   relaxQuotes: true,
 } satisfies Options;
 
+const delimiters = ['\t', ';', ',', '|'];
 const sampledRows = 30;
 const keyNames = ['key', 'keys', 'name', 'id', 'setting', 'property', 'variable', 'parameter'];
 const valueNames = ['value', 'values', 'val'];
+const columnAdvice = 'name their headers with --key-column and --value-column';
 
-/** Returns `undefined` if the text has neither a known header nor exactly two columns. */
-export function findLayout(
+/** Whether common tools also write this delimiter without the quoting of RFC 4180. */
+export function isQuotingOptional(delimiter: string): boolean {
+  return delimiter === '\t' || delimiter === '|';
+}
+
+/**
+ * The layout of an input that is known to be delimited text.
+ *
+ * @param format the format that the user named, if any.
+ * @throws UnreadableInput unless exactly one layout fits.
+ */
+export function chooseLayout(
   head: string,
   options: ColumnOptions,
-  only?: string,
-): CsvLayout | undefined {
+  format: ImportFormat | undefined,
+): CsvLayout {
+  const { delimiter = format === 'tsv' || format === 'escaped' ? '\t' : undefined } = options;
+  const [layout, rival] = findLayouts(head, { ...options, delimiter }, format === 'unquoted');
+  if (layout === undefined) {
+    throw new UnreadableInput(`line 1: no key and value columns found; ${columnAdvice}`);
+  }
+  if (rival !== undefined) {
+    const [first, second] = [layout, rival].map((each) => JSON.stringify(each.delimiter));
+    throw new UnreadableInput(
+      `its delimiter may be ${first} or ${second}; name it with --delimiter, or use --format tsv for tabs`,
+    );
+  }
+  const [left = '', right = ''] = layout.firstPair?.map(normalizeName) ?? [];
+  const isColumnName = ['key', ...valueNames, ...expiryFields].includes(right);
+  if (isColumnName || (left === 'key' && format === undefined)) {
+    const row = quote(layout.firstPair?.slice(0, 2).join(layout.delimiter) ?? '');
+    const remedy = isColumnName ? 'add a header with key and value' : 'name the --format';
+    throw new UnreadableInput(
+      `${row} looks like a header, but lacks the key or the value column; ${columnAdvice}, or ${remedy} if this row is data`,
+    );
+  }
+  if (layout.delimiter === '|' && /^[|+ :]*-{3}[-|+ :]*$/m.test(head) && format === undefined) {
+    throw new UnreadableInput(
+      'it looks like a table with padded cells; save it as CSV, or use --format unquoted to keep the padding',
+    );
+  }
+  return layout;
+}
+
+/** The layouts that fit best: one with a known header, or those that give exactly two columns. */
+export function findLayouts(
+  head: string,
+  options: ColumnOptions,
+  isUnquoted = false,
+): readonly Candidate[] {
   const declared = /^"?sep=([^"\r\n])"?[\r\n]/i.exec(head)?.[1];
-  const chosen = only ?? declared;
-  // Commas are the most likely to occur in values, so tabs and semicolons win a tie.
-  const samples = (chosen === undefined ? ['\t', ';', ',', '|'] : [chosen]).map((delimiter) => {
-    const sample = { delimiter, to: sampledRows, skipRecordsWithError: true };
-    return { delimiter, rows: parse(head, { ...csvOptions, ...sample }) };
+  const chosen = options.delimiter ?? declared;
+  const samples = (chosen === undefined ? delimiters : [chosen]).flatMap((delimiter) => {
+    const quotes = isUnquoted || isQuotingOptional(delimiter) ? ['"', false] : ['"'];
+    const sample = { ...csvOptions, delimiter, to: sampledRows, skipRecordsWithError: true };
+    return quotes.map((each) => ({ delimiter, rows: parse(head, { ...sample, quote: each }) }));
   });
   for (const { delimiter, rows } of samples) {
     const columns = findHeader(rows, options);
-    if (columns !== undefined) return { delimiter, ...columns };
+    if (columns !== undefined) return [{ delimiter, ...columns, isExact: true }];
   }
-  if (options.keyColumn !== undefined || options.valueColumn !== undefined) return undefined;
+  if (options.keyColumn !== undefined || options.valueColumn !== undefined) return [];
   const skippedRows = declared === undefined ? 0 : 1;
-  const [best] = samples
-    .map(({ delimiter, rows }) => ({ delimiter, share: shareOfPairs(rows.slice(skippedRows)) }))
-    .sort((left, right) => right.share - left.share);
-  if (best === undefined || best.share <= 0.5) return undefined;
-  return { delimiter: best.delimiter, skippedRows, header: undefined, keyIndex: 0, valueIndex: 1 };
+  const columns = { header: undefined, names: ['key', 'value'], keyIndex: 0, valueIndex: 1 };
+  const scored = samples.map(({ delimiter, rows }) => {
+    const filled = rows.slice(skippedRows).filter((row) => row.join('').trim() !== '');
+    const pairs = filled.filter((row) => row.length >= 2 && row.slice(2).join('') === '');
+    const share = pairs.length / Math.max(1, filled.length);
+    // A tab or padding inside a key is more likely the real separator.
+    const isExact =
+      share === 1 &&
+      pairs.every(([key = '']) => !/\t| {3}/.test(key)) &&
+      (isUnquoted || isQuotingOptional(delimiter) || hasValidQuotes(head, delimiter));
+    const score = share + Number(isExact);
+    return { ...columns, delimiter, skippedRows, isExact, firstPair: pairs[0], score };
+  });
+  const bestScore = Math.max(...scored.map(({ score }) => score));
+  const best = scored.filter(({ score }) => score === bestScore && score > 0.5);
+  return [...new Map(best.map((layout) => [layout.delimiter, layout])).values()];
 }
 
 function findHeader(
-  rows: readonly (readonly string[])[],
+  rows: Rows,
   { keyColumn, valueColumn }: ColumnOptions,
 ): Omit<CsvLayout, 'delimiter'> | undefined {
   for (const [index, header] of rows.entries()) {
@@ -67,13 +140,16 @@ function findHeader(
     // Directly below a complete row, this is data that happens to look like a header.
     const above = rows[index - 1];
     if (above?.[keyIndex] && above[valueIndex] && !above[0]?.startsWith('#')) return undefined;
-    return { skippedRows: index + 1, header, keyIndex, valueIndex };
+    return { skippedRows: index + 1, header, names, keyIndex, valueIndex };
   }
   return undefined;
 }
 
-function shareOfPairs(rows: readonly (readonly string[])[]): number {
-  const filled = rows.filter((row) => row.join('').trim() !== '');
-  const pairs = filled.filter((row) => row.length >= 2 && row.slice(2).join('') === '');
-  return pairs.length / Math.max(1, filled.length);
+function hasValidQuotes(head: string, delimiter: string): boolean {
+  try {
+    parse(head, { ...csvOptions, delimiter, to: sampledRows, relaxQuotes: false });
+    return true;
+  } catch {
+    return false;
+  }
 }

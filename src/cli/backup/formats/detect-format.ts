@@ -1,15 +1,17 @@
 /** Detects the format of an input from its first 64 KiB; the file extension only breaks ties. */
 
-import { type ColumnOptions, findLayout } from './csv-layout.ts';
+import { parseBase64 } from '../../framework/entry-line.ts';
+import { type ColumnOptions, findLayouts } from './csv-layout.ts';
 import { assignment } from './env.ts';
 import type { ImportFormat } from './import-flags.ts';
 import { UnreadableInput } from './import-item.ts';
-import { parseRecord } from './json-record.ts';
-import { alteredValue, tableRow } from './list-output.ts';
+import { firstRecordOf, isJsonArray, parseRecord } from './json-record.ts';
+import { isLoneRecord } from './json-shape.ts';
+import { tableRow } from './list-output.ts';
 
 const sampledLines = 20;
 
-/** @throws UnreadableInput if the input is in no known format. */
+/** @throws UnreadableInput if the input is in no known format, or may be in several. */
 export function detectFormat(head: string, name: string, columns: ColumnOptions): ImportFormat {
   if (head.startsWith('PK\u0003\u0004')) {
     throw new UnreadableInput('it is a ZIP archive or a workbook; extract it, or save it as CSV');
@@ -28,22 +30,53 @@ export function detectFormat(head: string, name: string, columns: ColumnOptions)
 }
 
 function detectJson(text: string, lines: readonly string[]): ImportFormat | undefined {
-  if (/^\[\s*([[\]{"\d]|$)/.test(text)) {
-    return /^\[\s*\{([^{}"]|"([^"\\]|\\.)*")*?"[Ff]lags"\s*:\s*"?\d/.test(text) ? 'consul' : 'json';
-  }
-  if (!/^\{\s*(["'}/]|\w+\s*:|$)/.test(text)) return lines.some(isRecord) ? 'jsonl' : undefined;
+  if (/^\[\s*([[\]{"\d-]|$)/.test(text)) return detectArrays(text, lines);
+  if (/^\{\s*(["'}/]|\w+\s*:|$)/.test(text)) return detectObjects(text, lines);
+  return lines.some(isRecord) ? 'jsonl' : undefined;
+}
+
+/** Whether the text has several indented values, as `jq` prints them. */
+function isIndentedSequence(text: string): boolean {
+  return /^[[{]\r?\n[ \t]/.test(text) && /\n[\]}]\s*\n[[{]/.test(text);
+}
+
+function detectArrays(text: string, [first = '', second]: readonly string[]): ImportFormat {
+  if (isIndentedSequence(text) || (second && isJsonArray(Buffer.from(first)))) return 'jsonl';
+  if (/^\[\s*\{[^{}]*"create_revision"\s*:\s*\d/.test(text)) return 'etcd';
+  return /^\[\s*\{([^{}"]|"([^"\\]|\\.)*")*?"[Ff]lags"\s*:\s*"?\d/.test(text) ? 'consul' : 'json';
+}
+
+function detectObjects(text: string, [first = '', second]: readonly string[]): ImportFormat {
   if (
     /"header"\s*:\s*\{[^{}]*"raft_term"/.test(text) ||
     /"kvs"\s*:\s*\[\s*\{[^{}]*"create_revision"/.test(text)
   )
     return 'etcd';
-  const [first = '', second] = lines;
-  const isWholeObject = typeof parseRecord(Buffer.from(first)) !== 'string';
-  if (isWholeObject) return isRecord(first) || second !== undefined ? 'jsonl' : 'json';
+  rejectEncodedRecord(text);
+  if (isIndentedSequence(text)) return 'jsonl';
+  const bytes = Buffer.from(first);
+  if (typeof parseRecord(bytes) !== 'string') {
+    return second !== undefined || isLoneRecord({ bytes, line: 1 }) ? 'jsonl' : 'json';
+  }
   // The first record is corrupt, or longer than the sample.
   return /^\{ ?"(key|value)"/.test(first) || (second?.startsWith('{') && isRecord(second))
     ? 'jsonl'
     : 'json';
+}
+
+/** Taken out of its dump, a record of etcd or Consul looks like one with a literal value. */
+function rejectEncodedRecord(text: string): void {
+  const fields = firstRecordOf(text);
+  if (typeof fields === 'string') return;
+  const { key = fields['Key'], value = fields['Value'], flags = fields['Flags'] } = fields;
+  const source =
+    'create_revision' in fields
+      ? 'etcd'
+      : typeof flags === 'number' && value !== undefined && 'consul';
+  if (!source || key === undefined || parseBase64(value ?? '') === undefined) return;
+  throw new UnreadableInput(
+    `its records may be encoded in base64 (--format ${source}) or literal (--format jsonl)`,
+  );
 }
 
 function isRecord(line: string): boolean {
@@ -62,15 +95,18 @@ function detectText(
   columns: ColumnOptions,
 ): ImportFormat | undefined {
   if (head.includes('\0')) return undefined;
-  const layout = findLayout(head, columns);
-  const isTabbed = layout?.delimiter === '\t';
-  const csv = isTabbed ? 'tsv' : 'csv';
   if (/\.env(\.gz)?$|(^|[\\/])\.env\.[\w.]+$/i.test(name)) return 'env';
-  if (layout?.header || /\.[ct]sv(\.gz)?$/i.test(name) || /^"?sep=/i.test(head)) return csv;
-  const [first] = lines;
-  if (first === undefined) return 'env';
-  if (isTabbed) return alteredValue.test(head) ? 'list' : csv;
-  if (assignment.test(first)) return 'env';
-  const isTableRow = (line: string): boolean => tableRow.test(line) && !/^\S*[,;]/.test(line);
-  return lines.every(isTableRow) ? 'list' : layout && csv;
+  const [layout] = findLayouts(head, columns);
+  const csv = layout?.delimiter === '\t' ? 'tsv' : 'csv';
+  if (columns.delimiter || /\.[ct]sv(\.gz)?$/i.test(name) || /^"?sep=/i.test(head)) return csv;
+  // Below a header, one assignment proves nothing: it may be a title.
+  const isEnv = (layout?.header ? lines : lines.slice(0, 1)).every((line) => assignment.test(line));
+  const rows = head.split(/[\r\n]+/, sampledLines).filter((line) => line.trim() !== '');
+  const isList = rows.every((line) => tableRow.test(line) && !line.includes('\t'));
+  const readings = [layout?.isExact && csv, isEnv && 'env', isList && 'list'] as const;
+  const [format, rival] = readings.filter((reading) => typeof reading === 'string');
+  if (rival === undefined) return format ?? (layout && csv);
+  throw new UnreadableInput(
+    `it can be read in two ways; choose --format ${format} or --format ${rival}`,
+  );
 }

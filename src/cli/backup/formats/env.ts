@@ -17,7 +17,12 @@ const quotedValue = new RegExp(`^(?:${quoted})${lineTail}`);
 /** An assignment with a quoted value, which may span lines, or else any single line. */
 const statement = new RegExp(`${assignment.source}(?:${quoted})${lineTail}|^.*$`, 'gm');
 
-export function* readEnv(bytes: Buffer, { warn }: ReadContext): Iterable<ImportItem> {
+/** @param isDetected whether to reject escapes that dotenv keeps, but shells and Compose decode. */
+export function* readEnv(
+  bytes: Buffer,
+  isDetected: boolean,
+  { warn }: ReadContext,
+): Iterable<ImportItem> {
   const records = new Map<ImportedEntry['key'], ImportItem>();
   let nextLine = 1;
   // Latin-1 preserves the bytes, so that invalid UTF-8 is reported with its line.
@@ -25,7 +30,7 @@ export function* readEnv(bytes: Buffer, { warn }: ReadContext): Iterable<ImportI
     const line = nextLine;
     nextLine += raw.split('\n').length;
     if (/^[ \t]*(#|$)/.test(raw)) continue;
-    const entry = readAssignment(decodeText(Buffer.from(raw, 'latin1')));
+    const entry = readAssignment(decodeText(Buffer.from(raw, 'latin1')), isDetected);
     if (typeof entry === 'string') {
       yield { line, problem: entry };
       continue;
@@ -38,13 +43,17 @@ export function* readEnv(bytes: Buffer, { warn }: ReadContext): Iterable<ImportI
   yield* records.values();
 }
 
-function readAssignment(text: string | undefined): ImportedEntry | string {
+function readAssignment(text: string | undefined, isDetected: boolean): ImportedEntry | string {
   if (text === undefined) return notUtf8;
   const [start = '', name] = assignment.exec(text) ?? [];
   if (name === undefined) return 'it is not NAME=value';
   const value = text.slice(start.length);
   if (/^["'`]/.test(value)) {
     if (!quotedValue.test(value)) return 'its quote is not closed, or is followed by more text';
+    const [inQuotes = ''] = new RegExp(quoted).exec(value) ?? [];
+    if (isDetected && /^".*\\(["\\$`t]|u[\da-f]{4})/s.test(inQuotes)) {
+      return 'its backslash may be an escape or part of the value (use single quotes, or --format env to keep it)';
+    }
   } else if (/^[^#]*[^#\s]#/.test(text) || /^#\S/.test(value)) {
     return 'its # may be a comment or part of the value (quote the value)';
   }

@@ -4,6 +4,7 @@ import { QuorateError } from '../../../base/quorate-error.ts';
 import { quote } from '../../../base/quote.ts';
 import { parseDuration } from '../../../model/duration.ts';
 import { parseCertificateTime } from '../../../runtime/format-time.ts';
+import type { ReadContext } from './import-item.ts';
 
 /** The unit that each TTL field implies. */
 const ttlUnits: Readonly<Record<string, string>> = { ttl: '', ttlms: 'ms', ttlseconds: 's' };
@@ -23,15 +24,14 @@ export function normalizeName(name: string): string {
 /** The expiry time in milliseconds, `undefined` if there is none, or the reason why it is invalid. */
 export function readExpiry(
   fieldOf: (name: string) => string | undefined,
-  nowMs: number,
+  { nowMs, warn }: ReadContext,
 ): number | undefined | string {
-  for (const name of expiryFields) {
-    const text = fieldOf(name)?.trim();
-    if (!text) continue;
-    const unit = ttlUnits[name];
-    return unit === undefined ? readTime(text) : readTtl(`${text}${unit}`, nowMs);
-  }
-  return undefined;
+  const [name, other] = expiryFields.filter((each) => fieldOf(each)?.trim());
+  if (name === undefined) return undefined;
+  if (other !== undefined) warn(`${other} is ignored in records that also have ${name}`);
+  const text = fieldOf(name)?.trim() ?? '';
+  const unit = ttlUnits[name];
+  return unit === undefined ? readTime(text) : readTtl(`${text}${unit}`, nowMs);
 }
 
 function readTtl(text: string, nowMs: number): number | string {

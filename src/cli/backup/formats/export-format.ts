@@ -13,7 +13,8 @@ import { countOf } from '../../framework/progress-line.ts';
 
 export const exportFormat = 2;
 
-const coveredFields = [
+/** The fields that the checksum covers, in order. */
+export const coveredFields: readonly string[] = [
   'format',
   'key',
   'token',

@@ -7,7 +7,18 @@ import { optional, optionalList, preset, toggle } from '../../framework/flags.ts
 import { readWholeNumber } from '../../framework/readers.ts';
 import { keyBytes } from './import-item.ts';
 
-const formats = ['jsonl', 'json', 'csv', 'tsv', 'env', 'etcd', 'consul', 'list'] as const;
+const formats = [
+  'jsonl',
+  'json',
+  'csv',
+  'tsv',
+  'unquoted',
+  'escaped',
+  'env',
+  'etcd',
+  'consul',
+  'list',
+] as const;
 export type ImportFormat = (typeof formats)[number];
 
 const formatAliases = new Map([
@@ -23,6 +34,10 @@ export const inputFlags = {
     parseChoice(formatAliases.get(text.toLowerCase()) ?? text, formats, 'format'),
   ),
   encoding: optional('such as windows-1252 [default: UTF-8 or UTF-16, detected]', parseEncoding),
+  delimiter: optional(
+    'the character between CSV columns, or tab [default: detected]',
+    parseDelimiter,
+  ),
   keyColumn: optional('the header of the CSV column with the keys', String),
   valueColumn: optional('the header of the CSV column with the values', String),
   prefix: optional('import only the keys that begin with this', parsePrefix),
@@ -47,6 +62,12 @@ export const inputFlags = {
 
 function parsePrefix(text: string): Uint8Array {
   return keyBytes(parseKey(text));
+}
+
+function parseDelimiter(text: string): string {
+  if (/^(tab|\\t)$/i.test(text)) return '\t';
+  if (/^[^"\r\n]$/u.test(text)) return text;
+  throw usageError(`${quote(text)} is not a delimiter: give one character, such as ";", or tab`);
 }
 
 function parseEncoding(label: string): string {

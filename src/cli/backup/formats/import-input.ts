@@ -115,6 +115,7 @@ export class ImportInput {
 
   async *#raw(): AsyncGenerator<Buffer> {
     this.#readBytes = 0;
+    this.#source?.destroy();
     this.#source = this.#path === '-' ? process.stdin : createReadStream(this.#path);
     for await (const chunk of this.#source as AsyncIterable<Buffer>) {
       this.#readBytes += chunk.length;

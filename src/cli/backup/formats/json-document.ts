@@ -10,10 +10,11 @@ import {
   type ReadContext,
   UnreadableInput,
 } from './import-item.ts';
-import { firstCharacter, type JsonText, membersOf } from './json-members.ts';
-import { pairEntry, parseRecord, readRecord, scalarText } from './json-record.ts';
+import { firstCharacter, type JsonText, membersOf, valuesOf } from './json-members.ts';
+import { pairEntry, parseRecord, readRecord, readTuple } from './json-record.ts';
+import { isLoneRecord } from './json-shape.ts';
 
-/** @param isDetected whether an object with `key` and `value` is one record rather than two keys. */
+/** @param isDetected whether an object may be one record rather than settings. */
 export function* readJson(
   bytes: Buffer,
   isDetected: boolean,
@@ -21,9 +22,9 @@ export function* readJson(
 ): Iterable<ImportItem> {
   const document = { bytes, line: 1 };
   const read: RecordReader = (fields, source) => readRecord(fields, source, context);
-  const isRecord = findMembers(document, ['key', 'value']).size === 2;
-  if (isRecord && isDetected) return yield* readRecords([document], read);
+  findMembers(document, []);
   const isObject = firstCharacter(document) === '{';
+  if (isObject && isDetected && isLoneRecord(document)) return yield* readRecords([document], read);
   for (const member of membersOf(document)) {
     if (isObject) yield itemOf(member.line, pairEntry(member.name, member.bytes));
     else if (firstCharacter(member) === '[') yield itemOf(member.line, readTuple(member));
@@ -31,15 +32,9 @@ export function* readJson(
   }
 }
 
-/** Reads the output of `etcdctl get -w json`. */
+/** Reads the output of `etcdctl get -w json`, or only its records. */
 export function* readEtcd(bytes: Buffer, { warn }: ReadContext): Iterable<ImportItem> {
-  const members = findMembers({ bytes, line: 1 }, ['header', 'kvs', 'more']);
-  if (members.size === 0) throw new UnreadableInput('it is not the output of etcdctl get -w json');
-  if (members.get('more')?.bytes.toString() === 'true') {
-    warn('etcd has more keys than this file: it was written with --limit');
-  }
-  const records = members.get('kvs');
-  yield* readRecords(records === undefined ? [] : membersOf(records), ({ key, value, lease }) => {
+  yield* readRecords(etcdRecords({ bytes, line: 1 }, warn), ({ key, value, lease }) => {
     if (lease) warn('the file does not say when etcd leases end, so leased keys will not expire');
     if (value === undefined) warn('some values are empty, as with etcdctl get --keys-only');
     const keyBytes = parseBase64(key);
@@ -49,13 +44,30 @@ export function* readEtcd(bytes: Buffer, { warn }: ReadContext): Iterable<Import
 
 /** Reads the output of `consul kv export`, or of Consul's HTTP API, which capitalizes the fields. */
 export function* readConsul(bytes: Buffer, { warn }: ReadContext): Iterable<ImportItem> {
-  const document = { bytes, line: 1 };
-  findMembers(document, []);
-  yield* readRecords(membersOf(document), (fields) => {
+  yield* readRecords(elementsOf({ bytes, line: 1 }), (fields) => {
     const { key = fields['Key'], value = fields['Value'], flags = fields['Flags'] } = fields;
     if (flags) warn('Consul flags are ignored');
     return typeof key === 'string' ? base64Entry(key, value) : 'it names no key';
   });
+}
+
+function etcdRecords(document: JsonText, warn: ReadContext['warn']): Iterable<JsonText> {
+  const [first = document] = elementsOf(document);
+  if (findMembers(first, ['create_revision']).size > 0) return elementsOf(document);
+  const members = findMembers(document, ['header', 'kvs', 'more']);
+  if (members.size === 0) throw new UnreadableInput('it is not the output of etcdctl get -w json');
+  if (members.get('more')?.bytes.toString() === 'true') {
+    warn('etcd has more keys than this file: it was written with --limit');
+  }
+  const records = members.get('kvs');
+  return records === undefined ? [] : membersOf(records);
+}
+
+/** The elements of an array, or of the sequence that `jq '.[]'` makes of it. Rejects truncation first. */
+function elementsOf(document: JsonText): Iterable<JsonText> {
+  const split = firstCharacter(document) === '[' ? membersOf : valuesOf;
+  for (const element of split(document)) requireContainer(element);
+  return split(document);
 }
 
 type RecordReader = (fields: Fields, source: JsonText) => ImportedEntry | string | undefined;
@@ -83,12 +95,6 @@ function findMembers(document: JsonText, names: readonly string[]): ReadonlyMap<
 function requireContainer(element: JsonText): void {
   if ('{['.includes(firstCharacter(element))) return;
   throw new UnreadableInput(`line ${element.line}: expected a {"key": …, "value": …} record`);
-}
-
-function readTuple(tuple: JsonText): ImportedEntry | string {
-  const [key, value, extra] = membersOf(tuple);
-  if (extra !== undefined) return 'it is not a [key, value] pair';
-  return pairEntry(scalarText(key?.bytes), value?.bytes);
 }
 
 /** Both systems store bytes. As with an untyped HTTP body, UTF-8 without NUL becomes text. */

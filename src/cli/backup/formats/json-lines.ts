@@ -1,10 +1,10 @@
 import type { ImportInput } from './import-input.ts';
 import { type ImportItem, itemOf, type ReadContext, tooLong } from './import-item.ts';
-import { parseRecord, readRecord } from './json-record.ts';
+import { isJsonArray, parseRecord, readRecord, readTuple } from './json-record.ts';
 import { type LegacyOptions, legacyMapperFor } from './legacy-export.ts';
-import { isBlank, linesOf } from './lines.ts';
+import { isBlank, recordsOf } from './lines.ts';
 
-/** Reads one JSON record from each line. */
+/** Reads a sequence of JSON records or `[key, value]` pairs. */
 export async function* readJsonLines(
   input: ImportInput,
   options: LegacyOptions,
@@ -12,6 +12,7 @@ export async function* readJsonLines(
 ): AsyncIterable<ImportItem> {
   const mapLegacy = await legacyMapperFor(input, options, context);
   const read = (bytes: Buffer, line: number): readonly ImportItem[] => {
+    if (isJsonArray(bytes)) return [itemOf(line, readTuple({ bytes, line }))];
     const fields = parseRecord(bytes);
     if (typeof fields === 'string') return [{ line, problem: fields }];
     const entry = readRecord(fields, { bytes, line }, context);
@@ -19,7 +20,7 @@ export async function* readJsonLines(
     if (typeof entry === 'string' || mapLegacy === undefined) return [itemOf(line, entry)];
     return mapLegacy(fields, { line, entry });
   };
-  for await (const { bytes, number: line } of linesOf(input.chunks())) {
+  for await (const { bytes, number: line } of recordsOf(input.chunks())) {
     if (bytes === undefined) yield { line, problem: tooLong };
     else if (!isBlank(bytes)) for (const item of read(bytes, line)) yield item;
   }

@@ -28,7 +28,14 @@ export function* membersOf(text: JsonText): Generator<JsonMember> {
     yield { name, ...scanner.value() };
     if (scanner.peek() !== close) scanner.expect(',');
   }
-  if (scanner.peek() !== '') throw scanner.error('the end of the document');
+  if (scanner.peek() !== '')
+    throw scanner.error('the end of the document (--format jsonl reads a sequence of records)');
+}
+
+/** Splits a sequence of JSON values, as `jq` prints them. @throws UnreadableInput naming the line. */
+export function* valuesOf(text: JsonText): Generator<JsonText> {
+  const scanner = new Scanner(text);
+  while (scanner.peek() !== '') yield scanner.value();
 }
 
 /** The first character of a JSON text, which tells its type. */

@@ -6,7 +6,7 @@ import type { ImportedEntry, PlainValue } from '../../../client/transport/respon
 import { hasTooManyElements } from '../../../model/json-weight.ts';
 import { entryFromFields, type Fields } from '../../framework/entry-line.ts';
 import { expiryFields, normalizeName, readExpiry } from './expiry.ts';
-import { exportFormat, hasChecksum, isEdited } from './export-format.ts';
+import { coveredFields, exportFormat, hasChecksum, isEdited } from './export-format.ts';
 import {
   newEntry,
   notUtf8,
@@ -15,11 +15,27 @@ import {
   tooLong,
   UnreadableInput,
 } from './import-item.ts';
-import { type JsonText, membersOf } from './json-members.ts';
+import { firstCharacter, type JsonText, membersOf } from './json-members.ts';
 import { recordBytesMax } from './lines.ts';
 
 const valueTooLong = `its value exceeds the limit of ${valueBytesMax} bytes`;
 const notJson = 'it is not valid JSON';
+
+/** The fields that Quorate's commands print for a key. */
+export const quorateFields: readonly string[] = [
+  ...coveredFields,
+  'checksum',
+  'total',
+  'found',
+  'explanation',
+];
+
+/** The normalized fields of a record from any other source. */
+export const pairFields: readonly string[] = ['key', 'value', ...expiryFields];
+
+export function isValueKind(kind: unknown): boolean {
+  return kind === 'text' || kind === 'json' || kind === 'bytes';
+}
 
 /** Parses a JSON object, or returns the reason why the bytes are not one. */
 export function parseRecord(bytes: Buffer | undefined): Fields | string {
@@ -28,6 +44,17 @@ export function parseRecord(bytes: Buffer | undefined): Fields | string {
   const json = typeof parsed === 'string' ? undefined : parsed.json;
   const isObject = typeof json === 'object' && json !== null && !Array.isArray(json);
   return isObject ? (json as Fields) : 'it is not a JSON object';
+}
+
+/** Parses the first record of a sequence, whether it is indented or on one line. */
+export function firstRecordOf(head: string): Fields | string {
+  const [text = ''] = /^\{\r?\n.*?\n\}|^[^\n]*/s.exec(head.trimStart()) ?? [];
+  return parseRecord(Buffer.from(text));
+}
+
+/** Whether the bytes are a valid JSON array. */
+export function isJsonArray(bytes: Buffer): boolean {
+  return firstCharacter({ bytes, line: 1 }) === '[' && typeof parseBounded(bytes) !== 'string';
 }
 
 /** A JSON string as a text value, and any other JSON as a JSON value with its numbers as written. */
@@ -70,10 +97,21 @@ export function readRecord(
   context.totals.add(fields);
   if (hasChecksum(fields) && !('key' in fields) && 'total' in fields) return undefined;
   if ('tombstone' in fields || hasChecksum(fields)) return readExported(fields, source, context);
-  const hasKind = ['text', 'json', 'bytes'].some((kind) => fields['kind'] === kind);
+  const hasKind = isValueKind(fields['kind']);
   if (!hasKind && fields['found'] !== false) return readPair(fields, source, context);
+  const known = readMembers(fields, source, quorateFields, context);
+  if (typeof known === 'string') return known;
   // A list reorders and rounds JSON, so its values must not reuse their versions.
-  return entryFromFields({ ...fields, tombstone: !hasKind, version: noVersion });
+  const plain = { ...fields, tombstone: !hasKind, version: noVersion, expireTime: undefined };
+  const entry = entryFromFields(plain);
+  if (typeof entry === 'string') return entry;
+  // Parsing has rounded long numbers in `value`; `text`, if present, is exact.
+  const isRounded =
+    fields['kind'] === 'json' &&
+    fields['text'] === undefined &&
+    typeof fields['value'] !== 'string';
+  const value = isRounded && known.value ? parseValue(known.value) : entry.value;
+  return typeof value === 'string' ? value : { ...entry, value, expireTimeMs: known.expireTimeMs };
 }
 
 function readExported(
@@ -89,6 +127,13 @@ function readExported(
   }
   const entry = entryFromFields({ ...fields, version });
   if (typeof entry === 'string') return entry;
+  for (const name of Object.keys(fields)) {
+    if (quorateFields.includes(name) || fields[name] === null) continue;
+    if (expiryFields.includes(normalizeName(name))) {
+      return `an export record cannot have ${quote(name)} (use expireTime, or a record with only key, value and ${name})`;
+    }
+    context.warn(`the field ${quote(name)} is ignored`);
+  }
   if (!hasChecksum(fields) && version !== noVersion) {
     context.warn('records without checksums cannot be checked for edits or truncation');
   }
@@ -104,16 +149,46 @@ function readExported(
 }
 
 function readPair(fields: Fields, source: JsonText, context: ReadContext): ImportedEntry | string {
+  const known = readMembers(fields, source, [], context);
+  if (typeof known === 'string') return known;
+  return pairEntry(scalarText(known.key), known.value, known.expireTimeMs);
+}
+
+interface RecordMembers {
+  readonly key: Buffer | undefined;
+  readonly value: Buffer | undefined;
+  readonly expireTimeMs: number | undefined;
+}
+
+/** Reads the key, value and expiry of a record, and warns of other fields that are not `expected`. */
+function readMembers(
+  fields: Fields,
+  source: JsonText,
+  expected: readonly string[],
+  context: ReadContext,
+): RecordMembers | string {
   const members = new Map<string, Buffer>();
   for (const { name, bytes } of membersOf(source)) {
     const normalized = normalizeName(name);
+    const isNull = fields[name] === null;
     if (members.has(normalized)) return `it repeats the field ${quote(name)}`;
-    if (['key', 'value', ...expiryFields].includes(normalized)) members.set(normalized, bytes);
-    else if (fields[name] !== null) context.warn(`the field ${quote(name)} is ignored`);
+    if (pairFields.includes(normalized)) members.set(normalized, bytes);
+    else if (!isNull && !expected.includes(name))
+      context.warn(`the field ${quote(name)} is ignored`);
+    if (expiryFields.includes(normalized) && !isNull && scalarText(bytes) === undefined) {
+      return `its ${quote(name)} is neither text nor a number`;
+    }
   }
-  const expiry = readExpiry((name) => scalarText(members.get(name)), context.nowMs);
-  if (typeof expiry === 'string') return expiry;
-  return pairEntry(scalarText(members.get('key')), members.get('value'), expiry);
+  const expireTimeMs = readExpiry((name) => scalarText(members.get(name)), context);
+  if (typeof expireTimeMs === 'string') return expireTimeMs;
+  return { key: members.get('key'), value: members.get('value'), expireTimeMs };
+}
+
+/** Reads a `[key, value]` pair. @throws UnreadableInput if the text is not a JSON array. */
+export function readTuple(tuple: JsonText): ImportedEntry | string {
+  const [key, value, extra] = membersOf(tuple);
+  if (extra !== undefined) return 'it is not a [key, value] pair';
+  return pairEntry(scalarText(key?.bytes), value?.bytes);
 }
 
 /** The entry for a key and the JSON text of its value, or the reason why it is invalid. */

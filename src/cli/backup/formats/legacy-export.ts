@@ -14,8 +14,8 @@ import { entryFromFields, type Fields, formerTextPrefix } from '../../framework/
 import { hasChecksum } from './export-format.ts';
 import type { ImportInput } from './import-input.ts';
 import { type ImportRecord, keyBytes, type ReadContext } from './import-item.ts';
-import { parseRecord } from './json-record.ts';
-import { linesOf } from './lines.ts';
+import { firstRecordOf, parseRecord } from './json-record.ts';
+import { recordsOf } from './lines.ts';
 
 export interface LegacyOptions {
   /** Whether the export is from data format 1; detected by default. */
@@ -59,14 +59,14 @@ export async function legacyMapperFor(
 }
 
 function mayBeLegacy(head: string): boolean {
-  const first = parseRecord(Buffer.from(head.trimStart().split('\n', 1).join()));
+  const first = firstRecordOf(head);
   return head.includes('"token"') && (typeof first === 'string' || !hasChecksum(first));
 }
 
 async function surveyKeys(input: ImportInput, prefixes: readonly Uint8Array[]): Promise<KeySurvey> {
   await input.allowRereading();
   const survey = new KeySurvey(prefixes);
-  for await (const { bytes } of linesOf(input.chunks())) {
+  for await (const { bytes } of recordsOf(input.chunks())) {
     const fields = parseRecord(bytes);
     if (typeof fields === 'string') continue;
     const entry = entryFromFields(fields);

@@ -47,6 +47,49 @@ export async function* linesOf(chunks: AsyncIterable<Buffer>): AsyncIterable<Fil
   if (length > 0) yield take(false);
 }
 
+/** The text of one JSON record, and its first line. */
+type RecordText = Pick<FileLine, 'number' | 'bytes'>;
+
+/**
+ * Splits a stream into JSON records: one on each line, or indented as `jq` prints them. An indented
+ * record runs from a bracket alone on its line to the next bracket in the first column.
+ */
+export async function* recordsOf(chunks: AsyncIterable<Buffer>): AsyncIterable<RecordText> {
+  let open: IndentedRecord | undefined;
+  for await (const line of linesOf(chunks)) {
+    const first = String.fromCharCode(line.bytes?.[0] ?? 0);
+    if ('{['.includes(first)) {
+      // The previous record lacks its closing bracket.
+      if (open) yield open;
+      open = isBlank(line.bytes?.subarray(1)) ? new IndentedRecord(line.number) : undefined;
+    }
+    open?.add(line.bytes);
+    if (open && !'}]'.includes(first)) continue;
+    yield open ?? line;
+    open = undefined;
+  }
+  if (open) yield open;
+}
+
+class IndentedRecord implements RecordText {
+  readonly number: number;
+  readonly #parts: Buffer[] = [];
+  #length = 0;
+
+  constructor(number: number) {
+    this.number = number;
+  }
+
+  get bytes(): Buffer | undefined {
+    return this.#length <= recordBytesMax ? Buffer.concat(this.#parts) : undefined;
+  }
+
+  add(line: Buffer | undefined): void {
+    this.#length += (line?.length ?? recordBytesMax) + 1;
+    if (line && this.#length <= recordBytesMax) this.#parts.push(line, Buffer.of(lineFeed));
+  }
+}
+
 /** Whether a line has only whitespace. */
 export function isBlank(bytes: Buffer | undefined): boolean {
   return bytes?.every(isWhitespace) === true;

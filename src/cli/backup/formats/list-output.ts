@@ -38,6 +38,11 @@ function readRow(bytes: Buffer): ImportedEntry | string {
   const [, padded, text] = raw ?? tableRow.exec(row) ?? [];
   if (padded === undefined || text === undefined) return 'it is not a key and a value';
   const key = raw === null ? padded.trimEnd() : padded;
+  // Only padding tells the separator from spaces in a long key or its value.
+  if (raw === null && key === padded && /^ | {2}/.test(text)) {
+    return 'its key may end at more than one place (use list -o json)';
+  }
+  if (raw === null && text === '(absent)') return 'it may be an absent key (use -o json)';
   if (!alteredValue.test(`${key}\t${text}`)) return newEntry(key, { kind: 'text', text });
-  return 'list may have escaped or shortened it (use list -o json, or --format tsv to import it literally)';
+  return 'list may have escaped or shortened it (use list -o json, or --format unquoted to import it literally)';
 }

@@ -1,0 +1,73 @@
+/** Splits delimited text into rows, in bounded memory. */
+import { CsvError, type Options, parse } from 'csv-parse';
+import { decodeText } from '../../../base/bytes.ts';
+import { quote } from '../../../base/quote.ts';
+import { type CsvLayout, csvOptions } from './csv-layout.ts';
+import { tooLong, UnreadableInput } from './import-item.ts';
+import { recordBytesMax } from './lines.ts';
+
+export interface Row {
+  readonly line: number;
+  /** `undefined` for a cell that is not UTF-8. */
+  readonly cells: readonly (string | undefined)[];
+  /** Rows above the header are titles. */
+  readonly role: 'title' | 'header' | 'data';
+}
+
+/** The width of a spreadsheet. The limit keeps a line of delimiters from filling the heap. */
+const columnsMax = 16_384;
+
+/** Yields the rows that are not blank. @throws UnreadableInput naming the line. */
+export async function* rowsOf(
+  chunks: AsyncIterable<Buffer>,
+  { delimiter, header, skippedRows }: CsvLayout,
+  quoting: Pick<Options, 'quote' | 'relaxQuotes'>,
+): AsyncIterable<Row> {
+  const rows: Row[] = [];
+  let line = 1;
+  let count = 0;
+  const parser = parse({
+    ...csvOptions,
+    ...quoting,
+    delimiter,
+    encoding: null,
+    // A header such as "key, value" shows that spaces after the delimiter are padding.
+    ltrim: delimiter !== '\t' && header?.some((name) => name.startsWith(' ')) === true,
+    ignore_last_delimiters: columnsMax,
+    maxRecordSize: recordBytesMax,
+    // Rows are collected here because a failing stream discards the rows that it has buffered.
+    onRecord: (record: readonly (string | Uint8Array)[]) => {
+      const bytes = record.map((cell) => Buffer.from(cell));
+      const cells = bytes.map(decodeText);
+      count++;
+      const role = count > skippedRows ? 'data' : count === skippedRows ? 'header' : 'title';
+      if (cells.some((cell) => cell?.trim() !== '')) rows.push({ line, cells, role });
+      line += bytes.join().split(/\r\n|\r|\n/).length;
+      return null;
+    },
+  });
+  parser.on('error', () => undefined).resume();
+  function* drain(error: unknown): Iterable<Row> {
+    yield* rows.splice(0);
+    if (error) throw new UnreadableInput(`line ${line}: ${describe(error)}`);
+  }
+  for await (const chunk of chunks)
+    yield* drain(await new Promise((resolve) => parser.write(chunk, resolve)));
+  yield* drain(await new Promise((resolve) => parser.end(resolve)));
+}
+
+/** Why the cells of a row do not match the columns, if they do not. */
+export function columnProblem({ cells }: Row, layout: CsvLayout): string | undefined {
+  const { delimiter, names, valueIndex } = layout;
+  if (cells.slice(names.findLastIndex(Boolean) + 1).some((cell) => cell?.trim())) {
+    return `it has too many columns (quote values that contain ${JSON.stringify(delimiter)})`;
+  }
+  return valueIndex < cells.length ? undefined : 'it has no value column';
+}
+
+function describe(error: unknown): string {
+  const code = error instanceof CsvError ? error.code : undefined;
+  if (code === 'CSV_MAX_RECORD_SIZE') return tooLong;
+  if (code !== 'CSV_QUOTE_NOT_CLOSED') return quote(String(error));
+  return 'a quote is not closed (--format unquoted reads quotes as text)';
+}
