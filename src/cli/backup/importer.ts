@@ -29,6 +29,13 @@ const batchesInFlightMax = 4;
 const retryMsMax = 15_000;
 const retryDelayMs = 500;
 
+/** Failures that repeat until the user changes credentials. */
+const accessRemedies: Readonly<Partial<Record<QuorateError['code'], string>>> = {
+  PERMISSION_DENIED:
+    'importing requires the admin role, even for keys that the user may write: pass the --secret or --certificate of an admin',
+  UNAUTHENTICATED: 'pass the --secret or --certificate of a user with the admin role',
+};
+
 /**
  * Sends records to a node, a few batches at a time. Records that keep their versions are idempotent,
  * so temporary failures are retried. A batch of new writes is retried only if none was applied.
@@ -66,11 +73,16 @@ export class Importer {
 
   /** How to resume an import that stopped early. */
   get nextStep(): string {
-    const [oldest = this.#batch] = this.#sent.keys();
-    const [first] = oldest.records.values();
-    const next = first?.line ?? this.#line;
+    const next = this.#resumeLine;
     if (next === 1) return 'start the import again from the beginning';
     return `lines up to ${next - 1} are done: run the import again, with --from-line ${next} if the file has not changed`;
+  }
+
+  /** The first line that may not have been stored. */
+  get #resumeLine(): number {
+    const [oldest = this.#batch] = this.#sent.keys();
+    const [first] = oldest.records.values();
+    return first?.line ?? this.#line;
   }
 
   async #add(record: ImportRecord): Promise<void> {
@@ -182,7 +194,10 @@ export class Importer {
   #reportFailure(error: QuorateError): void {
     const [cause = ''] = describeError(error);
     this.#components.say(cause);
-    this.#components.say(`quorate: ${this.nextStep}`);
+    const remedy = accessRemedies[error.code];
+    if (remedy !== undefined) this.#components.say(`quorate: ${remedy}`);
+    if (remedy === undefined || this.#resumeLine > 1)
+      this.#components.say(`quorate: ${this.nextStep}`);
     this.problem =
       error.retryable || error.mayHaveApplied ? exitCodes.retryable : exitCodes.refused;
   }

@@ -280,4 +280,13 @@ describe('an import', () => {
     assert.equal(counts.stored, 3_000 - (from - 1));
     assert.equal(sent[0]?.key, `key${from - 1}`);
   });
+
+  it('names the missing role instead of advising a retry', async () => {
+    await exported(3);
+    const details = { mayHaveApplied: false };
+    answer = () => Promise.reject(new QuorateError('PERMISSION_DENIED', details));
+    assert.equal((await run()).problem, 4);
+    assert.match(said.at(-1) ?? '', /importing requires the admin role/);
+    assert.doesNotMatch(said.join(), /again/);
+  });
 });
