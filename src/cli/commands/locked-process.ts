@@ -1,8 +1,9 @@
 /**
- * Runs the program of `quorate lock`, and terminates it if the lock is lost.
+ * Runs the program of `quorate lock`. Unless the program exits normally while the lock is held, every
+ * process that it started is stopped and awaited, so that none works beside the next holder.
  *
- * The program gets its own process group, so that signals also reach the children of a script. On a
- * terminal it stays in the foreground group instead, because prompts and job control require that.
+ * The program gets its own process group. On a terminal it stays in the foreground group instead,
+ * because prompts and job control require that.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -11,8 +12,9 @@ import { isatty } from 'node:tty';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { quote } from '../../base/quote.ts';
 import { onAbort } from '../../client/transport/on-abort.ts';
-import type { Clock, Timer } from '../../runtime/clock.ts';
+import { type Clock, sleep, type Timer } from '../../runtime/clock.ts';
 import { usageError } from '../framework/exit-code.ts';
+import { JobProcesses } from './job-processes.ts';
 
 /** What to run, and when to terminate it. */
 export interface LockedProcessOptions {
@@ -24,6 +26,12 @@ export interface LockedProcessOptions {
   readonly graceMs: number;
 }
 
+/** Lists the jobs that a process belongs to; there are several if locks are nested. */
+const jobsVariable = 'QUORATE_LOCK_JOBS';
+/** How long the processes that outlive an interrupted program get to clean up under the lock. */
+const cleanupMs = 10_000;
+const pollMs = 50;
+
 /** @returns the program's exit code. @throws QuorateError CONFIGURATION if it cannot be started. */
 export async function runLockedProcess(
   clock: Clock,
@@ -31,43 +39,78 @@ export async function runLockedProcess(
 ): Promise<number> {
   if (program === '') throw usageError('the command is empty: name a program after --');
   const hasOwnGroup = !isatty(0) && process.platform !== 'win32';
-  const env = { ...process.env, ...variables };
+  const marker = `[${process.pid}@${clock.realtimeMs()}]`;
+  const jobs = (process.env[jobsVariable] ?? '') + marker;
+  const env = { ...process.env, ...variables, [jobsVariable]: jobs };
   const child = spawn(program, args, { stdio: 'inherit', env, detached: hasOwnGroup });
-  const send = (signal: NodeJS.Signals): void => {
-    if (hasOwnGroup && child.pid !== undefined) signalGroup(child.pid, signal);
-    else child.kill(signal);
+  const job = new JobProcesses(child, marker);
+  const timers: Timer[] = [];
+  let lastSignal: NodeJS.Signals | undefined;
+  const terminate = (killAfterMs: number): void => {
+    // A second SIGTERM would interrupt the cleanup that the first one started.
+    if (lastSignal !== 'SIGTERM') job.signal('SIGTERM');
+    lastSignal = 'SIGTERM';
+    timers.push(clock.schedule(killAfterMs, kill));
   };
-  const stopForwarding = onStopSignal((signal) => {
-    // The terminal already delivers Ctrl-C to the whole foreground group.
-    if (hasOwnGroup || signal !== 'SIGINT') send(signal);
-  });
-  let killTimer: Timer | undefined;
-  const stopWatching = onAbort(lost, () => {
-    send('SIGTERM');
-    killTimer = clock.schedule(graceMs, () => send('SIGKILL'));
-  });
+  // Repeats, because a process can fork between being listed and being killed.
+  const kill = (): void => {
+    job.signal('SIGKILL');
+    timers.push(clock.schedule(pollMs, kill));
+  };
+  const stopListening = [
+    onStopSignal((signal) => {
+      // The terminal already delivers Ctrl-C to the whole foreground group.
+      if (hasOwnGroup || signal !== 'SIGINT') job.signal(signal);
+      lastSignal = signal;
+    }),
+    onAbort(lost, () => terminate(graceMs)),
+    ...(hasOwnGroup ? [suspendTogether(job)] : []),
+  ];
   try {
-    await once(child, 'exit');
+    await once(child, 'exit').catch((error: unknown) => {
+      const { details } = QuorateError.from(error);
+      throw usageError(`cannot run ${quote(program)}: ${details['reason']}`);
+    });
+    if (lastSignal !== undefined || child.signalCode !== null) {
+      terminate(cleanupMs);
+      while (job.isRunning) await sleep(clock, pollMs);
+    }
     return child.exitCode ?? exitCodeOfSignal(child.signalCode ?? 'SIGKILL');
-  } catch (error: unknown) {
-    throw usageError(`cannot run ${quote(program)}: ${QuorateError.from(error).details['reason']}`);
   } finally {
-    if (lost.aborted) send('SIGKILL');
-    killTimer?.cancel();
-    stopWatching();
-    stopForwarding();
+    for (const timer of timers) timer.cancel();
+    for (const stop of stopListening) stop();
   }
 }
 
-function signalGroup(leader: number, signal: NodeJS.Signals): void {
-  try {
-    process.kill(-leader, signal);
-  } catch {
-    // Every process in the group has already exited.
-  }
+/**
+ * Extends Ctrl-Z to a job outside the foreground group, which would otherwise keep running while the
+ * lock is not renewed. @returns a function that stops doing so.
+ */
+function suspendTogether(job: JobProcesses): () => void {
+  const suspend = (): void => {
+    job.signal('SIGSTOP');
+    // Returns when this process is resumed.
+    process.kill(process.pid, 'SIGSTOP');
+    job.signal('SIGCONT');
+  };
+  process.on('SIGTSTP', suspend);
+  return () => process.off('SIGTSTP', suspend);
 }
 
-const stopSignals = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const;
+/** The signals that terminate Node.js by default, except faults such as SIGSEGV, which it cannot handle. */
+const stopSignals = [
+  ...(['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR2', 'SIGALRM', 'SIGVTALRM'] as const),
+  ...([
+    'SIGPROF',
+    'SIGXCPU',
+    'SIGIO',
+    'SIGPWR',
+    'SIGSTKFLT',
+    'SIGSYS',
+    'SIGTRAP',
+    'SIGABRT',
+  ] as const),
+];
 
 /** Handles the signals that would terminate this process. @returns a function that stops doing so. */
 export function onStopSignal(handle: (signal: NodeJS.Signals) => void): () => void {

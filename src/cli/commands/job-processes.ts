@@ -1,0 +1,105 @@
+/**
+ * Finds and signals every process that a command has started, directly or indirectly.
+ *
+ * A process group is not enough: on a terminal the command shares the group of its caller, and any
+ * process can leave its group. Ancestry is not enough either, because an orphan gets a new parent. A
+ * process therefore belongs to the job if it is in the command's own group, inherited the job's marker
+ * in its environment, or descends from a process that belongs to the job.
+ */
+import { type ChildProcess, spawnSync } from 'node:child_process';
+import { readdirSync, readFileSync } from 'node:fs';
+
+interface ProcessEntry {
+  readonly pid: number;
+  readonly parent: number;
+  readonly group: number;
+  /** Distinguishes processes that reuse a PID. */
+  readonly startTime: string;
+  readonly readEnvironment: () => string;
+}
+
+export class JobProcesses {
+  readonly #command: ChildProcess;
+  readonly #marker: string;
+  /** The members at the last search, which remain members after their parents exit. */
+  #known: ReadonlySet<string> = new Set();
+
+  /** @param marker text that occurs only in the environment of this command. */
+  constructor(command: ChildProcess, marker: string) {
+    this.#command = command;
+    this.#marker = marker;
+  }
+
+  /** Whether any process of the job is still running. */
+  get isRunning(): boolean {
+    return this.#find().length > 0;
+  }
+
+  /** Sends a signal to every process of the job. */
+  signal(signal: NodeJS.Signals): void {
+    const pids = this.#find();
+    if (!pids.includes(this.#command.pid ?? 0)) this.#command.kill(signal);
+    for (const pid of pids) {
+      try {
+        process.kill(pid, signal);
+      } catch {
+        // The process has exited, or belongs to another user and can only be awaited.
+      }
+    }
+  }
+
+  /** The PIDs of the job, parents first so that a script does not start its next step. */
+  #find(): readonly number[] {
+    const { pid: leader, exitCode, signalCode } = this.#command;
+    const all = process.platform === 'linux' ? listFromProc() : listFromPs();
+    const idOf = ({ pid, startTime }: ProcessEntry): string => `${pid} ${startTime}`;
+    const isRoot = (entry: ProcessEntry): boolean =>
+      entry.group === leader ||
+      (entry.pid === leader && (exitCode ?? signalCode) === null) ||
+      this.#known.has(idOf(entry)) ||
+      entry.readEnvironment().includes(this.#marker);
+    const members = new Set(all.filter(isRoot).map(({ pid }) => pid));
+    for (const member of members) {
+      for (const { pid, parent } of all) if (parent === member) members.add(pid);
+    }
+    this.#known = new Set(all.filter(({ pid }) => members.has(pid)).map(idOf));
+    return [...members];
+  }
+}
+
+/** Lists the live processes on Linux, where a container may have no `ps`. */
+function listFromProc(): readonly ProcessEntry[] {
+  const pids = readdirSync('/proc').map(Number).filter(Number.isInteger);
+  return pids.flatMap((pid) => {
+    const stat = readProcFile(pid, 'stat');
+    // The fields after the program name, which may contain spaces; see proc_pid_stat(5).
+    const [state, parent, group, ...rest] = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+    const startTime = rest[16];
+    if (startTime === undefined || state === 'Z') return [];
+    const readEnvironment = (): string => readProcFile(pid, 'environ');
+    return { pid, parent: Number(parent), group: Number(group), startTime, readEnvironment };
+  });
+}
+
+/** Empty if the process has exited or belongs to another user. */
+function readProcFile(pid: number, name: string): string {
+  try {
+    return readFileSync(`/proc/${pid}/${name}`, 'latin1');
+  } catch {
+    return '';
+  }
+}
+
+/** Lists the live processes on macOS, where `-E` appends the environment to the command. */
+function listFromPs(): readonly ProcessEntry[] {
+  const args = ['-axwwE', '-o', 'pid=,ppid=,pgid=,state=,lstart=,command='];
+  const { stdout } = spawnSync('ps', args, { encoding: 'latin1', maxBuffer: 256 * 1024 * 1024 });
+  const rows = (stdout ?? '').matchAll(/^ *(\d+) +(\d+) +(\d+) +[^Z ]\S* +((?:\S+ +){5})(.*)$/gm);
+  return [...rows].map(([, pid, parent, group, startTime = '', command = '']) => ({
+    pid: Number(pid),
+    parent: Number(parent),
+    group: Number(group),
+    startTime,
+    readEnvironment: () => command,
+  }));
+}
