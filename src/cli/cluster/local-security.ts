@@ -8,6 +8,7 @@ import type { NodeAddress } from '../../server/config/replicas-file.ts';
 import { withUser } from '../../server/config/users-file.ts';
 import { CertificateFolder } from '../../tls/certificate-folder.ts';
 import { hashOf, makeSecret } from '../../tls/secret.ts';
+import { rootDefault } from '../framework/data-flags.ts';
 
 /** The files that `quorate cluster --secure` creates or reuses. */
 export interface LocalSecurity {
@@ -25,21 +26,30 @@ export interface LocalSecurity {
 
 export const adminName = 'admin';
 
+/** The security directory and the users file of a local cluster. */
+export function securityPaths(dataDir: string = rootDefault): {
+  readonly directory: string;
+  readonly users: string;
+} {
+  const directory = join(dataDir, 'security');
+  return { directory, users: join(directory, 'users.txt') };
+}
+
 /** Creates any missing certificates and, if absent, a users file with one admin. */
 export function prepareSecurity(
-  path: string,
+  dataDir: string | undefined,
   replicas: readonly NodeAddress[],
   clusterName: string,
 ): LocalSecurity {
+  const { directory, users } = securityPaths(dataDir);
   const random = new SystemRandom();
   const certificates = new CertificateFolder(
     { clock: new SystemClock(), random },
-    path,
+    directory,
     clusterName,
   );
   certificates.complete(replicas, [adminName]);
-  const users = join(path, 'users.txt');
-  const secretFile = join(path, 'admin-secret.txt');
+  const secretFile = join(directory, 'admin-secret.txt');
   if (!existsSync(users)) {
     const secret = makeSecret(random);
     replaceFile(secretFile, `${secret}\n`, 0o600);

@@ -1,4 +1,3 @@
-import { join } from 'node:path';
 import { parseMode } from '../../model/choices.ts';
 import type { NodeAddress } from '../../model/node-address.ts';
 import { parseZookeeper } from '../../model/zookeeper-address.ts';
@@ -83,7 +82,7 @@ async function runCluster(args: ClusterArgs): Promise<ExitCode> {
   const clock = new SystemClock();
   const zookeeper = await chooseZookeeper(clock, args.zookeeper, announce);
   const security = args.secure
-    ? prepareSecurity(join(args.dataDir ?? rootDefault, 'security'), replicas, args.clusterName)
+    ? prepareSecurity(args.dataDir, replicas, args.clusterName)
     : undefined;
   // Routine startup logs would bury the banner.
   let showsAllLogs = args.logLevel === 'debug';

@@ -1,12 +1,15 @@
 import { existsSync } from 'node:fs';
+import { resolve } from 'node:path';
 import { parseChoice } from '../../model/choices.ts';
 import { replaceFile } from '../../runtime/replace-file.ts';
 import { SystemRandom } from '../../runtime/system-random.ts';
 import { readTextFile } from '../../runtime/text-file.ts';
 import { formatKey } from '../../server/config/key-spelling.ts';
 import { formatPrefix, type KeyVerb } from '../../server/config/role-line.ts';
+import type { Warn } from '../../server/config/source-line.ts';
 import { parseUsers, type User, withoutUser, withUser } from '../../server/config/users-file.ts';
 import { hashOf, makeSecret } from '../../tls/secret.ts';
+import { securityPaths } from '../cluster/local-security.ts';
 import { defineCommand } from '../framework/command.ts';
 import { exitCodes, usageError } from '../framework/exit-code.ts';
 import { optional, outputFlag, preset, required, toggle } from '../framework/flags.ts';
@@ -41,7 +44,9 @@ export const userCommand = defineCommand({
   notes:
     'Nodes started with --users reload the file within a second; deploy the same file to all of them. The status role can view cluster state, and admin has full access. Define other roles in the file, with lines such as "role shop read,write cart:". Put a prefix in double quotes if it contains spaces or starts with #.',
   run: ({ action, name, roles = 'status', users: path, certificateOnly, output }, session) => {
-    const text = action === 'add' && !existsSync(path) ? '' : readTextFile(path);
+    const isNew = action === 'add' && !existsSync(path);
+    warnIfUnread(path, isNew, warnTo(session));
+    const text = isNew ? '' : readTextFile(path);
     const users = parseUsers(text, path, warnTo(session));
     if (action === 'list') {
       printRows(session, output, rowsOf(users));
@@ -64,6 +69,16 @@ export const userCommand = defineCommand({
     return exitCodes.ok;
   },
 });
+
+/** Warns if running nodes probably read another file, so that a change would have no effect. */
+function warnIfUnread(path: string, isNew: boolean, warn: Warn): void {
+  const local = securityPaths().users;
+  if (existsSync(local) && resolve(local) !== resolve(path)) {
+    warn(`the cluster in this directory reads ${local}, not ${path}: use --users ${local}`);
+  } else if (isNew) {
+    warn(`${path} is a new file: nodes read it only if they are started with --users`);
+  }
+}
 
 /** The file may be world-readable: it stores only hashes of random API tokens. */
 const fileMode = 0o644;

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, it } from 'node:test';
 import { userCommand } from '../../../src/cli/commands/user-command.ts';
@@ -7,6 +7,7 @@ import { runWords } from '../../../src/cli/framework/command-line.ts';
 import { commandLineSession } from '../../../src/cli/framework/session.ts';
 import { hashOf } from '../../../src/tls/secret.ts';
 import { temporaryFolder } from '../../support/processes.ts';
+import { runLine } from '../../support/run-line.ts';
 
 describe('quorate user', () => {
   let folder: ReturnType<typeof temporaryFolder>;
@@ -54,6 +55,22 @@ describe('quorate user', () => {
     ]);
     await run('remove eve');
     assert.equal(readFileSync(path, 'utf8'), before);
+  });
+
+  it('warns of a users file that running nodes do not read', async (context) => {
+    const previous = process.cwd();
+    process.chdir(folder.path);
+    context.after(() => process.chdir(previous));
+    const said = async (line: string) => (await runLine([userCommand], `user ${line}`)).stderr;
+    assert.match(await said('add ada'), /warning: users\.txt is a new file/);
+    assert.doesNotMatch(await said('add bob'), /warning/);
+    const local = '.quorate/security/users.txt';
+    mkdirSync('.quorate/security', { recursive: true });
+    writeFileSync(local, '');
+    for (const line of ['add eve', 'remove eve', 'list']) {
+      assert.ok((await said(line)).includes(`not users.txt: use --users ${local}`), line);
+    }
+    assert.doesNotMatch(await said(`add eve --users ./${local}`), /warning/);
   });
 
   it('never writes a file that nodes would reject', async () => {
