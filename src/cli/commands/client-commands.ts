@@ -1,6 +1,7 @@
 import type { Command } from '../framework/command.ts';
 import { deleteCommand } from './delete-command.ts';
 import { entriesCommand } from './entries-command.ts';
+import { existsCommand } from './exists-command.ts';
 import { expireCommand } from './expire-command.ts';
 import { exportCommand } from './export-command.ts';
 import { getCommand } from './get-command.ts';
@@ -23,6 +24,7 @@ export const clientCommands: readonly Command[] = [
   getCommand,
   putCommand,
   deleteCommand,
+  existsCommand,
   incrementCommand,
   ttlCommand,
   expireCommand,

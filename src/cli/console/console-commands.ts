@@ -52,6 +52,14 @@ export function consoleCommands(console: ConsoleSession): readonly Command[] {
       },
     }),
     defineCommand({
+      names: ['clear'],
+      describe: 'Clear the screen',
+      run: () => {
+        console.terminal?.write(clearScreen);
+        return exitCodes.ok;
+      },
+    }),
+    defineCommand({
       names: ['exit', 'quit'],
       describe: 'Exit the console (or press Ctrl-D)',
       run: () => {
@@ -62,6 +70,8 @@ export function consoleCommands(console: ConsoleSession): readonly Command[] {
   ];
 }
 
+/** Moves the cursor to the top left, and erases the display. */
+const clearScreen = '\u001b[H\u001b[2J';
 const displayTimeoutMs = 5_000;
 
 /** Prints each node's local records. */

@@ -43,7 +43,9 @@ function runConsoleWords(session: ConsoleSession, words: readonly Word[]): Promi
   const [first = plain(''), second, ...others] = words;
   const verb = first.text.toLowerCase();
   const { settings } = session;
-  const init = { commands: commandsOf(session), hints, session, settings, isConsole: true };
+  const isInteractive = session.terminal !== undefined;
+  const commands = commandsOf(session);
+  const init = { commands, hints, session, settings, isConsole: true, isInteractive };
   if (verb === 'explain' && second !== undefined && !/^(on|off)$/i.test(second.text)) {
     return runWords([plain(second.text.toLowerCase()), plain('--explain'), ...others], init);
   }

@@ -30,6 +30,7 @@ export class ConsolePrompt {
     this.#clock = clock;
     this.#session = session;
     this.#output = output;
+    session.terminal = output;
     session.notify = (message) => this.#notice(message);
     if (process.stdout.isTTY) session.makeRoom = (line) => this.#paginate(line);
     this.#lines = createInterface({

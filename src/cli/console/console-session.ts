@@ -43,6 +43,8 @@ export class ConsoleSession implements Session {
   isExplaining = false;
   /** Whether the last connection check succeeded. */
   isConnected = false;
+  /** The terminal of the prompt; `undefined` if lines come from a script. */
+  terminal: NodeJS.WritableStream | undefined;
   /** Set by `exit`. */
   isOver = false;
   /** Announces that the coordinator has changed. */

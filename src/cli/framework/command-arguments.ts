@@ -8,13 +8,20 @@ import { parseWords, usageOf } from './command-parser.ts';
 import { joinSwitchValues, needsDashedArguments } from './deprecated-syntax.ts';
 import { usageError } from './exit-code.ts';
 import { kebab } from './flags.ts';
+import { checkLastKey, resembledLevel } from './mistyped-level.ts';
 import { unknownFlag } from './unknown-words.ts';
+
+interface ArgumentContext {
+  readonly isConsole: boolean;
+  readonly isInteractive: boolean;
+  readonly warn: Warn;
+}
 
 /** @throws QuorateError CONFIGURATION if the words do not fit the command. */
 export function readArguments(
   line: readonly Word[],
   command: Command,
-  { isConsole, warn }: { readonly isConsole: boolean; readonly warn: Warn },
+  { isConsole, isInteractive, warn }: ArgumentContext,
 ): RawArguments {
   const words = quoteAfterDashes(line).flatMap((word) => expandShorthand(word, command));
   const plain = splitFlags(words, command, isConsole);
@@ -22,20 +29,37 @@ export function readArguments(
   const { typed, others } =
     joined.length === words.length ? plain : splitFlags(joined, command, isConsole);
   rejectUnknownFlags(others, command, isConsole);
+  const mayEndInLevel = 'consistency' in command.flags && typed.get('consistency') === undefined;
+  const [lastKey] = command.positionals['key']?.isMany ? others.slice(1).slice(-1) : [];
+  if (isConsole && mayEndInLevel && lastKey) checkLastKey(lastKey, isInteractive, warn);
+  const [extra, ...more] = takePositionals(others, line, command, typed);
+  if (extra === undefined) return typed;
+  const level = mayEndInLevel && more.length === 0 ? resembledLevel(extra) : undefined;
+  const advice =
+    level === undefined
+      ? ': quote text with spaces'
+      : `. Did you mean ${isConsole ? '' : '-c '}${level}? Otherwise, quote text with spaces.`;
+  throw usageError(`${quote(extra.text)} is one word too many for ${usageOf(command)}${advice}`);
+}
+
+/** Adds the positional arguments to `typed`. @returns the words that are left over. */
+function takePositionals(
+  words: readonly Word[],
+  line: readonly Word[],
+  command: Command,
+  typed: RawArguments,
+): readonly Word[] {
+  const rest = [...words];
   const usage = usageOf(command);
   for (const [name, { isRequired, isMany, followsDashes }] of Object.entries(command.positionals)) {
-    const given = others.splice(0, isMany ? others.length : 1).map(({ text }) => text);
+    const given = rest.splice(0, isMany ? rest.length : 1).map(({ text }) => text);
     if (given.length > 0) typed.set(name, isMany ? given : given[0]);
     else if (isRequired) throw usageError(`an argument is missing: use ${usage}`);
     if (followsDashes && line.at(-given.length - 1)?.text !== '--') {
       throw usageError(`the ${name} must follow --: use ${usage}`);
     }
   }
-  const [extra] = others;
-  if (extra === undefined) return typed;
-  throw usageError(
-    `${quote(extra.text)} is one word too many for ${usage}: quote text with spaces`,
-  );
+  return rest;
 }
 
 function quoteAfterDashes(words: readonly Word[]): readonly Word[] {

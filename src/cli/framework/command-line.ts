@@ -22,6 +22,8 @@ export interface LineInit {
    * In a console, lines begin with the command, a level may come last, and there is no `--config`.
    */
   readonly isConsole: boolean;
+  /** Whether the line was typed at a console's prompt, rather than read from a script. */
+  readonly isInteractive?: boolean;
 }
 
 /**
@@ -31,7 +33,7 @@ export interface LineInit {
  * @throws QuorateError from the command, or CONFIGURATION if the line is invalid.
  */
 export async function runWords(words: readonly Word[], init: LineInit): Promise<ExitCode> {
-  const { hints, session, settings, isConsole } = init;
+  const { hints, session, settings, isConsole, isInteractive = false } = init;
   const warn = warnTo(session);
   const commands = init.commands.map((command) => withCommonFlags(command, init));
   if (words[0]?.text === completionRequest) {
@@ -56,7 +58,7 @@ export async function runWords(words: readonly Word[], init: LineInit): Promise<
     session.print(await describeCommand(command, program));
     return exitCodes.ok;
   }
-  const typed = readArguments(rest, command, { isConsole, warn });
+  const typed = readArguments(rest, command, { isConsole, isInteractive, warn });
   return command.run(resolveValues(command, typed, { commands, settings, warn }), session);
 }
 

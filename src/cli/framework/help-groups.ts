@@ -5,10 +5,21 @@ type Groups = Readonly<Record<string, readonly string[]>>;
 const commandGroups: Groups = {
   'Run a cluster:': ['cluster', 'replica'],
   'Security:': ['certificates', 'user'],
-  'Keys:': ['get', 'put', 'delete', 'increment', 'ttl', 'expire', 'list', 'watch', 'lock'],
+  'Keys:': [
+    'get',
+    'put',
+    'delete',
+    'exists',
+    'increment',
+    'ttl',
+    'expire',
+    'list',
+    'watch',
+    'lock',
+  ],
   'Backup and migration:': ['snapshot', 'export', 'import', 'migrate'],
   'Tools:': ['console', 'rpc', 'bench', 'completion', 'version'],
-  'Console:': ['level', 'explain', 'display', 'use', 'exit'],
+  'Console:': ['level', 'explain', 'display', 'use', 'clear', 'exit'],
 };
 
 const flagGroups: Groups = {

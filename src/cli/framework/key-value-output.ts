@@ -76,10 +76,16 @@ function absenceSuffix({
   return version === '' ? '' : ` (deleted at ${version})`;
 }
 
+const writeSummaries = {
+  put: 'stored',
+  delete: 'deleted',
+  'delete-absent': 'Key does not exist; tombstone written',
+} as const;
+
 /** Prints the response to a put or delete. */
 export function printWrite(
   session: Session,
-  operation: 'put' | 'delete',
+  operation: keyof typeof writeSummaries,
   key: string,
   response: Written,
   format: OutputFormat,
@@ -91,9 +97,7 @@ export function printWrite(
     );
     return;
   }
-  session.print(
-    format === 'raw' ? version : `${operation === 'put' ? 'stored' : 'deleted'} at ${version}`,
-  );
+  session.print(format === 'raw' ? version : `${writeSummaries[operation]} at ${version}`);
   if (explanation) sayExplanation(session, explanation, version);
 }
 
@@ -119,7 +123,7 @@ export function printOutcome(
   }
   const { value, version } = current;
   const now = value === undefined ? `does not exist${absenceSuffix(current)}` : `is at ${version}`;
-  session.say(`Not ${operation === 'put' ? 'stored' : 'deleted'}: the key ${now}`);
+  session.say(`Not ${writeSummaries[operation]}: the key ${now}`);
   if (value !== undefined) printValue(session, value, format);
   return exitCodes.unmet;
 }

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { PassThrough } from 'node:stream';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
@@ -91,7 +92,8 @@ const understood: readonly (readonly [string, readonly unknown[]])[] = [
     'put k --ttl 1.5s hello one',
     ['put', 'k', text('hello'), { ...put, consistency: 'ONE', ttlMs: 1_500 }],
   ],
-  ['del k', ['delete', 'k', quorum]],
+  ['del k -o raw', ['delete', 'k', quorum]],
+  ['exists k one', ['get', 'k', { consistency: 'ONE' }]],
 ];
 
 const refused: readonly (readonly [string, RegExp])[] = [
@@ -104,6 +106,13 @@ const refused: readonly (readonly [string, RegExp])[] = [
     'put 7 hello world',
     /"world" is one word too many for put <key> \[value\]: quote text with spaces/,
   ],
+  ['put 9 x QUORAM', /one word too many .* Did you mean QUORUM\?/],
+  ['ttl 9 onee', /one word too many .* Did you mean ONE\?/],
+  ['delete 9 QUORAM', /"QUORAM" is not a level\. Did you mean QUORUM\?/],
+  ['del 8 9 qourum', /Did you mean QUORUM\?/],
+  ['get 7 LOCAL_QUORUM', /Did you mean QUORUM\?/],
+  ['explain get 7 LOCAL_ONE', /Did you mean ONE\?/],
+  ['clear user:', /one word too many for clear/],
   ['put 7 "open', /a quote is not closed/],
   ['put 7 --hex 0', /not hexadecimal/],
   ['put 7 --json {', /not JSON/],
@@ -183,6 +192,62 @@ describe('a console', () => {
     const { session, printed, said } = startSession();
     assert.equal(await runLine(session, 'get 7'), 1);
     assert.deepEqual([printed, said], [[], ['Key does not exist']]);
+  });
+
+  it('reads a key that resembles a level if it is quoted, alone or followed by a level', async () => {
+    for (const line of ['get 7 "QUORAM"', 'get -- 7 QUORAM', 'get QUORAM', 'get 7 QUORAM ONE']) {
+      const { session, calls } = startSession();
+      session.terminal = new PassThrough();
+      await runLine(session, line);
+      assert.equal(calls.at(-1)?.[1], 'QUORAM', line);
+    }
+  });
+
+  it('refuses a near miss of a short level at the prompt, but not in a script', async () => {
+    for (const key of ['tree', 'ALLL', 'ANY', 'quorum1']) {
+      const { session, calls, said } = startSession();
+      assert.equal(await runLine(session, `delete 9 ${key} -o raw`), 0);
+      assert.equal(/is read as a key/.test(said.join()), key === key.toUpperCase());
+      session.terminal = new PassThrough();
+      assert.equal(await runLine(session, `delete 9 ${key} -o raw`), 2);
+      assert.deepEqual(
+        calls.map((call) => call[1]),
+        ['9', key],
+      );
+    }
+  });
+
+  it('says whether a key exists, and whether a delete found it', async () => {
+    const get = async (key: unknown): Promise<GetResult> => {
+      if (key === 'unreadable') throw new QuorateError('PERMISSION_DENIED', {});
+      return key === 'a' ? { ...absent, value: { kind: 'text', text: '' } } : absent;
+    };
+    const { session, printed, calls } = startSession({ get });
+    assert.deepEqual(
+      [await runLine(session, 'exists a'), await runLine(session, 'exists b')],
+      [0, 1],
+    );
+    assert.equal(await runLine(session, 'delete a b unreadable'), 0);
+    assert.deepEqual(printed, [
+      'true',
+      'false',
+      'deleted at v1',
+      'Key does not exist; tombstone written at v1',
+      'deleted at v1',
+    ]);
+    assert.deepEqual(
+      calls.map((call) => call[1]),
+      ['a', 'b', 'unreadable'],
+    );
+  });
+
+  it('clears the screen of a terminal, and prints nothing in a script', async () => {
+    const { session, printed } = startSession();
+    assert.equal(await runLine(session, 'clear'), 0);
+    const terminal = new PassThrough();
+    session.terminal = terminal;
+    await runLine(session, 'clear');
+    assert.deepEqual([String(terminal.read()), printed], ['\u001b[H\u001b[2J', []]);
   });
 
   it('reports missing replicas in the wording of the original console', async () => {
