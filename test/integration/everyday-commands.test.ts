@@ -77,6 +77,18 @@ describe('everyday commands', () => {
     assert.equal(await output('list n: --count --json'), '{"count":4888}');
   });
 
+  it('deletes a prefix without a call for each key', async (context) => {
+    const keys = [
+      Buffer.from('bin:\xff', 'latin1'),
+      ...Array.from({ length: 600 }, (_, n) => `bin:${n}`),
+    ];
+    await Promise.all(keys.map((key) => client.put(key, '')));
+    const unary = context.mock.method(NodeClient.prototype, 'call');
+    assert.equal(await output('delete --prefix bin:'), 'deleted 601 keys');
+    assert.equal(unary.mock.callCount(), 0);
+    assert.equal(await output('list bin: --count'), '0');
+  });
+
   it('stores a dash as the value in a console', async () => {
     await runLine(clientCommands, 'put dash -', { server }, true);
     assert.equal(await client.get('dash'), '-');

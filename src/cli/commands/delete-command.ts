@@ -9,6 +9,7 @@ import { printOutcome, printWrite } from '../framework/key-value-output.ts';
 import { countOf } from '../framework/progress-line.ts';
 import { type Session, warnTo } from '../framework/session.ts';
 import { scanKeys } from './key-scan.ts';
+import { PipelinedDeletes } from './pipelined-deletes.ts';
 
 const deleteFlags = {
   ...keyFlags,
@@ -32,7 +33,7 @@ export const deleteCommand = defineCommand({
     ['$0 delete -- -x', 'a key that begins with a dash'],
   ],
   notes:
-    'Deleting several keys is not atomic. Keys written under a prefix during the deletion may remain.',
+    'Deleting an absent key succeeds and writes a tombstone; use --if-present to detect it. Deleting several keys is not atomic. Keys written under a prefix during the deletion may remain.',
   run: (args, session) => {
     const { key: keys, prefix, dryRun } = args;
     checkFlags(args, keys.length);
@@ -67,7 +68,12 @@ async function deleteKeys(
       const outcome = await client.deleteIf(parseKey(key), ifVersion, options);
       return printOutcome(session, 'delete', key, outcome, output);
     }
-    printWrite(session, 'delete', key, await client.delete(parseKey(key), options), output);
+    // A delete does not report what it replaced, so the console reads the key first.
+    const isShown = session.isConsole && output === 'table';
+    const wasAbsent = isShown && (await isAbsent(client, key, args));
+    session.interruption.throwIfAborted();
+    const written = await client.delete(parseKey(key), options);
+    printWrite(session, wasAbsent ? 'delete-absent' : 'delete', key, written, output);
     return exitCodes.ok;
   };
   try {
@@ -78,6 +84,14 @@ async function deleteKeys(
     throw partialFailure(error, codes.filter((code) => code === exitCodes.ok).length);
   }
   return codes.includes(exitCodes.unmet) ? exitCodes.unmet : exitCodes.ok;
+}
+
+/** A failed read, as for a user who may only write, does not prevent the delete. */
+function isAbsent(client: NodeClient, key: string, { consistency }: DeleteArgs): Promise<boolean> {
+  return client.get(parseKey(key), { consistency }).then(
+    ({ value }) => value === undefined,
+    () => false,
+  );
 }
 
 async function previewKeys(
@@ -102,26 +116,18 @@ async function deletePrefix(
   args: DeleteArgs,
   session: Session,
 ): Promise<ExitCode> {
-  const { consistency, dryRun, output } = args;
-  let deleted = 0;
-  const visit = async (keys: readonly KeySpelling[], client: NodeClient): Promise<void> => {
-    if (dryRun) return printKeys(keys, args, session);
-    const results = await Promise.allSettled(
-      keys.map((key) => client.delete(key, { consistency })),
-    );
-    const errors = results.flatMap((result) =>
-      result.status === 'rejected' ? [QuorateError.from(result.reason)] : [],
-    );
-    deleted += keys.length - errors.length;
-    if (errors.length === 0) return;
-    throw errors.find((error) => error.mayHaveApplied) ?? errors[0];
-  };
+  const { consistency, dryRun, output, timeout: timeoutMs } = args;
+  const deletes = new PipelinedDeletes({ consistency, timeoutMs });
+  const visit = (keys: readonly KeySpelling[], client: NodeClient): Promise<void> | void =>
+    dryRun ? printKeys(keys, args, session) : deletes.deleteAll(keys, client);
   try {
     const label = dryRun && output === 'table' ? undefined : 'delete';
     const count = await scanKeys(session, args, { label, prefix, visit });
-    return printCount(dryRun ? count : deleted, args, session);
+    return printCount(dryRun ? count : deletes.count, args, session);
   } catch (error: unknown) {
-    throw partialFailure(error, deleted);
+    throw partialFailure(error, deletes.count);
+  } finally {
+    await deletes.close();
   }
 }
 

@@ -19,7 +19,7 @@ export interface KeyScan {
 }
 
 const pageKeys = 5_000;
-const batchKeys = 100;
+const batchKeys = 500;
 
 /**
  * Visits the keys under a prefix in batches, in constant memory. Each page is read completely first, so
