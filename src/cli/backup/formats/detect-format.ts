@@ -16,6 +16,9 @@ export function detectFormat(head: string, name: string, columns: ColumnOptions)
   if (head.startsWith('PK\u0003\u0004')) {
     throw new UnreadableInput('it is a ZIP archive or a workbook; extract it, or save it as CSV');
   }
+  if (/^key {2,}token {2,}version /.test(head)) {
+    throw new UnreadableInput('it is the table of quorate entries; use entries -o json');
+  }
   const lines = head
     .split(/[\r\n]+/)
     .filter((line) => !/^\s*(#|$)/.test(line))
@@ -37,7 +40,7 @@ function detectJson(text: string, lines: readonly string[]): ImportFormat | unde
 
 /** Whether the text has several indented values, as `jq` prints them. */
 function isIndentedSequence(text: string): boolean {
-  return /^[[{]\r?\n[ \t]/.test(text) && /\n[\]}]\s*\n[[{]/.test(text);
+  return /^[[{][ \r]*\n[ \t]/.test(text) && /\n[\]}]\s*\n[[{]/.test(text);
 }
 
 function detectArrays(text: string, [first = '', second]: readonly string[]): ImportFormat {

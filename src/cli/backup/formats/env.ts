@@ -37,7 +37,8 @@ export function* readEnv(
     }
     if (raw.includes('${'))
       warn(`variables are not expanded, the first on line ${line}`, 'variables');
-    records.delete(entry.key);
+    if (records.delete(entry.key))
+      warn(`line ${line} repeats a name; the last value wins`, 'names');
     records.set(entry.key, { line, entry });
   }
   yield* records.values();

@@ -48,7 +48,7 @@ export function parseRecord(bytes: Buffer | undefined): Fields | string {
 
 /** Parses the first record of a sequence, whether it is indented or on one line. */
 export function firstRecordOf(head: string): Fields | string {
-  const [text = ''] = /^\{\r?\n.*?\n\}|^[^\n]*/s.exec(head.trimStart()) ?? [];
+  const [text = ''] = /^\{[ \r]*\n.*?\n\}|^[^\n]*/s.exec(head.trimStart()) ?? [];
   return parseRecord(Buffer.from(text));
 }
 

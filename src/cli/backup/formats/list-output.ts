@@ -36,6 +36,8 @@ function readRow(bytes: Buffer): ImportedEntry | string {
   if (row === undefined) return notUtf8;
   const raw = /^([^\t]+)\t([^\t]*)$/.exec(row);
   const [, padded, text] = raw ?? tableRow.exec(row) ?? [];
+  // A list escapes carriage returns, so a literal one separates rows.
+  if (row.includes('\r')) return 'it has several rows (end lines with a line feed)';
   if (padded === undefined || text === undefined) return 'it is not a key and a value';
   const key = raw === null ? padded.trimEnd() : padded;
   // Only padding tells the separator from spaces in a long key or its value.
