@@ -37,6 +37,13 @@ describe('the console on a terminal', { skip }, () => {
     return terminal;
   }
 
+  it('rejects a mistyped level, and reports the delete of an absent key', async () => {
+    const terminal = await openConsole();
+    await terminal.press('delete user:10 ONEE\r', 'Did you mean ONE?');
+    await terminal.press('exists user:10\r', 'true');
+    await terminal.press('delete absent\r', 'Key does not exist; tombstone written');
+  });
+
   it('pages a listing until the user quits', async () => {
     const terminal = await openConsole();
     await terminal.press('display\r', 'any key for more');

@@ -68,8 +68,8 @@ async function deleteKeys(
       const outcome = await client.deleteIf(parseKey(key), ifVersion, options);
       return printOutcome(session, 'delete', key, outcome, output);
     }
-    // A delete does not report what it replaced, so the console reads the key first.
-    const isShown = session.isConsole && output === 'table';
+    // A delete does not report what it replaced, so read the key first if a person sees the result.
+    const isShown = process.stdout.isTTY && output === 'table';
     const wasAbsent = isShown && (await isAbsent(client, key, args));
     session.interruption.throwIfAborted();
     const written = await client.delete(parseKey(key), options);

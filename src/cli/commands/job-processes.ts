@@ -48,7 +48,7 @@ export class JobProcesses {
     }
   }
 
-  /** The PIDs of the job, parents first so that a script does not start its next step. */
+  /** The PIDs of the job's live processes. */
   #find(): readonly number[] {
     const { pid: leader, exitCode, signalCode } = this.#command;
     const all = process.platform === 'linux' ? listFromProc() : listFromPs();

@@ -92,7 +92,7 @@ const understood: readonly (readonly [string, readonly unknown[]])[] = [
     'put k --ttl 1.5s hello one',
     ['put', 'k', text('hello'), { ...put, consistency: 'ONE', ttlMs: 1_500 }],
   ],
-  ['del k -o raw', ['delete', 'k', quorum]],
+  ['del k', ['delete', 'k', quorum]],
   ['exists k one', ['get', 'k', { consistency: 'ONE' }]],
 ];
 
@@ -206,10 +206,10 @@ describe('a console', () => {
   it('refuses a near miss of a short level at the prompt, but not in a script', async () => {
     for (const key of ['tree', 'ALLL', 'ANY', 'quorum1']) {
       const { session, calls, said } = startSession();
-      assert.equal(await runLine(session, `delete 9 ${key} -o raw`), 0);
+      assert.equal(await runLine(session, `delete 9 ${key}`), 0);
       assert.equal(/is read as a key/.test(said.join()), key === key.toUpperCase());
       session.terminal = new PassThrough();
-      assert.equal(await runLine(session, `delete 9 ${key} -o raw`), 2);
+      assert.equal(await runLine(session, `delete 9 ${key}`), 2);
       assert.deepEqual(
         calls.map((call) => call[1]),
         ['9', key],
@@ -217,7 +217,7 @@ describe('a console', () => {
     }
   });
 
-  it('says whether a key exists, and whether a delete found it', async () => {
+  it('says whether a key exists, and whether a delete on a terminal found it', async (context) => {
     const get = async (key: unknown): Promise<GetResult> => {
       if (key === 'unreadable') throw new QuorateError('PERMISSION_DENIED', {});
       return key === 'a' ? { ...absent, value: { kind: 'text', text: '' } } : absent;
@@ -227,17 +227,21 @@ describe('a console', () => {
       [await runLine(session, 'exists a'), await runLine(session, 'exists b')],
       [0, 1],
     );
+    await runLine(session, 'delete b');
+    process.stdout.isTTY = true;
+    context.after(() => Reflect.deleteProperty(process.stdout, 'isTTY'));
     assert.equal(await runLine(session, 'delete a b unreadable'), 0);
     assert.deepEqual(printed, [
       'true',
       'false',
+      'deleted at v1',
       'deleted at v1',
       'Key does not exist; tombstone written at v1',
       'deleted at v1',
     ]);
     assert.deepEqual(
       calls.map((call) => call[1]),
-      ['a', 'b', 'unreadable'],
+      ['b', 'a', 'b', 'unreadable'],
     );
   });
 
