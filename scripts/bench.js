@@ -14,6 +14,7 @@ const names = [
   'growth',
   'hot-key',
   'join',
+  'limits',
   'locks',
   'transfer',
   'watch',
