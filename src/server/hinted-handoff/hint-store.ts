@@ -9,7 +9,8 @@
  * {@link DirtyTokens.markUncleanStop}.
  */
 
-import { bytesToMapKey, mapKeyToBytes } from '../../base/bytes.ts';
+import { createHash } from 'node:crypto';
+import { bytesToMapKey } from '../../base/bytes.ts';
 import { allTokens, noTokens, TokenSet } from '../../model/token-set.ts';
 import { compareVersions, type Version } from '../../model/version.ts';
 import { madeAt, recordBytes, type VersionedValue } from '../../model/versioned-value.ts';
@@ -53,6 +54,7 @@ export interface HintSummary {
 const deleteBatchRows = 1_000;
 /** With more hints than this for one target, `isClear` returns false instead of scanning. */
 const scannedHintsMax = 10_000;
+const digestBytes = 64;
 
 export class HintStore {
   readonly #context: HintStoreContext;
@@ -72,9 +74,10 @@ export class HintStore {
   keep(target: string, key: Uint8Array, record: VersionedValue): void {
     const { hintsPerTargetMax, hintBytesPerTargetMax } = this.#context.limits;
     const index = this.#indexOf(target);
-    const mapKey = bytesToMapKey(key);
+    const mapKey = indexKeyOf(key);
     const current = index.hints.get(mapKey);
     if (compareVersions(current?.version, record.version) >= 0) return;
+    const token = this.#context.ring.current.partitioner.tokenOf(key);
     const bytes = recordBytes(key, record);
     const addedBytes = bytes - (current?.bytes ?? 0);
     const isFull = current === undefined && index.hints.size >= hintsPerTargetMax;
@@ -83,7 +86,7 @@ export class HintStore {
       this.#context.tables.reserve?.isRaised ||
       index.bytes + addedBytes > hintBytesPerTargetMax
     ) {
-      this.#drop(target, [mapKey]);
+      this.#drop(target, [mapKey], [token]);
       return;
     }
     index.bytes += addedBytes;
@@ -92,20 +95,20 @@ export class HintStore {
       storedAtMs: current?.storedAtMs ?? this.#context.clock.realtimeMs(),
       version: record.version,
       madeAtClock: madeAt(record),
+      token,
       bytes,
-      unflushed: record,
+      unflushed: { key: Buffer.from(key), record },
     };
     index.hints.set(mapKey, hint);
-    this.#track(this.#flush(target, mapKey, hint, record));
+    this.#track(this.#flush(target, mapKey, hint, { key, record }));
   }
 
   /** Iterates over a target's hints, oldest first, including those added during iteration. */
   *hintsFor(target: string): IterableIterator<Hint> {
     const { hints } = this.#indexOf(target);
     for (const [mapKey, hint] of hints) {
-      const key = mapKeyToBytes(mapKey);
-      const record = hint.unflushed ?? this.#read(target, hint);
-      if (record !== undefined) yield { key, record };
+      const found = hint.unflushed ?? this.#read(target, hint);
+      if (found !== undefined) yield found;
       else {
         this.#context.logger.error('dropped a corrupt hint', { target });
         this.#drop(target, [mapKey]);
@@ -115,7 +118,7 @@ export class HintStore {
 
   /** Deletes a delivered hint, unless a newer version has replaced it. */
   removeHint(target: string, key: Uint8Array, version: Version): void {
-    const mapKey = bytesToMapKey(key);
+    const mapKey = indexKeyOf(key);
     if (!this.#hasVersion(target, mapKey, version)) return;
     // If a full disk prevents the delete, the hint is redelivered after a restart.
     this.#track(this.#removeRows(target, this.#removeFromIndex(target, mapKey)));
@@ -123,7 +126,7 @@ export class HintStore {
 
   /** Drops an undeliverable hint, unless a newer version has replaced it. */
   abandonHint(target: string, key: Uint8Array, version: Version): void {
-    const mapKey = bytesToMapKey(key);
+    const mapKey = indexKeyOf(key);
     if (this.#hasVersion(target, mapKey, version)) this.#drop(target, [mapKey]);
   }
 
@@ -163,12 +166,10 @@ export class HintStore {
 
   /** Whether the tokens certainly have no hint older than `clock`. */
   isClear(target: string, tokens: TokenSet, clock: bigint): boolean {
-    const { partitioner } = this.#context.ring.current;
     const { hints } = this.#indexOf(target);
     if (hints.size > scannedHintsMax) return false;
-    for (const [mapKey, hint] of hints) {
-      if (hint.madeAtClock >= clock) continue;
-      if (tokens.has(partitioner.tokenOf(mapKeyToBytes(mapKey)))) return false;
+    for (const hint of hints.values()) {
+      if (hint.madeAtClock < clock && tokens.has(hint.token)) return false;
     }
     return true;
   }
@@ -186,10 +187,10 @@ export class HintStore {
     target: string,
     mapKey: string,
     hint: IndexedHint,
-    record: VersionedValue,
+    { key, record }: Hint,
   ): Promise<void> {
     const rowKey = hintRowKey(target, hint.sequence);
-    const value = encodeHint(rowKey, mapKeyToBytes(mapKey), hint.storedAtMs, record);
+    const value = encodeHint(rowKey, key, hint.storedAtMs, record);
     try {
       await this.#context.tables.write([{ table: 'hints', key: rowKey, value }]);
       hint.unflushed = undefined;
@@ -199,12 +200,14 @@ export class HintStore {
     }
   }
 
-  /** Reads a hint's record from its row; `undefined` if the row is corrupt. */
-  #read(target: string, { sequence, version }: IndexedHint): VersionedValue | undefined {
+  /** Reads a hint from its row; `undefined` if the row is corrupt. */
+  #read(target: string, { sequence, version }: IndexedHint): Hint | undefined {
     const rowKey = hintRowKey(target, sequence);
     const value = this.#context.tables.get('hints', rowKey);
-    const record = value && decodeHint(rowKey, value)?.record;
-    return compareVersions(record?.version, version) === 0 ? record : undefined;
+    const row = value && decodeHint(rowKey, value);
+    if (row?.record === undefined) return undefined;
+    const { key, record } = row;
+    return compareVersions(record.version, version) === 0 ? { key, record } : undefined;
   }
 
   #hasVersion(target: string, mapKey: string, version: Version): boolean {
@@ -222,12 +225,16 @@ export class HintStore {
   }
 
   /** Marks the keys' tokens dirty and, once that is durable, deletes their hint rows. */
-  #drop(target: string, mapKeys: readonly string[]): void {
+  #drop(
+    target: string,
+    mapKeys: readonly string[],
+    tokens: readonly number[] = mapKeys.flatMap(
+      (key) => this.#indexOf(target).hints.get(key)?.token ?? [],
+    ),
+  ): void {
     if (mapKeys.length === 0) return;
-    const { partitioner } = this.#context.ring.current;
     this.#indexOf(target).dropped += mapKeys.length;
     const rows = mapKeys.flatMap((mapKey) => this.#removeFromIndex(target, mapKey));
-    const tokens = mapKeys.map((mapKey) => partitioner.tokenOf(mapKeyToBytes(mapKey)));
     const marked = this.#dirty.mark(target, TokenSet.of(tokens));
     this.#track(marked.then(() => this.#removeRows(target, rows)));
   }
@@ -293,7 +300,7 @@ export class HintStore {
     const { version } = record;
     const { target, sequence, key, storedAtMs } = row;
     this.#nextSequence = Math.max(this.#nextSequence, sequence + 1);
-    const mapKey = bytesToMapKey(key);
+    const mapKey = indexKeyOf(key);
     const index = this.#indexOf(target);
     const other = index.hints.get(mapKey);
     if (compareVersions(other?.version, version) >= 0) return [hintRowKey(target, sequence)];
@@ -305,6 +312,7 @@ export class HintStore {
       storedAtMs,
       version,
       madeAtClock,
+      token: this.#context.ring.current.partitioner.tokenOf(key),
       bytes,
       unflushed: undefined,
     });
@@ -320,12 +328,20 @@ export class HintStore {
   }
 }
 
+/**
+ * Identifies a key in the index. A long key is replaced by its digest, because 100,000 keys of the
+ * maximum length would take over 100 MB of heap per target. The lengths of the two forms differ.
+ */
+function indexKeyOf(key: Uint8Array): string {
+  return bytesToMapKey(key.length < digestBytes ? key : createHash('sha512').update(key).digest());
+}
+
 function removalOf(rowKey: Uint8Array): TableChange {
   return { table: 'hints', key: rowKey, value: undefined };
 }
 
 interface TargetHints {
-  /** By key, in insertion order. */
+  /** By {@link indexKeyOf}, in insertion order. */
   readonly hints: Map<string, IndexedHint>;
   bytes: number;
   dropped: number;
@@ -339,7 +355,8 @@ interface IndexedHint {
   readonly version: Version;
   /** Hybrid clock at which the record was written. */
   readonly madeAtClock: bigint;
+  readonly token: number;
   readonly bytes: number;
-  /** The record until it is durable. */
-  unflushed: VersionedValue | undefined;
+  /** The key and the record until they are durable. */
+  unflushed: Hint | undefined;
 }

@@ -27,6 +27,7 @@ import {
   textRecord,
   versionAt,
 } from '../../model/samples.ts';
+import { heapGrowth } from '../../support/heap-growth.ts';
 import { contextOf, ringOf } from '../../support/node-context.ts';
 import { PowerCutTables } from '../../support/power-cut-tables.ts';
 import { temporaryFolder } from '../../support/processes.ts';
@@ -112,6 +113,24 @@ for (const { name, open } of kinds) {
       const [first, second] = backlog.hints.hintsFor('b');
       assert.deepEqual(first?.record, textRecord(v1, 'one'));
       assert.equal(second?.record.value, undefined);
+    });
+
+    it('keeps long keys out of the heap, and still tells them apart', async () => {
+      const keyOf = (index: number) => Buffer.from(String(index).padStart(1_024, 'F'));
+      for (let index = 0; index < 5_000; index++) backlog.keep('b', keyOf(index), textRecord(v1));
+      await backlog.settled();
+      const loaded = [backlog];
+      const bytes = await heapGrowth(async () => reopen());
+      loaded.push(backlog);
+      assert.ok(bytes < 5_000 * 600, `the index takes ${bytes} bytes`);
+      for (const { hints } of loaded) {
+        hints.removeHint('b', keyOf(0), v1);
+        const [first] = hints.hintsFor('b');
+        assert.equal(formatHex(first?.key ?? new Uint8Array()), formatHex(keyOf(1)));
+        assert.equal(hints.dropHints('b'), 4_999);
+      }
+      assert.deepEqual(dirtyOf(), [ring.partitioner.tokenOf(keyOf(1))]);
+      await Promise.all(loaded.map((each) => each.settled()));
     });
 
     it('stores hints separately per target', () => {
