@@ -43,6 +43,8 @@ import { knownBacklog } from './backlogs.ts';
 import { exportEntries } from './export-handler.ts';
 import type { HealthMonitor } from './health-monitor.ts';
 import { type ImportComponents, importEntries } from './import-handler.ts';
+import { ImportQuota } from './import-quota.ts';
+import { RecordScans, withLazyEntries } from './record-scans.ts';
 import { blockingNodes, type RingComponents, ringHandlers } from './ring-handlers.ts';
 import { type SnapshotWriter, snapshot } from './snapshot-handler.ts';
 
@@ -84,14 +86,17 @@ export function clusterHandlers(
   components: ClusterComponents,
   options: ClusterOptions,
 ): Handlers<'ClusterService'> {
+  const scans = new RecordScans();
+  const imports = new ImportQuota();
   return {
     describeCluster: () => describe(components, options),
     locateKey: (request) => locate(components, request),
-    listEntries: (request) => listEntries(components, request),
+    listEntries: (request) => scans.run(listEntries(components, request)),
     listHints: () => listHints(components),
     dropHints: (request) => dropHints(components, request),
-    exportEntries: (request) => exportEntries(components, request),
-    importEntries: (request, context) => importEntries(components, request, context),
+    exportEntries: (request) => scans.run(exportEntries(components, request)),
+    importEntries: (request, context) =>
+      imports.run(request, () => importEntries(components, request, context)),
     snapshot: (request) => snapshot(components, request),
     ...ringHandlers(components, options),
   };
@@ -224,8 +229,10 @@ function* listEntries(
     const last = slice.at(-1);
     const next = last && firstKeyFrom(storage, keyAfter(last.key));
     const nextPageToken = Buffer.from(next ?? []);
-    const entries = slice.map((keyed) => entryToWire(keyed, ring.current));
-    yield { entries: request.numberKeys ? entries.map(withNumberKey) : entries, nextPageToken };
+    yield withLazyEntries({ nextPageToken }, () => {
+      const entries = slice.map((keyed) => entryToWire(keyed, ring.current));
+      return request.numberKeys ? entries.map(withNumberKey) : entries;
+    });
     if (next === undefined) return;
     start = next;
     remaining -= slice.length;

@@ -7,6 +7,7 @@ import type { RingView } from '../../model/ring.ts';
 import { entryToWire, firstMessageOf } from '../../wire/entry-proto.ts';
 import { keyFromWire } from '../../wire/key-proto.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';
+import { withLazyEntries } from './record-scans.ts';
 
 interface ExportComponents {
   readonly coordinator: Coordinator;
@@ -22,7 +23,7 @@ export async function* exportEntries(
   for await (const records of coordinator.records({ start, end: undefined })) {
     for (let remaining = records; remaining.length > 0; ) {
       const sent = firstMessageOf(remaining);
-      yield { entries: sent.map((keyed) => entryToWire(keyed, ring.current)) };
+      yield withLazyEntries({}, () => sent.map((keyed) => entryToWire(keyed, ring.current)));
       remaining = remaining.slice(sent.length);
     }
   }

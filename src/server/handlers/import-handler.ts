@@ -13,6 +13,7 @@ import {
 import { bytesToMapKey, compareBytes, keyAfter } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { reached } from '../../base/rare-paths.ts';
+import { Semaphore } from '../../base/semaphore.ts';
 import type { CallContext, ReadRequest } from '../../model/request.ts';
 import type { RingView } from '../../model/ring.ts';
 import { formatVersion, laterClock, thresholdVersion } from '../../model/version.ts';
@@ -47,6 +48,9 @@ interface PlannedRecord extends KeyedRecord {
   readonly decision: ImportDecision | 'ahead';
 }
 
+/** Starting thousands of operations at once would block the event loop and delay heartbeats. */
+const recordsInFlightMax = 256;
+
 const lowTokensWarning =
   'some records are newer than this cluster, so its fencing tokens may be lower than those of the exporting one; to restore a backup, create the new cluster, and any ZooKeeper root, after stopping the old one';
 
@@ -61,7 +65,7 @@ export async function importEntries(
   if (request.asNew) {
     return collect(
       batch,
-      records.map((keyed) => writeAsNew(batch, keyed)),
+      windowed(records, (keyed) => writeAsNew(batch, keyed)),
     );
   }
   const planned = await plan(batch, records);
@@ -72,9 +76,28 @@ export async function importEntries(
   );
   const response = await collect(
     batch,
-    planned.map((record) => restore(batch, record)),
+    windowed(planned, (record) => restore(batch, record)),
   );
   return isNewer ? { ...response, warning: lowTokensWarning } : response;
+}
+
+/** Runs a task for each record, a window at a time. After a failure, no further task starts. */
+function windowed<Item, Result>(
+  records: readonly Item[],
+  task: (record: Item) => Promise<Result>,
+): readonly Promise<Result>[] {
+  const window = new Semaphore(recordsInFlightMax);
+  let failure: QuorateError | undefined;
+  const run = async (record: Item): Promise<Result> => {
+    if (failure !== undefined) throw failure;
+    try {
+      return await task(record);
+    } catch (error: unknown) {
+      failure ??= QuorateError.from(error);
+      throw error;
+    }
+  };
+  return records.map((record) => window.run(() => run(record)));
 }
 
 async function plan(
@@ -83,15 +106,16 @@ async function plan(
 ): Promise<readonly PlannedRecord[]> {
   const thresholds = await thresholdsIfEmpty(batch, records);
   const { partitioner } = batch.ring.current;
+  const allDeadlineMs = batch.clock.monotonicMs() + timeLeftMs(batch) / 4;
   return Promise.all(
-    records.map(async ({ key, record }): Promise<PlannedRecord> => {
+    windowed(records, async ({ key, record }): Promise<PlannedRecord> => {
       // Such a version would block writes to the key until the clocks catch up.
       const clock = laterClock(madeAt(record), record.version.clock);
       if (isTooFarAhead(clock, batch.hybridClock.timeAt(batch.clock.realtimeMs())))
         return { key, record, decision: 'ahead' };
       const current =
         thresholds === undefined
-          ? await readCurrent(batch, key)
+          ? await readCurrent(batch, key, allDeadlineMs)
           : thresholdTombstone(thresholdVersion(thresholds.of(partitioner.tokenOf(key))));
       return { key, record, decision: decideImport(record, current) };
     }),
@@ -111,9 +135,14 @@ async function thresholdsIfEmpty(
 }
 
 /** Reads at ALL when possible, because a version may exist on a single replica. */
-async function readCurrent(batch: Batch, key: Uint8Array): Promise<VersionedValue | undefined> {
+async function readCurrent(
+  batch: Batch,
+  key: Uint8Array,
+  allDeadlineMs: number,
+): Promise<VersionedValue | undefined> {
+  const timeoutMs = Math.max(1, allDeadlineMs - batch.clock.monotonicMs());
   const { record } = await batch.coordinator
-    .get({ key, isRaw: true, level: 'ALL', isExplained: false, timeoutMs: timeLeftMs(batch) / 4 })
+    .get({ key, isRaw: true, level: 'ALL', isExplained: false, timeoutMs })
     .catch(() => batch.coordinator.get({ isRaw: true, ...quorumRequest(batch, key) }));
   return record;
 }

@@ -1,0 +1,45 @@
+/**
+ * Bounds the memory of ExportEntries and ListEntries. A scan whose client has stopped reading keeps
+ * its last response on the heap, where the response quota does not count it.
+ */
+import type { Entry } from '../../../generated/quorate/v1/cluster.ts';
+import { QuorateError } from '../../base/quorate-error.ts';
+
+export const scansMax = 64;
+
+/** Limits the number of open scans on a node. */
+export class RecordScans {
+  #open = 0;
+
+  /** Yields a scan's responses. @throws QuorateError OVERLOADED */
+  async *run<Response>(
+    responses: Iterable<Response> | AsyncIterable<Response>,
+  ): AsyncIterable<Response> {
+    if (this.#open === scansMax) {
+      const message = `The node is already serving ${scansMax} exports and listings of its entries: retry, or use another node`;
+      throw QuorateError.overloaded({ scans: scansMax }, message);
+    }
+    this.#open++;
+    try {
+      yield* responses;
+    } finally {
+      this.#open--;
+    }
+  }
+}
+
+/**
+ * Creates a response that converts its records whenever it is encoded, and so never retains the
+ * entries. They contain parsed JSON, which can be 20 times the size of its text.
+ */
+export function withLazyEntries<Fields extends object>(
+  fields: Fields,
+  convert: () => Entry[],
+): Fields & { readonly entries: Entry[] } {
+  return {
+    ...fields,
+    get entries(): Entry[] {
+      return convert();
+    },
+  };
+}
