@@ -15,6 +15,7 @@ export class Metrics {
   /** Used by scrapes, which must not count as client calls. */
   readonly #uncounted: EngineService;
   readonly #apiStats: () => ApiStats;
+  #rendering: Promise<string> | undefined;
 
   /**
    * @param handlers the engine's handlers with authorization applied, so that denials are counted.
@@ -52,8 +53,18 @@ export class Metrics {
     this.activity.stop();
   }
 
-  /** Renders all metrics in the Prometheus text format. */
-  async text(): Promise<string> {
+  /**
+   * Renders all metrics in the Prometheus text format. Concurrent scrapes share one rendering, so
+   * that their number affects neither the heap nor the time spent rendering.
+   */
+  text(): Promise<string> {
+    this.#rendering ??= this.#render().finally(() => {
+      this.#rendering = undefined;
+    });
+    return this.#rendering;
+  }
+
+  async #render(): Promise<string> {
     const text = new PrometheusText();
     writeCalls(text, this.#calls);
     writeApiStats(text, this.#apiStats());

@@ -11,6 +11,8 @@ const folder = new URL('../../../../../page/', import.meta.url);
 const typeOf: Readonly<Record<string, string>> = { js: 'text/javascript', css: 'text/css' };
 /** Prevents path traversal. */
 const assetPattern = /^[a-z]+-[A-Z0-9]{8}\.(js|css)$/;
+/** The reads in progress, by file name. */
+const reads = new Map<string, Promise<Buffer>>();
 
 /** Serves `index.html` with a policy that forbids external resources and framing. */
 export function pageFile(headers: IncomingHttpHeaders): Promise<HttpResponse> {
@@ -41,11 +43,18 @@ async function fileResponse(
   const isZipped = /\bgzip\b/.test(String(encodings));
   const encoding = isZipped ? { 'content-encoding': 'gzip' } : {};
   try {
-    const body = await readFile(new URL(isZipped ? `${name}.gz` : name, folder));
+    const body = await readShared(isZipped ? `${name}.gz` : name);
     return { status: 200, headers: { ...headers, ...encoding }, body };
   } catch {
     return notFound(name);
   }
+}
+
+/** Concurrent requests share one read, so that each does not hold a descriptor and a copy. */
+function readShared(name: string): Promise<Buffer> {
+  const read = reads.get(name) ?? readFile(new URL(name, folder)).finally(() => reads.delete(name));
+  reads.set(name, read);
+  return read;
 }
 
 function notFound(name: string): HttpResponse {
