@@ -8,6 +8,7 @@ import {
   type ClientHttp2Session,
   type ClientHttp2Stream,
   connect,
+  constants,
   type IncomingHttpHeaders,
   type OutgoingHttpHeaders,
 } from 'node:http2';
@@ -81,8 +82,13 @@ export async function send(session: ClientHttp2Session, request: RawRequest): Pr
   for (const event of ['response', 'trailers']) {
     stream.on(event, (received: IncomingHttpHeaders) => Object.assign(headers, received));
   }
-  const body = await buffer(stream.end(request.body));
+  const body = await buffer(stream.end(request.body)).catch((error: unknown) => {
+    // gRPC maps this reset to RESOURCE_EXHAUSTED.
+    const isRefused = stream.rstCode === constants.NGHTTP2_ENHANCE_YOUR_CALM;
+    throw isRefused ? QuorateError.overloaded({}) : error;
+  });
   const { ':status': status, 'grpc-status': code, 'grpc-message': text = '' } = headers;
+  if (status === undefined) throw new QuorateError('CONNECTION_FAILED');
   if (request.headers['te'] !== undefined && code !== '0') {
     const details = Buffer.from(String(headers[statusDetailsKey] ?? ''), 'base64');
     throw errorFromWire(Number(code), decodeURIComponent(String(text)), details, false);

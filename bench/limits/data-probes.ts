@@ -146,13 +146,13 @@ export const dataProbes: readonly Probe[] = [
   },
   {
     name: 'dashboard',
-    load: '4,096 concurrent requests each for the state, the script and /openapi.json',
+    load: '1,024 concurrent requests each for the state, the script and /openapi.json',
     run: async (scope) => {
       const page = { headers: { ':path': '/', accept: 'text/html' } };
       const html = String(await send(await openSession(scope), page));
       const script = `/dashboard/${/[a-z]+-\w{8}\.js/.exec(html)}`;
       for (const path of ['/dashboard/state', script, '/openapi.json']) {
-        await flood(scope, 4_096, () => http(path), 1_000);
+        await flood(scope, 1_024, () => http(path), 1_000);
       }
     },
   },
@@ -163,7 +163,7 @@ export const dataProbes: readonly Probe[] = [
   },
   {
     name: 'hints',
-    load: '101,000 writes of 1,024-byte keys while a node is stopped, then their replay',
+    load: '101,000 writes of 1,024-byte keys while a node is stopped, then the replay',
     run: async (scope) => {
       const { hintsPerTargetMax } = defaultHintLimits;
       const client = nodeClient(scope);

@@ -52,6 +52,10 @@ function put(key: string, value: Buffer): RawRequest {
   return grpc(methods.put, PutRequest, { ...request, valueForm: { $case: 'rawValue', value } });
 }
 
+function putJson(value: Buffer): RawRequest {
+  return http('/v1/keys/json', 'PUT', value, json);
+}
+
 function pipeline(keyOf: (id: number) => string): RawRequest {
   const calls = times(pipelineCallsMax, (id) => {
     const request = { $case: 'get', value: getOf(keyOf(id)) } as const;
@@ -67,12 +71,12 @@ function jsonArray(item: string, count: number): Buffer {
 /** The JSON value that takes the most heap when parsed: 1 MiB of empty objects. */
 export const emptyObjects: Buffer = jsonArray('{}', Math.floor((valueBytesMax - 1) / 3));
 
-/** Stores a JSON value, then reads it 8 times at once on each route that parses it. */
-async function readJson(scope: ProbeScope, value: Buffer): Promise<void> {
-  await send(await openSession(scope), http('/v1/keys/json', 'PUT', value, json));
+/** Stores a JSON value, then reads it concurrently on each route that parses it. */
+async function readJson(scope: ProbeScope, value: Buffer, count: number): Promise<void> {
+  await send(await openSession(scope), putJson(value));
   const connectGet = http(methods.get.path, 'POST', Buffer.from('{"textKey":"json"}'), json);
   for (const request of [get('json'), connectGet, http('/get?key=json')]) {
-    await flood(scope, 8, () => request, value.length);
+    await flood(scope, count, () => request, value.length);
   }
 }
 
@@ -119,7 +123,7 @@ export const requestProbes: readonly Probe[] = [
   },
   {
     name: 'oversized-requests',
-    load: 'a key, a value and JSON just over their limits; 4 MB of empty Connect messages',
+    load: 'a key, a value and JSON just over their limits',
     isOverLimit: true,
     run: async (scope) => {
       for (const request of [
@@ -129,6 +133,13 @@ export const requestProbes: readonly Probe[] = [
       ]) {
         assert.deepEqual(await flood(scope, 1, () => request), [], 'accepted an invalid request');
       }
+    },
+  },
+  {
+    name: 'empty-messages',
+    load: '4 concurrent Connect requests that consist of 800,000 empty messages',
+    isOverLimit: true,
+    run: async (scope) => {
       const empty = http(methods.list.path, 'POST', Buffer.alloc(4e6), 'application/connect+proto');
       // A Connect stream reports its error in the body.
       const session = await openSession(scope);
@@ -142,12 +153,25 @@ export const requestProbes: readonly Probe[] = [
   {
     name: 'json-numbers',
     load: '8 concurrent reads of 375,000 numbers, on three routes',
-    run: (scope) => readJson(scope, jsonArray('1', 375_000)),
+    run: (scope) => readJson(scope, jsonArray('1', 375_000), 8),
   },
   {
     name: 'json-objects',
     load: '8 concurrent reads of 1 MiB of empty objects, on three routes',
-    run: (scope) => readJson(scope, emptyObjects),
+    run: (scope) => readJson(scope, emptyObjects, 8),
+  },
+  {
+    name: 'json-many-reads',
+    load: '63 concurrent gets of 1 MiB of empty objects',
+    run: async (scope) => {
+      await send(await openSession(scope), putJson(emptyObjects));
+      await flood(scope, 63, () => get('json'), valueBytesMax);
+    },
+  },
+  {
+    name: 'json-many-writes',
+    load: '31 concurrent puts of 1 MiB of empty objects',
+    run: (scope) => flood(scope, 31, () => putJson(emptyObjects)),
   },
   {
     name: 'concurrent-requests',
@@ -157,6 +181,15 @@ export const requestProbes: readonly Probe[] = [
       await flood(scope, requestsInFlightMax, (at) => get(keyAt((at * 7_919) % keys, keys)), 100);
       await flood(scope, requestsInFlightMax, (at) => put(`put:${at}`, Buffer.alloc(100)));
     },
+  },
+  {
+    name: 'concurrent-creations',
+    load: '8,192 conditional puts of different keys',
+    run: (scope) =>
+      flood(scope, requestsInFlightMax, (index) => {
+        const { headers, body } = http(`/v1/keys/created:${index}`, 'PUT', Buffer.alloc(100));
+        return { headers: { ...headers, 'if-none-match': '*' }, body };
+      }),
   },
   {
     name: 'large-writes',
