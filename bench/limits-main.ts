@@ -48,6 +48,7 @@ async function run(scope: RunScope): Promise<string> {
   const isSmallHeap = readChoice(values.heap, ['256', 'default'], '--heap') === '256';
   const keys = readWholeNumber(values.keys, '--keys', sliceCount, 1_000_000);
   const port = readWholeNumber(values.port, '--port', 1_024, 50_000);
+  const ports = [port, port + 1, port + 2];
   const chosen = probes.filter(({ name }) => new RegExp(values.only).test(name));
   if (keys % sliceCount !== 0) throw usage(`--keys must be a multiple of ${sliceCount}`);
   if (chosen.length === 0) throw usage(`no probe matches ${values.only}: see --help`);
@@ -55,10 +56,10 @@ async function run(scope: RunScope): Promise<string> {
   process.env['NODE_OPTIONS'] = isSmallHeap ? '--max-old-space-size=256' : '';
 
   const loaded = resolve(values.data, `${keys}-keys-port-${port}`);
-  if (!existsSync(loaded)) await loadDataset(scope, { folder: loaded, port, keys });
+  if (!existsSync(loaded)) await loadDataset(scope, { folder: loaded, ports, keys });
   const folder = join(scope.folder, 'probed');
   await cp(loaded, folder, { recursive: true });
-  const cluster = new ObservedCluster(scope.clock, folder, port);
+  const cluster = new ObservedCluster(scope.clock, folder, ports);
   scope.defer(() => cluster.stop());
 
   let failed = 0;

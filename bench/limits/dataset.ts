@@ -63,13 +63,17 @@ export async function restoreKeys(
 /** Creates the data directories of a loaded cluster. `folder` appears only once it is complete. */
 export async function loadDataset(
   scope: RunScope,
-  { folder, port, keys }: { readonly folder: string; readonly port: number; readonly keys: number },
+  {
+    folder,
+    ports,
+    keys,
+  }: { readonly folder: string; readonly ports: readonly number[]; readonly keys: number },
 ): Promise<void> {
   say(`bench: loading ${keys} keys`);
   const partial = `${folder}.partial`;
   rmSync(partial, { recursive: true, force: true });
   mkdirSync(partial, { recursive: true });
-  const cluster = new ObservedCluster(scope.clock, partial, port);
+  const cluster = new ObservedCluster(scope.clock, partial, ports);
   const clients = cluster.addresses.map((address) => new NodeClient(address));
   try {
     await cluster.start();

@@ -18,16 +18,16 @@ export class ObservedCluster {
   readonly #clock: Clock;
   readonly #nodes: readonly LaunchedNode[];
 
-  constructor(clock: Clock, folder: string, firstPort: number) {
+  constructor(clock: Clock, folder: string, ports: readonly number[]) {
     this.#clock = clock;
-    this.addresses = names.map((_, index) => `${host}:${firstPort + index}`);
+    this.addresses = ports.map((port) => `${host}:${port}`);
     const file = join(folder, 'replicas.txt');
-    writeFileSync(file, names.map((name, at) => `${name} ${host} ${firstPort + at}\n`).join(''));
+    writeFileSync(file, names.map((name, at) => `${name} ${host} ${ports[at]}\n`).join(''));
     this.#nodes = names.map(
       (name, at) =>
         new LaunchedNode({
           name,
-          args: ['replica', name, `${firstPort + at}`, file, `--data-dir=${join(folder, name)}`],
+          args: ['replica', name, `${ports[at]}`, file, `--data-dir=${join(folder, name)}`],
           onLine: (line) => this.#onLine(name, line),
           onExit: ({ reason, wasRequested }) => {
             if (!wasRequested) this.incidents.add(`${name} died (${reason})`);
@@ -36,10 +36,15 @@ export class ObservedCluster {
     );
   }
 
-  /** Starts the stopped nodes, and waits until every node can write to all replicas. */
+  /** Starts the stopped nodes, and waits until the cluster is ready. */
   async start(): Promise<void> {
     const stopped = this.#nodes.filter(({ state }) => state === 'stopped');
     await Promise.all(stopped.map((node) => node.start()));
+    await this.waitUntilReady();
+  }
+
+  /** Waits until every node can write to all replicas. @throws QuorateError */
+  async waitUntilReady(signal?: AbortSignal): Promise<void> {
     const deadlineMs = this.#clock.monotonicMs() + readyMsMax;
     for (const address of this.addresses) {
       for (;;) {
@@ -48,7 +53,7 @@ export class ObservedCluster {
           await client.put('ready', { kind: 'text', text: address });
           break;
         } catch (error: unknown) {
-          if (this.#clock.monotonicMs() > deadlineMs) throw error;
+          if (signal?.aborted || this.#clock.monotonicMs() > deadlineMs) throw error;
           await sleep(this.#clock, pollMs);
         } finally {
           client.close();
@@ -67,15 +72,20 @@ export class ObservedCluster {
     timer.cancel();
   }
 
+  /** The process ids of the running nodes. */
+  pids(): readonly number[] {
+    return this.#nodes.flatMap(({ pid }) => pid ?? []);
+  }
+
   /** The anonymous RSS of the largest process; 0 without `/proc`. */
   residentBytes(): number {
-    return usageOf(withWorkers(this.#nodes.flatMap(({ pid }) => pid ?? [])))?.ownBytes || 0;
+    return usageOf(withWorkers(this.pids()))?.ownBytes || 0;
   }
 
   #onLine(name: string, line: string): void {
     if (line.includes('heap out of memory')) this.incidents.add(`${name} ran out of heap`);
     if (!line.includes('"peer is not live"')) return;
-    const { peer } = JSON.parse(line) as { readonly peer: string };
+    const { peer } = JSON.parse(line).data as { readonly peer: string };
     const isRunning = this.#nodes.some((node) => node.name === peer && node.state === 'ready');
     if (isRunning) this.incidents.add(`${peer} was declared down`);
   }

@@ -103,7 +103,7 @@ export function runProbe(
     const run = async (): Promise<void> => {
       await probe.run({ ...scope, cluster, keys, attempt });
       // A node that is still busy with the probe must be declared down now, not in the next probe.
-      await cluster.start();
+      await cluster.waitUntilReady(end.signal);
     };
     await Promise.race([run(), once(end.signal, 'abort')]).catch((error: unknown) =>
       cluster.incidents.add(String(error).replace(/\s+/g, ' ').slice(0, 200)),

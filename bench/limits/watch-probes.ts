@@ -1,4 +1,4 @@
-/** Probes of the limits on watches. Key counts in the descriptions assume a million loaded keys. */
+/** Probes of the limits on watches. The descriptions assume a million keys; most loads scale with them. */
 import assert from 'node:assert/strict';
 import { WatchRequest, type WatchResponse } from '../../generated/quorate/v1/key_value.ts';
 import { keyBytesMax, streamsPerConnectionMax } from '../../src/base/limits.ts';
@@ -85,12 +85,12 @@ export const watchProbes: readonly Probe[] = [
   {
     name: 'watch-one-key',
     load: '10,000 watchers opened at once on one key, then a change',
-    run: (scope) => broadcast(scope, 10_000, smallValue.text),
+    run: (scope) => broadcast(scope, scope.keys / 100, smallValue.text),
   },
   {
     name: 'watch-large-value',
     load: 'a 1 MiB value sent to 1,000 watchers',
-    run: (scope) => broadcast(scope, 1_000, largeValue.text),
+    run: (scope) => broadcast(scope, scope.keys / 1_000, largeValue.text),
   },
   {
     name: 'watch-prefixes',
