@@ -61,6 +61,7 @@ describe('large imports', () => {
     const running = Promise.allSettled([start(requestsInFlightMax), start(requestsInFlightMax)]);
     await assert.rejects(cluster.time.settle(start(1)), {
       code: 'OVERLOADED',
+      message: /already importing 16384 entries/,
       mayHaveApplied: false,
     });
     await cluster.time.settle(running);
