@@ -95,7 +95,7 @@ async function fillPipelines(scope: ProbeScope, count: number): Promise<void> {
   const request = pipeline((id) => keyAt(id % scope.keys, scope.keys));
   await scope.attempt(count, async () => {
     const answers: PipelineResponse['answers'] = [];
-    for await (const message of messagesIn([await send(session, request)], Infinity)) {
+    for await (const message of messagesIn([await send(session, request)], {}, Infinity)) {
       answers.push(...PipelineResponse.decode(message).answers);
     }
     assert.equal(answers.length, pipelineCallsMax);

@@ -4,6 +4,11 @@ import type { Clock } from './clock.ts';
 /** The work allowed per event loop iteration. A unit is about 0.1 ms, the cost of a small message. */
 const workMax = 128;
 
+/** The work of encoding or decoding some bytes. */
+export function workOfBytes(bytes: number): number {
+  return bytes / 4_096;
+}
+
 /**
  * Spreads a burst of work over event loop iterations, in FIFO order, so that heartbeats and other
  * requests are served in between. Outside a burst, work runs at once.

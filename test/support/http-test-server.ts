@@ -16,6 +16,7 @@ import { type HttpHandler, httpHandler } from '../../src/server/api/http/core/ht
 import { KnownHosts } from '../../src/server/api/http/core/known-hosts.ts';
 import type { Route } from '../../src/server/api/http/core/route.ts';
 import { httpRoutes } from '../../src/server/api/http/routes/routes.ts';
+import { ClientPacer } from '../../src/server/api/request/client-pacer.ts';
 import type { EngineService, EngineStats, Handlers } from '../../src/server/api/request/engine.ts';
 import { RequestQuota } from '../../src/server/api/request/request-quota.ts';
 import { ResponseQuota } from '../../src/server/api/request/response-quota.ts';
@@ -131,6 +132,7 @@ export class HttpTestServer {
       transportClock: new SystemClock(),
       requestQuota,
       responseQuota: this.responseQuota,
+      pacer: new ClientPacer(new SystemClock()),
       guard: { requireUser: () => undefined },
       hosts: new KnownHosts(['node0.example', 'shop.example']),
       routes: [...more, ...httpRoutes(components)],

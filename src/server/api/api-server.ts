@@ -19,13 +19,14 @@ import { httpHandler } from './http/core/http-handler.ts';
 import { KnownHosts } from './http/core/known-hosts.ts';
 import { httpRoutes } from './http/routes/routes.ts';
 import { Metrics } from './metrics/metrics.ts';
+import { ClientPacer } from './request/client-pacer.ts';
 import { type JoinError, rejectUntilJoined } from './request/reject-until-joined.ts';
 import { RequestQuota } from './request/request-quota.ts';
 import { ResponseQuota } from './request/response-quota.ts';
 import type { PortTls } from './request/tls-sockets.ts';
 import { WorkerPool, type WorkerPoolComponents } from './workers/worker-pool.ts';
 
-interface ApiServerComponents extends Omit<GrpcServerComponents, 'responseQuota'> {
+interface ApiServerComponents extends Omit<GrpcServerComponents, 'responseQuota' | 'pacer'> {
   readonly random: Random;
   readonly joinError: JoinError;
   readonly memoryBytes?: number;
@@ -60,7 +61,9 @@ export class ApiServer {
       audit,
       proofOf: (peer) => this.proofOf(peer),
     });
-    const handlers = guard.guarded(rejectUntilJoined(given.engine.handlers, given.joinError));
+    const pacer = new ClientPacer(clock);
+    const paced = pacer.paceResults(given.engine.handlers);
+    const handlers = guard.guarded(rejectUntilJoined(paced, given.joinError));
     const metrics = new Metrics(given.clock, given.engine, handlers, () => ({
       connections: this.#listener.connections + (this.#workers?.connections ?? 0),
       unreadBytes: responseQuota.bytes,
@@ -68,7 +71,7 @@ export class ApiServer {
       certificateRenewalMs: tls && renewalDueOf(tls.identity.current),
       certificateExpiryMs: tls && chainExpiryMs(tls.identity.current),
     }));
-    const components = { ...given, engine: metrics.engine, metrics, responseQuota };
+    const components = { ...given, engine: metrics.engine, metrics, responseQuota, pacer };
     this.#metrics = metrics;
     this.#grpc = new GrpcServer(components);
     const { server, direct } = this.#grpc;

@@ -74,10 +74,7 @@ export function routeHttp2Streams(components: Http2RouterComponents): void {
     if (!isGrpc(headers)) return void servePlain?.call(server, stream, headers, ...rest);
     serveGrpc?.call(server, stream, headers, ...rest);
     const isStreamed = requestStreamPaths.includes(headers[':path'] ?? '');
-    // gRPC clients report this code as RESOURCE_EXHAUSTED.
-    requestQuota?.watch(stream, isStreamed, () =>
-      stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM),
-    );
+    requestQuota?.watch(stream, isStreamed, () => refuse(stream));
   };
   const pacer = new Pacer(clock);
   const servePaced: StreamListener = (stream, ...rest) => {
@@ -87,6 +84,8 @@ export function routeHttp2Streams(components: Http2RouterComponents): void {
   };
   server?.on('stream', (stream, headers, ...rest) => {
     const { session } = stream;
+    const [, rawHeaders = []] = rest as [flags?: number, rawHeaders?: string[]];
+    requestQuota?.watchHeaders(stream, rawHeaders, refuse);
     const protocol = isGrpc(headers) ? 'grpc' : 'http';
     if (session !== undefined) keepalives.get(session)?.onRequest(protocol);
     const fallBack = (): void => {
@@ -100,6 +99,11 @@ export function routeHttp2Streams(components: Http2RouterComponents): void {
     if (direct === undefined) fallBack();
     else direct.serve(stream, headers, fallBack);
   });
+}
+
+/** gRPC clients report this code as RESOURCE_EXHAUSTED. */
+function refuse(stream: ServerHttp2Stream): void {
+  stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
 }
 
 /** gRPC-Web is a different protocol. Like methods other than POST, the HTTP handler rejects it. */

@@ -1,9 +1,7 @@
 import { Queue } from '../../base/queue.ts';
 import type { Clock } from '../../runtime/clock.ts';
-import { Pacer } from '../../runtime/pacer.ts';
+import { Pacer, workOfBytes } from '../../runtime/pacer.ts';
 
-/** Encoding this many bytes of events costs as much as a message. */
-const bytesPerWork = 4 * 1024;
 /** Smaller messages do not wait for memory, so stalled clients cannot hold them up. */
 const smallBytesMax = 16 * 1024;
 
@@ -23,7 +21,7 @@ export class SendPacer {
 
   /** Resolves when the caller may process this many bytes of events. */
   pace(bytes = 0): Promise<void> {
-    return new Promise((resolve) => this.#pacer.run(resolve, 1 + bytes / bytesPerWork));
+    return new Promise((resolve) => this.#pacer.run(resolve, 1 + workOfBytes(bytes)));
   }
 
   /** Resolves when a message may be sent, with a function to call once it has been. */

@@ -14,6 +14,7 @@ import { SystemRandom } from '../../../src/runtime/system-random.ts';
 import { ClientListener } from '../../../src/server/api/client-listener.ts';
 import { createServer } from '../../../src/server/api/grpc/create-server.ts';
 import { GrpcServer } from '../../../src/server/api/grpc/grpc-server.ts';
+import { ClientPacer } from '../../../src/server/api/request/client-pacer.ts';
 import { envelope } from '../../../src/server/api/request/envelopes.ts';
 import { RequestQuota, type Upload } from '../../../src/server/api/request/request-quota.ts';
 import { TunnelPort } from '../../../src/server/api/workers/tunnel-port.ts';
@@ -42,7 +43,14 @@ async function setUp(context: TestContext, hasWorker: boolean) {
   const api = new HttpTestServer();
   const { engine, responseQuota } = api;
   const requestQuota = new ObservedQuota();
-  const grpc = new GrpcServer({ clock, transportClock: clock, logger, responseQuota, engine });
+  const grpc = new GrpcServer({
+    clock,
+    transportClock: clock,
+    logger,
+    responseQuota,
+    engine,
+    pacer: new ClientPacer(clock),
+  });
   const shared = { clock, logger, onRequest: api.handler([], requestQuota) };
   const { server, direct } = grpc;
   const main = new ClientListener({ ...shared, server, direct, requestQuota });

@@ -2,19 +2,11 @@ import type {
   Server,
   ServerWritableStream,
   ServiceDefinition,
-  sendUnaryData,
   UntypedHandleCall,
   UntypedServiceImplementation,
 } from '@grpc/grpc-js';
-import { QuorateError } from '../../../base/quorate-error.ts';
 import { methods } from '../../../wire/methods.ts';
-import {
-  callerOf,
-  contextOf,
-  type HandlerComponents,
-  statusOf,
-  type UnaryCall,
-} from '../request/call-context.ts';
+import { callerOf, contextOf, type HandlerComponents, statusOf } from '../request/call-context.ts';
 import type { Handlers, StreamHandler, UnaryHandler } from '../request/engine.ts';
 import { Delivery } from '../request/response-quota.ts';
 import type { DirectMethod } from './direct-calls.ts';
@@ -41,61 +33,36 @@ export function bindMethods(
       continue;
     }
     const handler = handlers[name as keyof Handlers];
-    const decode = deferErrors<unknown>(method.requestDeserialize);
-    service[name] = {
-      ...method,
-      requestDeserialize: decode,
-      // Handlers encode responses themselves, because the response quota needs their size.
-      responseSerialize: (bytes: Buffer) => bytes,
-    };
-    const encode = method.responseSerialize as (response: unknown) => Buffer;
+    // Handlers run the codecs themselves: in their turn, with errors as statuses, and with the sizes
+    // that the quotas need.
+    const asIs = (bytes: Buffer) => bytes;
+    service[name] = { ...method, requestDeserialize: asIs, responseSerialize: asIs };
+    const codec = { decode: method.requestDeserialize, encode: method.responseSerialize } as Codec;
     if (method.responseStream) {
       const streamed = handler as StreamHandler<unknown, unknown>;
-      implementation[name] = serverStream(components, streamed, encode);
+      implementation[name] = serverStream(components, streamed, codec);
       continue;
     }
-    const handle = unary(components, handler as UnaryHandler<unknown, unknown>, encode);
+    const handle = unary(components, handler as UnaryHandler<unknown, unknown>, codec);
     implementation[name] = handle;
-    direct.set(method.path, { decode, handle });
+    direct.set(method.path, handle);
   }
   server.addService(service, implementation);
   return direct;
 }
 
-/**
- * Carries a decoding error to the handler. If the decoder threw, grpc-js would respond with
- * INTERNAL and no details.
- */
-class InvalidRequest {
-  readonly error: QuorateError;
-
-  constructor(error: QuorateError) {
-    this.error = error;
-  }
-}
-
-function deferErrors<Request>(decode: (bytes: Buffer) => Request) {
-  return (bytes: Buffer): Request | InvalidRequest => {
-    try {
-      return decode(bytes);
-    } catch (error: unknown) {
-      return new InvalidRequest(QuorateError.from(error));
-    }
-  };
-}
-
-function requireValid<Request>(request: Request | InvalidRequest): Request {
-  if (request instanceof InvalidRequest) throw request.error;
-  return request;
+interface Codec<Request = unknown, Response = unknown> {
+  readonly decode: (bytes: Buffer) => Request;
+  readonly encode: (response: Response) => Buffer;
 }
 
 /** Adapts a unary handler to grpc-js and charges its response to the quota. */
 export function unary<Request, Response>(
   components: HandlerComponents,
   handle: UnaryHandler<Request, Response>,
-  encode: (response: Response) => Buffer,
-): (call: UnaryCall<Request>, callback: sendUnaryData<Buffer>) => void {
-  const { responseQuota } = components;
+  { decode, encode }: Codec<Request, Response>,
+): DirectMethod {
+  const { pacer, responseQuota } = components;
   return (call, callback) => {
     const fail = (thrown: unknown) => callback(statusOf(thrown, components.logger));
     const send = (response: Response) => {
@@ -112,10 +79,17 @@ export function unary<Request, Response>(
         fail(thrown);
       }
     };
+    const start = () => {
+      if (call.cancelled) return;
+      try {
+        responseQuota.requireCapacity();
+        Promise.resolve(handle(decode(call.request), contextOf(call, components))).then(send, fail);
+      } catch (thrown: unknown) {
+        fail(thrown);
+      }
+    };
     try {
-      responseQuota.requireCapacity();
-      const response = handle(requireValid(call.request), contextOf(call, components));
-      Promise.resolve(response).then(send, fail);
+      pacer.admit(call.request.length, start);
     } catch (thrown: unknown) {
       fail(thrown);
     }
@@ -126,8 +100,8 @@ export function unary<Request, Response>(
 function serverStream<Request, Response>(
   components: HandlerComponents,
   handle: StreamHandler<Request, Response>,
-  encode: (response: Response) => Buffer,
-): (call: ServerWritableStream<Request, Buffer>) => void {
+  { decode, encode }: Codec<Request, Response>,
+): (call: ServerWritableStream<Buffer, Buffer>) => void {
   const { responseQuota } = components;
   return (call) => {
     const delivery = new Delivery(call);
@@ -145,7 +119,7 @@ function serverStream<Request, Response>(
         onCancel: (callback: () => void) => call.once('cancelled', callback),
         caller: callerOf(call),
       };
-      for await (const response of handle(requireValid(call.request), context)) {
+      for await (const response of handle(decode(call.request), context)) {
         if (call.cancelled || call.destroyed) return;
         const bytes = encode(response);
         // Later messages reuse the capacity released by the previous one.

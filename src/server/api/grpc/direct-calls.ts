@@ -9,10 +9,7 @@ import { peerOf } from '../request/peer-of.ts';
 import { timeoutMsOf } from './grpc-timeout.ts';
 
 /** A unary method that the fast path can serve. */
-export interface DirectMethod {
-  readonly decode: (bytes: Buffer) => unknown;
-  readonly handle: (call: UnaryCall<unknown>, callback: sendUnaryData<Buffer>) => void;
-}
+export type DirectMethod = (call: UnaryCall, callback: sendUnaryData<Buffer>) => void;
 
 const responseHeaders = {
   ':status': 200,
@@ -91,14 +88,14 @@ export class DirectCalls {
 }
 
 /** Implements the part of grpc-js's call interface that handlers use. */
-class DirectCall implements UnaryCall<unknown> {
+class DirectCall implements UnaryCall {
   readonly #stream: ServerHttp2Stream;
   readonly #headers: IncomingHttpHeaders;
   readonly #deadlineMs: number;
   readonly #deadlines: Deadlines<DirectCall>;
   readonly #deadline: Deadline<DirectCall> | undefined;
   readonly #onCancelled: (() => void)[] = [];
-  request: unknown;
+  request: Buffer = noBytes;
   cancelled = false;
 
   constructor(
@@ -136,9 +133,9 @@ class DirectCall implements UnaryCall<unknown> {
     this.#onCancelled.push(callback);
   }
 
-  run({ decode, handle }: DirectMethod, message: Buffer): void {
+  run(handle: DirectMethod, message: Buffer): void {
     if (this.#isFinished()) return;
-    this.request = decode(message);
+    this.request = message;
     handle(this, (error, bytes) => {
       if (error !== null) {
         const { code = 2, details = '', metadata } = error;
@@ -183,6 +180,8 @@ class DirectCall implements UnaryCall<unknown> {
     for (const callback of this.#onCancelled) callback();
   };
 }
+
+const noBytes = Buffer.alloc(0);
 
 function sendOk(this: ServerHttp2Stream): void {
   this.sendTrailers(ok);

@@ -5,6 +5,7 @@ import type { CallContext, Caller } from '../../../model/request.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Logger } from '../../../runtime/logger.ts';
 import { errorToWire, statusDetailsKey } from '../../../wire/error-status.ts';
+import type { ClientPacer } from './client-pacer.ts';
 import type { ResponseQuota } from './response-quota.ts';
 
 /** Converts gRPC calls to handler contexts, and handler errors to gRPC statuses. */
@@ -23,11 +24,12 @@ export interface HandlerComponents {
   readonly transportClock: Clock;
   readonly logger: Logger;
   readonly responseQuota: ResponseQuota;
+  readonly pacer: Pick<ClientPacer, 'admit'>;
 }
 
-/** A unary call from grpc-js, the fast path or a worker process. */
-export interface UnaryCall<Request>
-  extends Pick<ServerUnaryCall<Request, Buffer>, 'request' | 'cancelled' | 'getDeadline'>,
+/** A unary call from grpc-js, the fast path or a worker process. Its request is still encoded. */
+export interface UnaryCall
+  extends Pick<ServerUnaryCall<Buffer, Buffer>, 'request' | 'cancelled' | 'getDeadline'>,
     CallerSource {
   /** Despite its name, this event also fires after a response has been written to the socket. */
   on(event: 'cancelled', callback: () => void): unknown;
@@ -39,7 +41,7 @@ interface CallerSource {
 }
 
 export function contextOf(
-  call: UnaryCall<unknown>,
+  call: UnaryCall,
   { transportClock }: Pick<HandlerComponents, 'transportClock'>,
 ): CallContext {
   return {

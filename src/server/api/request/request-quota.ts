@@ -1,6 +1,8 @@
 import type { ServerHttp2Stream } from 'node:http2';
 import { requestBytesInFlightMax } from '../../../base/limits.ts';
 
+const usualHeaderBytesMax = 4 * 1024;
+
 /** A partly received request. */
 export interface Upload {
   /** Bytes received so far. */
@@ -23,10 +25,11 @@ export class RequestQuota {
     this.#uploads.add(upload);
     upload.bytes += bytes;
     this.#bytes += bytes;
-    if (this.#bytes <= requestBytesInFlightMax) return;
-    const [oldest = upload] = this.#uploads;
-    this.close(oldest);
-    oldest.giveUp();
+    while (this.#bytes > requestBytesInFlightMax) {
+      const [oldest = upload] = this.#uploads;
+      this.close(oldest);
+      oldest.giveUp();
+    }
   }
 
   /** Releases a completed or abandoned upload. */
@@ -34,6 +37,21 @@ export class RequestQuota {
     this.#bytes -= upload.bytes;
     upload.bytes = 0;
     this.#uploads.delete(upload);
+  }
+
+  /** Charges unusually large headers until their request has been received. */
+  watchHeaders(
+    stream: ServerHttp2Stream,
+    rawHeaders: readonly string[],
+    refuse: (stream: ServerHttp2Stream) => void,
+  ): void {
+    if (stream.endAfterHeaders) return;
+    let bytes = 0;
+    for (const text of rawHeaders) bytes += text.length;
+    if (bytes <= usualHeaderBytesMax) return;
+    const upload = { bytes: 0, giveUp: () => refuse(stream) };
+    for (const event of ['end', 'close']) stream.once(event, () => this.close(upload));
+    this.add(upload, bytes);
   }
 
   /**

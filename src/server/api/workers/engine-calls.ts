@@ -9,7 +9,7 @@ import type { ForwardedFailure } from './forwarded-calls.ts';
 import { encodeCall } from './forwarded-request.ts';
 import { type FrameSocket, frameKinds } from './frame-socket.ts';
 
-type Callback = Parameters<DirectMethod['handle']>[1];
+type Callback = Parameters<DirectMethod>[1];
 
 /** The worker's side of unary calls: forwards requests to the engine without decoding them. */
 export class EngineCalls {
@@ -23,13 +23,11 @@ export class EngineCalls {
 
   /** Forwarding handlers for {@link DirectCalls}. A path's index identifies its method. */
   methodsAt(paths: readonly string[]): ReadonlyMap<string, DirectMethod> {
-    const decode = (bytes: Buffer) => bytes;
-    return new Map(
-      paths.map((path, method) => {
-        const handle: DirectMethod['handle'] = (call, callback) =>
-          this.#forward(method, call as UnaryCall<Buffer>, callback);
-        return [path, { decode, handle }];
-      }),
+    return new Map<string, DirectMethod>(
+      paths.map((path, method) => [
+        path,
+        (call, callback) => this.#forward(method, call, callback),
+      ]),
     );
   }
 
@@ -45,7 +43,7 @@ export class EngineCalls {
     this.#open.get(number)?.({ code, details, metadata } as never);
   }
 
-  #forward(method: number, call: UnaryCall<Buffer>, callback: Callback): void {
+  #forward(method: number, call: UnaryCall, callback: Callback): void {
     const { clock, logger, frames, connectionOf } = this.#components;
     const connection = connectionOf(call.getPeer());
     // The connection has just closed.

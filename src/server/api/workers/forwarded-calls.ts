@@ -14,7 +14,7 @@ export class ForwardedCalls {
     this.#components = components;
   }
 
-  /** Decodes and starts a call. */
+  /** Starts a call. */
   take(number: number, body: Buffer): void {
     const { clock, frames, methods, peerOf } = this.#components;
     const forwarded = decodeCall(body);
@@ -22,10 +22,9 @@ export class ForwardedCalls {
     const peer = peerOf(forwarded.connection);
     // The worker has already reported the connection closed.
     if (method === undefined || peer === undefined) return;
-    const request = method.decode(forwarded.message);
-    const call = new ForwardedCall(forwarded, { request, peer, nowMs: clock.realtimeMs() });
+    const call = new ForwardedCall(forwarded, { peer, nowMs: clock.realtimeMs() });
     this.#open.set(number, call);
-    method.handle(call, (error, bytes) => {
+    method(call, (error, bytes) => {
       if (call.cancelled) return;
       if (error === null) return frames.send(frameKinds.answer, number, bytes ?? undefined);
       const { code, details, metadata } = error;
@@ -64,22 +63,21 @@ export interface ForwardedFailure {
 }
 
 interface Arrival {
-  readonly request: unknown;
   readonly peer: string;
   readonly nowMs: number;
 }
 
 /** Implements the part of grpc-js's call interface that handlers use. */
-class ForwardedCall implements UnaryCall<unknown> {
-  readonly request: unknown;
+class ForwardedCall implements UnaryCall {
+  readonly request: Buffer;
   cancelled = false;
   readonly #authorization: string | undefined;
   readonly #peer: string;
   readonly #deadlineMs: number;
   readonly #onCancelled: (() => void)[] = [];
 
-  constructor({ authorization, leftMs }: ForwardedRequest, { request, peer, nowMs }: Arrival) {
-    this.request = request;
+  constructor({ authorization, leftMs, message }: ForwardedRequest, { peer, nowMs }: Arrival) {
+    this.request = message;
     this.#authorization = authorization;
     this.#peer = peer;
     this.#deadlineMs = nowMs + leftMs;

@@ -13,6 +13,7 @@ import { SystemClock } from '../../../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../../../src/runtime/system-random.ts';
 import { ClientListener } from '../../../../src/server/api/client-listener.ts';
 import { GrpcServer } from '../../../../src/server/api/grpc/grpc-server.ts';
+import { ClientPacer } from '../../../../src/server/api/request/client-pacer.ts';
 import { envelope } from '../../../../src/server/api/request/envelopes.ts';
 import { ResponseQuota } from '../../../../src/server/api/request/response-quota.ts';
 import { WorkerPool } from '../../../../src/server/api/workers/worker-pool.ts';
@@ -87,6 +88,7 @@ describe('a call on the unary fast path', () => {
         transportClock: clock,
         logger: silentLogger,
         responseQuota,
+        pacer: new ClientPacer(clock),
         engine,
       };
       const { server, direct } = new GrpcServer(components);

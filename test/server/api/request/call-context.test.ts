@@ -7,6 +7,7 @@ import { QuorateError } from '../../../../src/base/quorate-error.ts';
 import type { CallContext } from '../../../../src/model/request.ts';
 import { silentLogger } from '../../../../src/runtime/logger.ts';
 import { unary } from '../../../../src/server/api/grpc/bind-methods.ts';
+import { ClientPacer } from '../../../../src/server/api/request/client-pacer.ts';
 import { ResponseQuota } from '../../../../src/server/api/request/response-quota.ts';
 import { errorFromWire, statusDetailsKey } from '../../../../src/wire/error-status.ts';
 import { SimulatedHost, SimulatedTime } from '../../../support/simulated-time.ts';
@@ -20,13 +21,18 @@ const responseQuota = new ResponseQuota(transportClock, { cutOff: () => undefine
 /** Calls a handler as gRPC does. */
 function call(handle: Handle, deadline: Date | number, request = 'request') {
   const emitter = new EventEmitter();
-  const fields = { request, getDeadline: () => deadline, getPeer: () => '' };
-  const fake = Object.assign(emitter, fields) as unknown as ServerUnaryCall<string, Buffer>;
+  const fields = { request: Buffer.from(request), getDeadline: () => deadline, getPeer: () => '' };
+  const fake = Object.assign(emitter, fields) as unknown as ServerUnaryCall<Buffer, Buffer>;
   const answer = new Promise<Answer>((resolve) => {
     const handler = unary(
-      { transportClock, logger: silentLogger, responseQuota },
+      {
+        transportClock,
+        logger: silentLogger,
+        responseQuota,
+        pacer: new ClientPacer(transportClock),
+      },
       handle,
-      Buffer.from,
+      { decode: String, encode: Buffer.from },
     );
     handler(fake, (error, response) => resolve({ error, response: response?.toString() }));
   });

@@ -7,6 +7,7 @@ import type { Clock } from '../../../../runtime/clock.ts';
 import type { Logger } from '../../../../runtime/logger.ts';
 import type { Authorizer } from '../../auth/authorizer.ts';
 import { handlerTimeoutMs, toHandlerError } from '../../request/call-context.ts';
+import type { ClientPacer } from '../../request/client-pacer.ts';
 import { peerOf } from '../../request/peer-of.ts';
 import type { RequestQuota } from '../../request/request-quota.ts';
 import type { ResponseQuota } from '../../request/response-quota.ts';
@@ -29,8 +30,11 @@ export interface HttpComponents {
   readonly guard: Pick<Authorizer, 'requireUser'>;
   readonly routes: readonly Route[];
   readonly requestQuota: RequestQuota;
+  readonly pacer: Pick<ClientPacer, 'admit'>;
   readonly responseQuota: ResponseQuota;
 }
+
+const gzipRatioMax = 1_032;
 
 /** Receives every request that is not gRPC, including those that expect `100-continue`. */
 export type HttpHandler = (request: IncomingMessage, response: ServerResponse) => void;
@@ -44,7 +48,7 @@ export type HttpHandler = (request: IncomingMessage, response: ServerResponse) =
  * `Host` header must also be known, which prevents DNS rebinding; see {@link KnownHosts}.
  */
 export function httpHandler(components: HttpComponents): HttpHandler {
-  const { logger, hosts, guard, responseQuota, transportClock: clock } = components;
+  const { logger, hosts, guard, pacer, responseQuota, transportClock: clock } = components;
   const bodies = new Bodies(components.transportClock, components.requestQuota);
   const deliveries = new Deliveries(responseQuota);
   const table = new RouteTable(components.routes);
@@ -59,7 +63,7 @@ export function httpHandler(components: HttpComponents): HttpHandler {
     line
       .enter(response)
       .then(() =>
-        dispatch({ clock, hosts, guard, bodies, table, responseQuota }, request, response),
+        dispatch({ clock, hosts, guard, bodies, table, pacer, responseQuota }, request, response),
       )
       .catch((thrown: unknown) => errorResponse(toHandlerError(thrown, logger)))
       .then((result) => result && sendResponse(request, response, result, responseQuota, delivery))
@@ -76,12 +80,13 @@ interface DispatchComponents {
   readonly guard: HttpComponents['guard'];
   readonly bodies: Bodies;
   readonly table: RouteTable;
+  readonly pacer: HttpComponents['pacer'];
   readonly responseQuota: ResponseQuota;
 }
 
 /** @returns `undefined` if the client disconnected. */
 async function dispatch(
-  { clock, hosts, guard, bodies, table, responseQuota }: DispatchComponents,
+  { clock, hosts, guard, bodies, table, pacer, responseQuota }: DispatchComponents,
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<HttpResponse | undefined> {
@@ -106,15 +111,7 @@ async function dispatch(
   if (bodyError !== undefined) return bodyError;
   const query = parseQuery(search, route.parameters);
   const timeoutMs = timeoutIn(headers['connect-timeout-ms']);
-  let body: Buffer | HttpResponse | undefined = Buffer.alloc(0);
-  if (route.bodyBytesMax !== undefined) {
-    const sendContinue = () => {
-      if (headers.expect !== undefined) response.writeContinue();
-    };
-    body = await bodies.read(request, route.bodyBytesMax, sendContinue);
-    if (encoding === 'gzip' && Buffer.isBuffer(body))
-      body = decompressBody(body, route.bodyBytesMax);
-  }
+  const body = await receiveBody({ bodies, pacer }, route, encoding, request, response);
   if (!Buffer.isBuffer(body)) return body;
   const context: CallContext = {
     timeoutMs: timeoutMs === undefined ? timeoutMsDefault : handlerTimeoutMs(timeoutMs),
@@ -143,6 +140,33 @@ async function dispatch(
   const result = await route.handle(routeRequest);
   if (result.body instanceof Uint8Array) responseQuota.requireCapacityFor(result.body.length);
   return result;
+}
+
+/**
+ * Reads the body, if the route takes one, and waits for the request's turn.
+ *
+ * @returns the decompressed body, an error response, or `undefined` if the client aborted.
+ */
+async function receiveBody(
+  { bodies, pacer }: Pick<DispatchComponents, 'bodies' | 'pacer'>,
+  { bodyBytesMax, isProbe }: Route,
+  encoding: string,
+  request: IncomingMessage,
+  response: ServerResponse,
+): Promise<Buffer | HttpResponse | undefined> {
+  const sendContinue = () => {
+    if (request.headers.expect !== undefined) response.writeContinue();
+  };
+  const body =
+    bodyBytesMax === undefined
+      ? Buffer.alloc(0)
+      : await bodies.read(request, bodyBytesMax, sendContinue);
+  if (!Buffer.isBuffer(body) || isProbe === true) return body;
+  const isGzip = encoding === 'gzip' && bodyBytesMax !== undefined;
+  // The decompressed size is not known yet.
+  const bytes = isGzip ? Math.min(body.length * gzipRatioMax, bodyBytesMax) : body.length;
+  await new Promise<void>((resolve) => pacer.admit(bytes, resolve));
+  return isGzip ? decompressBody(body, bodyBytesMax) : body;
 }
 
 interface RequestTarget {
