@@ -29,9 +29,9 @@ export function sessionStore<Store extends object>(
   /** The IDs of session objects that were loaded or saved. Saving one again never recreates it. */
   const storedAs = new WeakMap<object, string | undefined>();
   const get = async (id: string): Promise<unknown> => {
-    const found = await client.get<string>(prefix + id);
-    if (found === undefined) return null;
-    const session: object = JSON.parse(found);
+    const { value, expireTimeMs } = await client.getEntry<string>(prefix + id);
+    if (value === undefined) return null;
+    const session = records.parse(value, expireTimeMs);
     storedAs.set(session, id);
     return session;
   };
@@ -43,8 +43,8 @@ export function sessionStore<Store extends object>(
   };
   const all = async (): Promise<unknown> => {
     const sessions: Record<string, unknown> = Object.create(null);
-    for await (const { key, value } of prefixView(client, prefix).list())
-      sessions[key] = JSON.parse(value);
+    for await (const { key, value, expireTimeMs } of prefixView(client, prefix).list())
+      sessions[key] = records.parse(value, expireTimeMs);
     return sessions;
   };
   const length = async (): Promise<number> => {

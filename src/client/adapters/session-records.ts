@@ -1,5 +1,6 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { Clock } from '../../runtime/clock.ts';
+import { formatTime } from '../../runtime/format-time.ts';
 import type { QuorateClient } from '../quorate-client.ts';
 import { ttlOf } from './lifetime.ts';
 
@@ -13,8 +14,10 @@ export type SessionClient = Pick<QuorateClient, 'get' | 'getEntry' | 'put' | 'de
 /** Conditional writes need this level whatever the client's default is. */
 const quorum = { consistency: 'QUORUM' } as const;
 const updateAttemptsMax = 50;
+/** How far write latency and clock skew can move a key's expiry time past its cookie's. */
+const expirySlackMs = 5_000;
 
-/** Writes sessions as JSON text that expires with their cookie. */
+/** Stores sessions as JSON text that expires with their cookie. */
 export class SessionRecords {
   readonly #client: SessionClient;
   readonly #clock: Clock;
@@ -24,6 +27,19 @@ export class SessionRecords {
     this.#client = client;
     this.#clock = clock;
     this.#ttlMsDefault = ttlMsDefault;
+  }
+
+  /**
+   * Decodes a stored session. The 0.1.0 adapter extended the key's TTL on a touch but kept the stored
+   * cookie. Such a cookie gets the key's expiry time, or saving it would end the session early.
+   */
+  parse(stored: string, expireTimeMs: number | undefined): WebSession {
+    const session: WebSession = JSON.parse(stored);
+    const expiresAtMs = expiryOf(session);
+    const slackMs = expiresAtMs > this.#clock.realtimeMs() ? expirySlackMs : 0;
+    const isStale = expireTimeMs !== undefined && expireTimeMs > expiresAtMs + slackMs;
+    if (!isStale) return session;
+    return { ...session, cookie: { ...session.cookie, expires: formatTime(expireTimeMs) } };
   }
 
   /** Stores a session unconditionally, or deletes it if its cookie has expired. */
@@ -70,16 +86,20 @@ export class SessionRecords {
     });
   }
 
-  #ttlOf({ cookie }: Partial<WebSession>): number | undefined {
-    const expires = cookie?.expires || undefined;
-    // biome-ignore lint/style/noRestrictedGlobals: parsing does not read the clock
-    const expiresAtMs = typeof expires === 'string' ? Date.parse(expires) : Number(expires);
+  #ttlOf(session: Partial<WebSession>): number | undefined {
     return (
-      ttlOf(expiresAtMs - this.#clock.realtimeMs()) ??
-      ttlOf(cookie?.originalMaxAge) ??
+      ttlOf(expiryOf(session) - this.#clock.realtimeMs()) ??
+      ttlOf(session.cookie?.originalMaxAge) ??
       ttlOf(this.#ttlMsDefault)
     );
   }
+}
+
+/** The cookie's expiry time in Unix milliseconds; NaN if it has none. */
+function expiryOf({ cookie }: Partial<WebSession>): number {
+  const expires = cookie?.expires || undefined;
+  // biome-ignore lint/style/noRestrictedGlobals: parsing does not read the clock
+  return typeof expires === 'string' ? Date.parse(expires) : Number(expires);
 }
 
 function withCookie(stored: string, cookie: unknown): string {

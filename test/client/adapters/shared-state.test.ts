@@ -41,6 +41,14 @@ describe('a request that changes its session', () => {
     assert.equal(await userOf('logout'), undefined);
   });
 
+  it('does not undo a logout that regenerates the session', async () => {
+    const { save, otherProcess } = await begin('regenerated');
+    const store = Object.assign(otherProcess, { generate: () => undefined });
+    await promisify(store.regenerate).call(store, { sessionID: 'regenerated' } as never);
+    await save('after');
+    assert.equal(await userOf('regenerated'), undefined);
+  });
+
   it('saves a session that expired meanwhile', async () => {
     const { save } = await begin('expired');
     await client.put('session:expired', '{}', { ttlMs: 1 });
@@ -57,6 +65,48 @@ describe('a request that changes its session', () => {
     await Promise.all(Array.from({ length: 60 }, () => save('eve')));
     await Promise.all(Array.from({ length: 60 }, () => save('eve')));
     assert.equal(await userOf('busy'), 'eve');
+  });
+});
+
+describe('a session that the 0.1.0 adapter kept alive without updating its cookie', () => {
+  const dayMs = 86_400_000;
+
+  async function load(id: string, expiresInMs: number) {
+    const cookie = { originalMaxAge: dayMs, expires: new Date(Date.now() + expiresInMs) };
+    await client.put(`session:${id}`, JSON.stringify({ cookie, user: 'ada' }), { ttlMs: dayMs });
+    const store = sessionStore(session, client);
+    const loaded = (await promisify(store.get)(id)) as session.SessionData;
+    return { store, loaded };
+  }
+
+  async function assertLivesForADay(id: string): Promise<void> {
+    const { value, expireTimeMs = 0 } = await client.getEntry<string>(`session:${id}`);
+    assert.equal(JSON.parse(value ?? '{}').user, 'ada');
+    assert.ok(Math.abs(expireTimeMs - Date.now() - dayMs) < 60_000);
+  }
+
+  for (const expiresInMs of [-60_000, 60_000]) {
+    it(`keeps its lifetime if the cookie says ${expiresInMs} ms`, async () => {
+      for (const method of ['set', 'touch'] as const) {
+        const { store, loaded } = await load('touched', expiresInMs);
+        await promisify(store[method])('touched', loaded);
+        await assertLivesForADay('touched');
+      }
+    });
+  }
+
+  it('can be copied from all() and saved with its real expiry time', async () => {
+    const { store } = await load('listed', -60_000);
+    const all = (await promisify(store.all)()) as Record<string, session.SessionData>;
+    await promisify(store.set)('copy', all['listed'] ?? assert.fail('not listed'));
+    await assertLivesForADay('copy');
+  });
+
+  it('still ends when the application expires its cookie', async () => {
+    const { store, loaded } = await load('ended', -60_000);
+    loaded.cookie.expires = new Date(0);
+    await promisify(store.set)('ended', loaded);
+    assert.equal(await client.get('session:ended'), undefined);
   });
 });
 
