@@ -1,4 +1,6 @@
 import { QuorateError } from '../../base/quorate-error.ts';
+import type { ClockReading } from '../../model/clock-reading.ts';
+import { readClock } from '../../runtime/clock.ts';
 import { drawId } from '../../runtime/random.ts';
 import { jitteredBackoffMs, pause } from '../routing/backoff.ts';
 import type { KeyEntry } from '../transport/responses.ts';
@@ -10,8 +12,8 @@ export type Creation =
       readonly isCreated: true;
       readonly holder: string;
       readonly version: string;
-      /** Lower bound on the key's creation time, by the monotonic clock. */
-      readonly sinceMs: number;
+      /** Lower bound on the key's creation time. */
+      readonly since: ClockReading;
     }
   | { readonly isCreated: false; readonly current: KeyEntry<unknown> };
 
@@ -35,17 +37,17 @@ export async function create(
   const { clock, openWork, process, random } = context;
   openWork.signal.throwIfAborted();
   const holder = `${process}:${drawId(random)}`;
-  let lost: { readonly error: QuorateError; readonly sentAtMs: number } | undefined;
+  let lost: { readonly error: QuorateError; readonly sentAt: ClockReading } | undefined;
   const startMs = clock.monotonicMs();
   for (let tries = 0; ; tries++) {
-    const sentAtMs = clock.monotonicMs();
+    const sentAt = readClock(clock);
     try {
-      return await createOnce(context, key, holder, ttlMs, lost?.sentAtMs ?? sentAtMs);
+      return await createOnce(context, key, holder, ttlMs, lost?.sentAt ?? sentAt);
     } catch (thrown: unknown) {
       const error = QuorateError.from(thrown);
-      if (error.mayHaveApplied) lost ??= { error, sentAtMs };
+      if (error.mayHaveApplied) lost ??= { error, sentAt };
       const deadlineMs =
-        lost === undefined ? startMs + patienceMs : lost.sentAtMs + resolveTimeoutMs;
+        lost === undefined ? startMs + patienceMs : lost.sentAt.monotonicMs + resolveTimeoutMs;
       if (!error.retryable || clock.monotonicMs() >= deadlineMs) throw lost?.error ?? error;
     }
     await pause(context, jitteredBackoffMs(context, tries));
@@ -57,12 +59,12 @@ async function createOnce(
   key: string,
   holder: string,
   ttlMs: number,
-  sinceMs: number,
+  since: ClockReading,
 ): Promise<Creation> {
   const value: HeldValue = { holder };
   const outcome = await keys.put(key, value, { ifAbsent: true, ttlMs });
-  if (outcome.applied) return { isCreated: true, holder, version: outcome.version, sinceMs };
+  if (outcome.applied) return { isCreated: true, holder, version: outcome.version, since };
   const { current } = outcome;
   if (!isHeldBy(holder, current)) return { isCreated: false, current };
-  return { isCreated: true, holder, version: current.version, sinceMs };
+  return { isCreated: true, holder, version: current.version, since };
 }

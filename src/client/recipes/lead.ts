@@ -1,4 +1,5 @@
 import { acquire } from './acquire.ts';
+import { checkOnRead } from './check-on-read.ts';
 import type { RecipeContext } from './context.ts';
 
 /** Options of `QuorateClient.lead`. */
@@ -26,8 +27,8 @@ export async function lead(
     let termSignal: AbortSignal | undefined;
     try {
       const lease = await acquire(context, `lead:${name}`, options);
-      const workSignal =
-        signal === undefined ? lease.signal : AbortSignal.any([signal, lease.signal]);
+      const sources = signal === undefined ? [lease.signal] : [signal, lease.signal];
+      const workSignal = checkOnRead(AbortSignal.any(sources), () => lease.signal.aborted);
       termSignal = workSignal;
       return await lease.hold(() => work(workSignal, lease.token));
     } catch (thrown: unknown) {

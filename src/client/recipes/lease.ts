@@ -1,9 +1,11 @@
 import { QuorateError } from '../../base/quorate-error.ts';
+import type { ClockReading } from '../../model/clock-reading.ts';
 import { leaseMsMax } from '../../model/lease.ts';
-import type { Timer } from '../../runtime/clock.ts';
+import { readClock, type Timer } from '../../runtime/clock.ts';
 import { jitteredBackoffMs, pause } from '../routing/backoff.ts';
 import { abortWith } from '../transport/on-abort.ts';
 import type { WriteOutcome } from '../transport/responses.ts';
+import { checkOnRead } from './check-on-read.ts';
 import { type HeldValue, isHeldBy, type RecipeContext } from './context.ts';
 import type { Creation } from './create.ts';
 
@@ -15,17 +17,24 @@ export interface HeldLock {
    * seen. This stops a holder that was paused past the lock's expiry.
    */
   readonly token: string;
-  /** Aborted before another process can take the lock, or when the client closes. Stop then. */
+  /**
+   * Aborted before another process can take the lock, or when the client closes. Stop then.
+   * `aborted` and `throwIfAborted()` read the clock, so they are correct right after a pause.
+   */
   readonly signal: AbortSignal;
 }
 
 /**
  * A key that one process holds and renews while it works. A TTL frees the key if the holder dies.
  *
- * The holder judges the lease's validity by its own monotonic clock only. Validity is measured from
+ * The holder judges the lease's validity by its own monotonic clock. Validity is measured from
  * before the write was sent and is shorter than the TTL, because clocks drift, and because earlier
  * releases enforce expiry with wall clocks that may differ by 500 ms. A process that is paused past
  * that deadline has lost the lease, whatever responses it finds on resuming.
+ *
+ * The monotonic clock stops while the host is suspended. A wall clock that passes the deadline may
+ * therefore mean a suspension or only a clock step. The next renewal tells them apart; a holder that
+ * checks its signal before then is told that the lease is lost.
  *
  * No timeout can stop a process that is paused between checking the signal and writing. The fencing
  * token covers that case: a resource is safe if it rejects tokens older than the newest it has seen
@@ -39,7 +48,9 @@ export class Lease implements HeldLock {
   readonly #ttlMs: number;
   readonly #loss = new AbortController();
   #version: string;
-  #validUntilMs: number;
+  /** When the latest successful write of the key was sent. */
+  #writtenAt: ClockReading;
+  #isLost = false;
   #expiryTimer: Timer | undefined;
   #nextRenewal: Timer | undefined;
   #renewal: Promise<void> | undefined;
@@ -50,7 +61,7 @@ export class Lease implements HeldLock {
     context: RecipeContext,
     key: string,
     ttlMs: number,
-    { holder, version, sinceMs }: Extract<Creation, { readonly isCreated: true }>,
+    { holder, version, since }: Extract<Creation, { readonly isCreated: true }>,
   ) {
     this.#context = context;
     this.#key = key;
@@ -58,7 +69,8 @@ export class Lease implements HeldLock {
     this.#ttlMs = ttlMs;
     this.#version = version;
     this.token = version;
-    this.#validUntilMs = sinceMs + this.#validityMs;
+    this.#writtenAt = since;
+    checkOnRead(this.#loss.signal, () => this.#loseIfInDoubt());
     this.#stopListening = abortWith(this.#loss, [context.openWork.signal]);
     this.#scheduleTimers();
   }
@@ -74,24 +86,30 @@ export class Lease implements HeldLock {
    * @throws any error that `work` throws.
    */
   async hold<T>(work: (lock: HeldLock) => Promise<T> | T): Promise<T> {
+    let result: T;
     try {
-      const result = await work(this);
-      if (!this.#isExpired) return result;
-      this.#lose();
-      throw lockLost(this.#key);
-    } finally {
+      result = await work(this);
+    } catch (thrown: unknown) {
       await this.release();
+      throw thrown;
     }
+    const [isExpired, isInDoubt] = [this.#isExpired, this.#isInDoubt];
+    if (isExpired) this.#lose();
+    const wasHeld = await this.release();
+    if (!isInDoubt || (wasHeld && !isExpired)) return result;
+    this.#lose();
+    throw lockLost(this.#key);
   }
 
-  /** Deletes the key so that waiters need not wait for its expiry. */
-  async release(): Promise<void> {
+  /**
+   * Deletes the key so that waiters need not wait for its expiry.
+   *
+   * @returns whether the cluster confirmed that this process still held the key.
+   */
+  release(): Promise<boolean> {
     const { keys } = this.#context;
-    try {
-      await this.#finish((ifVersion) => keys.delete(this.#key, { ifVersion }));
-    } catch {
-      // Best effort: the TTL frees the key anyway.
-    }
+    // Best effort: the TTL frees the key anyway.
+    return this.#finish((ifVersion) => keys.delete(this.#key, { ifVersion })).catch(() => false);
   }
 
   /**
@@ -114,26 +132,34 @@ export class Lease implements HeldLock {
   }
 
   get #isExpired(): boolean {
-    return this.#context.clock.monotonicMs() >= this.#validUntilMs;
+    const ageMs = this.#context.clock.monotonicMs() - this.#writtenAt.monotonicMs;
+    return this.#isLost || ageMs >= this.#validityMs;
+  }
+
+  /** Whether the lease has expired by either clock. */
+  get #isInDoubt(): boolean {
+    const ageMs = this.#context.clock.realtimeMs() - this.#writtenAt.realtimeMs;
+    return this.#isExpired || ageMs >= this.#validityMs;
+  }
+
+  #loseIfInDoubt(): void {
+    if (!this.#isEnded && this.#isInDoubt) this.#lose();
   }
 
   /** Schedules the expiry, and a renewal after one third of the validity period. */
   #scheduleTimers(): void {
     if (this.#isExpired) return this.#lose();
     const { clock } = this.#context;
-    const leftMs = this.#validUntilMs - clock.monotonicMs();
+    const { monotonicMs, realtimeMs } = this.#writtenAt;
+    const leftMs = monotonicMs + this.#validityMs - clock.monotonicMs();
     this.#expiryTimer?.cancel();
     this.#expiryTimer = clock.schedule(leftMs, () => this.#lose());
     // Replicas time a lease for at most `leaseMsMax`.
-    const reserveMs = Math.max(this.#validityMs * (2 / 3), this.#validityMs - leaseMsMax / 3);
-    const renewInMs = Math.max(0, leftMs - reserveMs);
-    this.#scheduleRenewal(clock.monotonicMs() + renewInMs, clock.realtimeMs() + renewInMs);
+    const renewAfterMs = Math.min(this.#validityMs, leaseMsMax) / 3;
+    this.#scheduleRenewal(monotonicMs + renewAfterMs, realtimeMs + renewAfterMs);
   }
 
-  /**
-   * Renews when either clock says so. The monotonic clock stops while the host is suspended, so only
-   * the wall clock shows that the lease may have been taken over.
-   */
+  /** Renews when either clock says so. */
   #scheduleRenewal(monotonicMs: number, realtimeMs: number): void {
     const { clock } = this.#context;
     const leftMs = monotonicMs - clock.monotonicMs();
@@ -149,7 +175,7 @@ export class Lease implements HeldLock {
     for (let tries = 0; !this.#isEnded; tries++) {
       // After a long process pause, this may run before the expiry timer.
       if (this.#isExpired) return this.#lose();
-      const sentAtMs = clock.monotonicMs();
+      const sentAt = readClock(clock);
       const timeoutMs = Math.min(this.#validityMs / 4, renewalMsMax);
       const options = { ifVersion: this.#version, ttlMs: this.#ttlMs, timeoutMs };
       try {
@@ -159,14 +185,15 @@ export class Lease implements HeldLock {
           if (this.#isEnded) return;
           // A late response must not revive an expired lease.
           if (this.#isExpired) return this.#lose();
-          this.#validUntilMs = sentAtMs + this.#validityMs;
+          this.#writtenAt = sentAt;
           return this.#scheduleTimers();
         }
         if (!isHeldBy(this.#value.holder, outcome.current)) return this.#lose();
         // An earlier renewal was applied, but its response was lost.
         this.#version = outcome.current.version;
       } catch {
-        // Retry after any error. The expiry timer ends the loop.
+        this.#loseIfInDoubt();
+        // Retry after any error, until the lease is lost.
         await pause(this.#context, jitteredBackoffMs(this.#context, tries));
       }
     }
@@ -174,7 +201,7 @@ export class Lease implements HeldLock {
 
   #lose(): void {
     this.#stop();
-    this.#validUntilMs = 0;
+    this.#isLost = true;
     this.#loss.abort(lockLost(this.#key));
   }
 
