@@ -1,4 +1,5 @@
 import type { Clock, Timer } from './clock.ts';
+import { runFakedTicks, scheduleInRealTime } from './real-timers.ts';
 
 /** The machine's clock, with an offset for tests in which the clocks of nodes differ. */
 export class SystemClock implements Clock {
@@ -7,10 +8,12 @@ export class SystemClock implements Clock {
   /** @param offsetMs added to the real time of day; 0 by default. */
   constructor(offsetMs: () => number = () => 0) {
     this.#offsetMs = offsetMs;
+    runFakedTicks();
   }
 
   monotonicMs(): number {
-    return performance.now();
+    // Fake timers replace `performance.now` and `process.hrtime`, but not `process.uptime`.
+    return process.uptime() * 1_000;
   }
 
   realtimeMs(): number {
@@ -18,11 +21,6 @@ export class SystemClock implements Clock {
   }
 
   schedule(delayMs: number, callback: () => void): Timer {
-    if (delayMs <= 0) {
-      const immediate = setImmediate(callback);
-      return { cancel: () => clearImmediate(immediate) };
-    }
-    const timeout = setTimeout(callback, delayMs);
-    return { cancel: () => clearTimeout(timeout) };
+    return scheduleInRealTime(delayMs, callback);
   }
 }

@@ -3,11 +3,14 @@ import type { Clock, Timer } from '../runtime/clock.ts';
 /** A clock for one run of a node. Ending it cancels all of that run's timers. */
 export class ScopedClock implements Clock {
   readonly #clock: Clock;
+  readonly #realtimeMs: () => number;
   readonly #timers = new Set<Timer>();
   #isOver = false;
 
-  constructor(clock: Clock) {
+  /** @param realtimeMs replaces the wall clock of `clock`. */
+  constructor(clock: Clock, realtimeMs: () => number = () => clock.realtimeMs()) {
     this.#clock = clock;
+    this.#realtimeMs = realtimeMs;
   }
 
   monotonicMs(): number {
@@ -15,7 +18,7 @@ export class ScopedClock implements Clock {
   }
 
   realtimeMs(): number {
-    return this.#clock.realtimeMs();
+    return this.#realtimeMs();
   }
 
   schedule(delayMs: number, callback: () => void): Timer {

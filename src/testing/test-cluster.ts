@@ -10,6 +10,7 @@ import { SystemRandom } from '../runtime/system-random.ts';
 import { nodeRing } from '../server/node/node-ring.ts';
 import { keyFromWire, spellingToWire } from '../wire/key-proto.ts';
 import { ClusterNetwork } from './cluster-network.ts';
+import { steadyWallClock } from './steady-wall-clock.ts';
 import {
   type CheckedOptions,
   checkOptions,
@@ -67,6 +68,7 @@ export class TestCluster implements AsyncDisposable {
     this.#network = new ClusterNetwork(this.#clock, names);
     this.#ring = nodeRing({ replicas: this.#network.addresses() });
     const clusterId = drawId(new SystemRandom());
+    const realtimeMs = steadyWallClock(this.#clock);
     this.#nodes = new Map(
       names.map((name) => {
         const onEnd = () =>
@@ -74,7 +76,8 @@ export class TestCluster implements AsyncDisposable {
             .get(name)
             ?.kill()
             .catch(() => undefined);
-        return [name, new TestNode(this.#network, { name, mode, dataDirectory, clusterId, onEnd })];
+        const init = { name, mode, dataDirectory, clusterId, realtimeMs, onEnd };
+        return [name, new TestNode(this.#network, init)];
       }),
     );
   }

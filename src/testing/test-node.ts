@@ -17,6 +17,8 @@ export interface TestNodeOptions {
   readonly dataDirectory: string | undefined;
   /** The cluster ID, for nodes without a data directory. */
   readonly clusterId: string;
+  /** The cluster's wall clock, before this node's skew. */
+  readonly realtimeMs: () => number;
   /** Called when the node must stop because its disk failed or its peers rejected its data. */
   readonly onEnd: () => void;
 }
@@ -50,8 +52,8 @@ export class TestNode {
 
   /** Opens the node and binds its ports. It joins the cluster in {@link start}. */
   async listen(): Promise<void> {
-    const { name, mode, dataDirectory, onEnd } = this.#options;
-    const clock = new ScopedClock(new SystemClock(() => this.skewMs));
+    const { name, mode, dataDirectory, realtimeMs, onEnd } = this.#options;
+    const clock = new ScopedClock(new SystemClock(), () => realtimeMs() + this.skewMs);
     const node = await QuorateNode.open(
       {
         logger: silentLogger,
