@@ -1,7 +1,10 @@
+import { redact } from './redact.ts';
+
 const lengthMax = 80;
 
-/** Quotes user input for an error message: truncated, with invisible characters escaped. */
-export function quote(text: string): string {
+/** Quotes user input for an error message: redacted, truncated, with invisible characters escaped. */
+export function quote(input: string): string {
+  const text = redact(input);
   const shown = text
     .slice(0, lengthMax)
     .replace(/[\p{C}\p{Zl}\p{Zp}]/gu, (match) => `\\u{${match.codePointAt(0)?.toString(16)}}`);

@@ -1,5 +1,6 @@
 import { QuorateError } from '../base/quorate-error.ts';
 import { quote } from '../base/quote.ts';
+import { mayContainSecret } from '../base/redact.ts';
 
 /** Parses and formats durations: `500ms`, `1.5s`, `1h30m`, `10 min` or ISO 8601 (`PT10M`). */
 
@@ -24,8 +25,14 @@ const syntaxAdvice = 'write a number and its unit, such as 500ms, 2s, 10m or 1h3
  * @throws QuorateError CONFIGURATION naming the cause, unless the duration is positive and has units.
  */
 export function parseDuration(text: string): number {
-  const invalid = (cause: string): QuorateError =>
-    new QuorateError('CONFIGURATION', { text }, `${quote(text)} is not a duration: ${cause}`);
+  const invalid = (cause: string): QuorateError => {
+    const shown = mayContainSecret(text) ? syntaxAdvice : cause;
+    return new QuorateError(
+      'CONFIGURATION',
+      { text },
+      `${quote(text)} is not a duration: ${shown}`,
+    );
+  };
   const trimmed = text.trim();
   if (calendarPattern.test(trimmed)) {
     throw invalid('months and years vary in length; use d for days or m for minutes');

@@ -1,4 +1,5 @@
 import { QuorateError } from '../base/quorate-error.ts';
+import { quote } from '../base/quote.ts';
 
 /** A node's name and address. */
 export interface NodeAddress {
@@ -48,7 +49,7 @@ export function parseHostPort(text: string): string {
   throw new QuorateError(
     'CONFIGURATION',
     { text },
-    `"${text}" is not host:port: write for example 127.0.0.1:9090 or [::1]:9090`,
+    `${quote(text)} is not host:port: write for example 127.0.0.1:9090 or [::1]:9090`,
   );
 }
 

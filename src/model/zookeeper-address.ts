@@ -1,4 +1,5 @@
 import { QuorateError } from '../base/quorate-error.ts';
+import { quote } from '../base/quote.ts';
 import { parseHost, parsePort } from './node-address.ts';
 
 /** The address of a ZooKeeper, written as `host:port[,host:port][/root]`. */
@@ -24,7 +25,7 @@ export function parseZookeeper(text: string): ZookeeperAddress {
   throw new QuorateError(
     'CONFIGURATION',
     { text },
-    `"${text}" is not the address of a ZooKeeper: write host:port[,host:port][/root], for example 127.0.0.1:2181/quorate`,
+    `${quote(text)} is not the address of a ZooKeeper: write host:port[,host:port][/root], for example 127.0.0.1:2181/quorate`,
   );
 }
 
@@ -34,7 +35,9 @@ export function parseZookeeper(text: string): ZookeeperAddress {
  * @throws QuorateError CONFIGURATION, without the password in its message.
  */
 export function parseZookeeperAuth(text: string): string {
-  if (/^[^:]+:.+$/.test(text)) return text;
+  // A value that was read from a file usually ends with a newline.
+  const auth = text.replace(/\r?\n$/, '');
+  if (/^[^:]+:.+$/.test(auth)) return auth;
   throw new QuorateError(
     'CONFIGURATION',
     {},

@@ -34,5 +34,10 @@ export function readIdentity({ certificate, tlsKey, tlsCa }: IdentityFiles): Tls
 }
 
 function readPem(path: string): PemContents {
+  // Other libraries take the PEM text itself, and errors about a file repeat its path.
+  if (/-----BEGIN|LS0tLS1CRUdJT/.test(path)) {
+    const message = 'a certificate, key or CA must be given as the path of a file, not as PEM text';
+    throw new QuorateError('CONFIGURATION', {}, message);
+  }
   return parsePem(readTextFile(path), path);
 }

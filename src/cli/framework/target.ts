@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import type { QuorateError } from '../../base/quorate-error.ts';
+import { quote } from '../../base/quote.ts';
 import type { Seed } from '../../client/routing/seeds.ts';
 import type { Credentials } from '../../client/transport/credentials.ts';
 import { parseTarget, zookeeperScheme } from '../../model/target.ts';
@@ -58,10 +59,13 @@ function localNodes(): string {
 
 /** Validates and normalizes a target. @throws QuorateError CONFIGURATION */
 export function readTarget(text: string): string {
+  if (text.includes('@')) {
+    throw usageError('an address cannot contain credentials: pass the API token in QUORATE_SECRET');
+  }
   const queryStart = text.indexOf('?');
   if (queryStart !== -1) {
     throw usageError(
-      `leave out "${text.slice(queryStart)}": commands have flags for that, such as --timeout`,
+      `leave out ${quote(text.slice(queryStart))}: commands have flags for that, such as --timeout`,
     );
   }
   const target = parseTarget(

@@ -1,6 +1,7 @@
 /** Errors for unknown commands and flags, with a suggestion where following it is safe. */
 import type { QuorateError } from '../../base/quorate-error.ts';
 import { quote } from '../../base/quote.ts';
+import { redact } from '../../base/redact.ts';
 import { nearest, similarSetting } from '../../server/config/suggestion.ts';
 import type { Command } from './command.ts';
 import { usageError } from './exit-code.ts';
@@ -39,7 +40,7 @@ export function unknownFlag(word: string, { flags }: Command): QuorateError {
   const names = Object.keys(flags).map((name) => `--${kebab(name)}`);
   const advice =
     suggest(similarSetting(typed, names)) ?? '; text that begins with a dash goes after --';
-  return usageError(`${typed} is not a flag${advice}`);
+  return usageError(`${redact(typed)} is not a flag${advice}`);
 }
 
 function suggest(word: string | undefined): string | undefined {

@@ -154,7 +154,7 @@ export function withUser(
 /** A users file without one of its users. @throws QuorateError CONFIGURATION if there is no such user. */
 export function withoutUser(text: string, path: string, name: string): string {
   if (!parseUsers(text, path).some((user) => user.name === name)) {
-    throw new QuorateError('CONFIGURATION', { path, name }, `${path} has no user "${name}"`);
+    throw new QuorateError('CONFIGURATION', { path }, `${path} has no user ${quote(name)}`);
   }
   const isOther = (line: string) => {
     const [kind, found] = splitLine(line).words;

@@ -54,7 +54,8 @@ export class Users {
     if (scheme.toLowerCase() === 'bearer') return this.#byHash.get(hashOf(credentials));
     // Basic authentication, used by browsers: the name must match the token's user.
     const [name, ...rest] = Buffer.from(credentials, 'base64').toString().split(':');
-    const user = this.#byHash.get(hashOf(rest.join(':')));
+    // `echo user:token | base64` encodes a trailing newline.
+    const user = this.#byHash.get(hashOf(rest.join(':').replace(/\r?\n$/, '')));
     return scheme.toLowerCase() === 'basic' && user?.name === name ? user : undefined;
   }
 
