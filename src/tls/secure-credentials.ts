@@ -12,14 +12,17 @@ import {
  */
 export class SecureCredentials extends ChannelCredentials {
   readonly #secure: Secure;
+  readonly #isTls: boolean;
 
-  constructor(secure: Secure) {
+  /** @param isTls false if `secure` only observes the socket and leaves it in plaintext. */
+  constructor(secure: Secure, isTls = true) {
     super();
     this.#secure = secure;
+    this.#isTls = isTls;
   }
 
   override _isSecure(): boolean {
-    return true;
+    return this.#isTls;
   }
 
   override _equals(other: ChannelCredentials): boolean {

@@ -10,6 +10,7 @@ import {
 import { timerMsMax } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { resolvedTarget } from '../../runtime/grpc-resolver.ts';
+import { runFakedTicks } from '../../runtime/real-timers.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { errorFromWire, statusDetailsKey } from '../../wire/error-status.ts';
 import { type Method, methods } from '../../wire/methods.ts';
@@ -18,6 +19,7 @@ import { type Credentials, callMetadata, channelCredentials } from './credential
 import type { HalfClosableStream, PipelineEvents, PipelineStream } from './pipeline-stream.ts';
 import { resolveAddress } from './resolve-address.ts';
 import { RotatingPipeline } from './rotating-pipeline.ts';
+import { pingEveryMs, SocketWatchdog } from './socket-watchdog.ts';
 
 /**
  * gRPC options for clients: no automatic retries, and at most one second of reconnect backoff. The
@@ -32,8 +34,9 @@ export const channelOptions: ChannelOptions = {
   'grpc.max_reconnect_backoff_ms': 1_000,
   // Idle mode would discard the resolved addresses.
   'grpc.client_idle_timeout_ms': timerMsMax,
-  'grpc.keepalive_time_ms': 10_000,
-  'grpc.keepalive_timeout_ms': 3_000,
+  'grpc.keepalive_time_ms': pingEveryMs,
+  // `SocketWatchdog` decides when a connection is dead.
+  'grpc.keepalive_timeout_ms': timerMsMax,
 };
 
 /** Deadline and cancellation of a server-streaming call. */
@@ -55,6 +58,7 @@ export class Channel {
   /** The node, as `host:port`. */
   readonly target: string;
   readonly #clock = new SystemClock();
+  readonly #watchdog = new SocketWatchdog(this.#clock);
   readonly #client: Client;
   readonly #metadata: Metadata;
   readonly #isSingleUse: boolean;
@@ -69,10 +73,18 @@ export class Channel {
     this.#isSingleUse = credentials.isSingleUse ?? false;
     this.target = target;
     this.#metadata = callMetadata(credentials);
-    const secured = channelCredentials(credentials, (reason) => {
+    const onProblem = (reason: string): void => {
       this.#problem = reason;
-    });
+    };
+    const secured = channelCredentials(credentials, onProblem, (socket) =>
+      this.#watchdog.attach(socket),
+    );
     this.#client = new Client(resolvedTarget(target), secured, channelOptions);
+  }
+
+  /** Number of bytes received on the current connection. */
+  get receivedBytes(): number {
+    return this.#watchdog.receivedBytes;
   }
 
   /**
@@ -135,6 +147,7 @@ export class Channel {
           else resolve(response as Response);
         },
       );
+      this.#watchdog.watch(call);
       if (this.#isProxied !== undefined) return;
       call.once('metadata', (headers: Metadata) => {
         this.#isProxied = ['server', 'via'].some((name) => headers.get(name).length > 0);
@@ -162,6 +175,7 @@ export class Channel {
       this.#metadata.clone(),
       this.#deadlineAfter(timeoutMs),
     );
+    this.#watchdog.watch(stream);
     const cancel = () => stream.cancel();
     signal?.addEventListener('abort', cancel);
     try {
@@ -193,6 +207,7 @@ export class Channel {
       responseDeserialize,
       this.#metadata.clone(),
     );
+    this.#watchdog.watch(stream);
     stream.on('data', (message: Buffer) => events.onMessage(message));
     stream.on('drain', () => events.onDrain());
     // The status handler reports the error.
@@ -211,6 +226,7 @@ export class Channel {
 
   /** Closes the connection. Calls in flight fail with CANCELLED or UNAVAILABLE. */
   close(): void {
+    runFakedTicks();
     this.#client.close();
   }
 

@@ -1,6 +1,6 @@
 import type { X509Certificate } from 'node:crypto';
-import { isIP } from 'node:net';
-import { ChannelCredentials, Metadata } from '@grpc/grpc-js';
+import { isIP, type Socket } from 'node:net';
+import { type ChannelCredentials, Metadata } from '@grpc/grpc-js';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { loadClientIdentity } from '../../tls/client-identity.ts';
 import type { IdentityFiles } from '../../tls/identity-files.ts';
@@ -37,16 +37,18 @@ export function credentialsOf(options: Credentials): Partial<Record<keyof Creden
 
 /**
  * @param onProblem receives the reason for each failed TLS handshake.
+ * @param onSocket receives the TCP socket of each new connection.
  * @throws QuorateError CONFIGURATION for unusable files or options.
  */
 export function channelCredentials(
   credentials: Credentials,
   onProblem: (reason: string) => void,
+  onSocket: (socket: Socket) => void = () => undefined,
 ): ChannelCredentials {
   const { certificate, tlsCa, tlsServerName } = credentials;
   if (certificate === undefined && tlsCa === undefined) {
     const [option] = Object.keys(credentialsOf(credentials));
-    if (option === undefined) return ChannelCredentials.createInsecure();
+    if (option === undefined) return plaintextCredentials(onSocket);
     const problem =
       option === 'secret' ? 'a secret is only sent over TLS' : `${option} requires TLS`;
     const message = `${problem}: also specify the cluster's certificate`;
@@ -55,6 +57,7 @@ export function channelCredentials(
   // Report unusable files to the caller now, instead of as a retryable connection failure.
   loadClientIdentity(credentials);
   return new SecureCredentials(async (socket, host) => {
+    onSocket(socket);
     try {
       const identity = loadClientIdentity(credentials);
       const cluster = credentials.tlsCluster ?? identity.own?.name?.cluster;
@@ -73,10 +76,30 @@ export function channelCredentials(
   });
 }
 
-/** The metadata that every call carries. */
+/** gRPC's own insecure credentials do not expose the socket. */
+function plaintextCredentials(onSocket: (socket: Socket) => void): ChannelCredentials {
+  return new SecureCredentials(async (socket) => {
+    onSocket(socket);
+    return { socket, secure: false };
+  }, false);
+}
+
+/** Whether a header can carry an API token, once surrounding whitespace is removed. */
+export function isSendableSecret(secret: string): boolean {
+  return /^[ -~]*$/.test(secret.trim());
+}
+
+/** The metadata that every call carries. @throws QuorateError CONFIGURATION for an invalid token. */
 export function callMetadata({ secret }: Credentials): Metadata {
   const metadata = new Metadata();
-  if (secret !== undefined) metadata.set('authorization', `Bearer ${secret}`);
+  if (secret === undefined) return metadata;
+  // The error from `Metadata.set` would quote the token.
+  if (!isSendableSecret(secret)) {
+    const message = 'the API token (secret) must be one line of printable ASCII characters';
+    throw new QuorateError('CONFIGURATION', { mayHaveApplied: false }, message);
+  }
+  // A token that was read from a file usually ends with a newline.
+  metadata.set('authorization', `Bearer ${secret.trim()}`);
   return metadata;
 }
 

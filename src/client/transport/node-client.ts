@@ -116,6 +116,11 @@ export class NodeClient {
     return credentialsOf(this.#options);
   }
 
+  /** Number of bytes received on the current connection. */
+  get receivedBytes(): number {
+    return this.#channel.receivedBytes;
+  }
+
   /** Returns a client that shares this connection but has a different default timeout. */
   within(timeoutMs: number): NodeClient {
     return new NodeClient(this.target, { ...this.#options, timeoutMs }, this.#channel);
