@@ -121,6 +121,8 @@ export class FakeNode {
   /** When false, the node's streams signal backpressure. */
   takesMore = true;
   connections = 0;
+  /** What each connection to the node reports as received. */
+  receivedBytes = 0;
   /** Delays the node's cluster description until this promise settles. */
   describing: Promise<void> | undefined;
   #isDead = false;
@@ -169,7 +171,11 @@ export class FakeNode {
   open(): Connection {
     this.connections++;
     const streams: FakeStream[] = [];
+    const receivedBytes = (): number => this.receivedBytes;
     return {
+      get receivedBytes() {
+        return receivedBytes();
+      },
       connect: async () => {
         if (this.#isDead) throw new QuorateError('CONNECTION_FAILED', { reason: 'refused' });
       },

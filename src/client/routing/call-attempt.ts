@@ -67,6 +67,8 @@ export interface Sender {
   /** Number of abandoned attempts that the node is still processing. */
   readonly givenUp: number;
   send(attempt: CallAttempt): void;
+  /** Sends the attempts that stayed queued while `mayTransmit` returned false. */
+  flush(): void;
   /** Attempts that were sent and await a response. */
   readonly unanswered: Iterable<CallAttempt>;
   /** Abandons an attempt. Its response will be ignored. */
@@ -87,6 +89,8 @@ export interface OpenCall {
 
 /** The part of `NodeClient` that routing uses. Tests substitute a fake. */
 export interface Connection {
+  /** Number of bytes received so far, including those of incomplete responses. */
+  readonly receivedBytes?: number;
   /** @throws QuorateError CONNECTION_FAILED */
   connect(timeoutMs: number): Promise<void>;
   describeCluster(): Promise<ClusterAnswer>;
@@ -104,6 +108,8 @@ export interface Connection {
 export interface SenderInit {
   readonly clock: Clock;
   readonly connection: Pick<Connection, 'call' | 'openPipeline'>;
+  /** Whether requests may be written to the connection now. */
+  readonly mayTransmit: () => boolean;
   /** Reports one latency sample per response message. */
   readonly onLatency: (ms: number) => void;
   /** Reports a message's response count and one caller's total wait, unless all gave up. */

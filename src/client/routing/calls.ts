@@ -67,15 +67,12 @@ export class Calls {
     };
   }
 
-  /** Waits until a node is ready. @throws QuorateError NO_COORDINATOR */
+  /** Waits until a node is ready. @throws QuorateError NO_COORDINATOR or UNAUTHENTICATED */
   async connect(timeoutMs: number): Promise<void> {
     await this.#links.start(timeoutMs);
     if (this.#links.isAnyUp) return;
     await new Promise<void>((resolve, reject) => {
-      const timer = this.clock.schedule(timeoutMs, () => {
-        const reason = this.#links.problem;
-        reject(new QuorateError('NO_COORDINATOR', { mayHaveApplied: false, reason }));
-      });
+      const timer = this.clock.schedule(timeoutMs, () => reject(this.#links.connectError));
       this.#onFirstNode = () => {
         timer.cancel();
         resolve();

@@ -1,3 +1,4 @@
+import { QuorateError } from '../../base/quorate-error.ts';
 import { formatHostPort } from '../../model/node-address.ts';
 import type { Ring } from '../../model/ring.ts';
 import type { Timer } from '../../runtime/clock.ts';
@@ -6,12 +7,13 @@ import type { CallAttempt } from './call-attempt.ts';
 import { ClusterPin } from './cluster-pin.ts';
 import { cheapestLink } from './link-choice.ts';
 import { NodeLink, type NodeLinkComponents } from './node-link.ts';
+import { PauseDetector } from './pause-detector.ts';
 import { knownRingOf, Routes } from './routes.ts';
 import type { Seeds } from './seeds.ts';
 import { StalledNodes } from './stalled-nodes.ts';
 
 /** Dependencies of `ClusterLinks`. */
-export interface ClusterLinksComponents extends Omit<NodeLinkComponents, 'pin'> {
+export interface ClusterLinksComponents extends Omit<NodeLinkComponents, 'pin' | 'pauses'> {
   readonly seeds: Seeds;
 }
 
@@ -37,6 +39,7 @@ export class ClusterLinks {
   readonly stalled = new StalledNodes();
   readonly #components: ClusterLinksComponents & NodeLinkComponents;
   readonly #init: ClusterLinksInit;
+  readonly #pauses: PauseDetector;
   #links: NodeLink[] = [];
   #ring: Ring | undefined;
   /** Replaced links that still wait for responses. */
@@ -47,12 +50,16 @@ export class ClusterLinks {
   #isClosed = false;
 
   constructor(components: ClusterLinksComponents, init: ClusterLinksInit) {
-    this.#components = { ...components, pin: new ClusterPin(init.clusterId) };
+    this.#pauses = new PauseDetector(components.clock, () => {
+      for (const link of [...this.#links, ...this.#draining]) link.revalidate();
+    });
+    this.#components = { ...components, pin: new ClusterPin(init.clusterId), pauses: this.#pauses };
     this.#init = init;
   }
 
   /** Begins to connect. @throws QuorateError NO_COORDINATOR if the seeds cannot be found. */
   async start(timeoutMs: number): Promise<void> {
+    this.#pauses.start();
     await this.#addSeeds(timeoutMs);
     this.#scheduleRefresh();
   }
@@ -69,6 +76,15 @@ export class ClusterLinks {
       return `${label}: ${problem?.details['reason'] ?? problem?.message ?? 'no answer yet'}`;
     });
     return problems.join('; ') || 'no node is known';
+  }
+
+  /** Why no node is usable. Rejected credentials take precedence over unreachable nodes. */
+  get connectError(): QuorateError {
+    const problems = this.#links.map(({ problem }) => problem);
+    return (
+      problems.find((problem) => problem?.code === 'UNAUTHENTICATED') ??
+      new QuorateError('NO_COORDINATOR', { mayHaveApplied: false, reason: this.problem })
+    );
   }
 
   /**
@@ -119,6 +135,7 @@ export class ClusterLinks {
 
   close(): void {
     this.#isClosed = true;
+    this.#pauses.stop();
     this.#timer?.cancel();
     for (const link of [...this.#links, ...this.#draining]) link.close();
   }
@@ -197,10 +214,10 @@ export class ClusterLinks {
     this.#closeDrained();
   }
 
-  /** Closing a link with open writes would make their outcome uncertain. */
+  /** Closing a link with open writes would make their outcome uncertain, and restart slow streams. */
   #closeDrained(): void {
     for (const link of this.#draining) {
-      if (link.pending > 0) continue;
+      if (link.isInUse) continue;
       this.#draining.delete(link);
       link.close();
     }

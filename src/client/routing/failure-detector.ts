@@ -7,14 +7,20 @@ export interface FailureDetectorInit {
   readonly patienceMs: () => number;
   /** When the node's silence began; `undefined` if no calls are outstanding. */
   readonly silentSinceMs: () => number | undefined;
+  /** Number of bytes received on the connection, including those of incomplete responses. */
+  readonly receivedBytes: () => number;
   /** Sends a probe that the node can serve without contacting its peers. */
   readonly probe: () => Promise<unknown>;
   readonly onFrozen: () => void;
 }
 
+/** More than the control frames that a proxy sends while the node behind it is frozen. */
+export const progressBytesMin = 1_024;
+
 /**
  * Detects a frozen node: one that responds neither to its outstanding calls nor to a probe. The
- * probe distinguishes it from a healthy node whose calls are all slow.
+ * probe distinguishes it from a healthy node whose calls are all slow. On a slow link, the probe's
+ * response is queued behind data, so received data also counts as a response.
  */
 export class FailureDetector {
   readonly #init: FailureDetectorInit;
@@ -55,7 +61,8 @@ export class FailureDetector {
   }
 
   #probe(sinceMs: number): void {
-    const { probe, clock, onFrozen, patienceMs, silentSinceMs } = this.#init;
+    const { probe, clock, onFrozen, patienceMs, receivedBytes, silentSinceMs } = this.#init;
+    const bytesBefore = receivedBytes();
     let hasResponded = false;
     const onResponse = () => {
       hasResponded = true;
@@ -65,7 +72,8 @@ export class FailureDetector {
       // This process may itself have been blocked, so handle pending I/O before deciding.
       this.#timer = clock.schedule(0, () => {
         this.#timer = undefined;
-        this.#isFrozen = !hasResponded && silentSinceMs() === sinceMs;
+        const isReceiving = receivedBytes() - bytesBefore >= progressBytesMin;
+        this.#isFrozen = !hasResponded && !isReceiving && silentSinceMs() === sinceMs;
         if (this.#isFrozen) onFrozen();
         else this.start();
       });

@@ -7,6 +7,7 @@ import { Backlog } from './backlog.ts';
 import type { CallAttempt, Connection, Sender } from './call-attempt.ts';
 import { FailureDetector } from './failure-detector.ts';
 import { NodeScore } from './node-score.ts';
+import type { PauseDetector } from './pause-detector.ts';
 import { PipelineSender } from './pipeline-sender.ts';
 import { StreamPool } from './stream-pool.ts';
 import { UnarySender } from './unary-sender.ts';
@@ -15,6 +16,7 @@ import { type ConnectionComponents, verifyConnection } from './verify-connection
 /** Dependencies of a `NodeLink`. */
 export interface NodeLinkComponents extends ConnectionComponents {
   readonly random: Random;
+  readonly pauses: Pick<PauseDetector, 'check'>;
 }
 
 export interface NodeLinkInit {
@@ -31,6 +33,8 @@ export interface NodeLinkInit {
 
 /** How long a connection through a load balancer is kept although its node fails requests. */
 const rebalanceMs = 1_000;
+/** After a pause, how long an idle connection may take to respond before it is replaced. */
+const revalidateMsMax = 500;
 const retryMsMin = 50;
 const retryMsMax = 1_000;
 
@@ -53,6 +57,8 @@ export class NodeLink {
   #backlog = new Backlog(0);
   #timer: Timer | undefined;
   #failureDetector: FailureDetector | undefined;
+  /** Set while calls are held back by {@link revalidate}. */
+  #revalidation: Timer | undefined;
   #failures = 0;
   #problem: QuorateError | undefined;
   #isClosed = false;
@@ -84,8 +90,9 @@ export class NodeLink {
     return this.#failureDetector?.isFrozen === true;
   }
 
-  get pending(): number {
-    return this.#sender?.pending ?? 0;
+  /** Whether closing the link would interrupt a call, or a stream that is receiving data. */
+  get isInUse(): boolean {
+    return (this.#sender?.pending ?? 0) > 0 || this.#streams?.isReceiving() === true;
   }
 
   /** Estimated cost of sending the next call to this node. See `NodeScore`. */
@@ -135,6 +142,31 @@ export class NodeLink {
     if (this.#components.clock.monotonicMs() >= this.#rebalanceAtMs) this.#init.onStale(this);
   }
 
+  /**
+   * Holds back calls until the connection has completed a round trip. While this process was paused,
+   * the node or a firewall may have dropped the connection. A write sent on it would have an unknown
+   * outcome, whereas a queued write can move to a new connection.
+   */
+  revalidate(): void {
+    const sender = this.#sender;
+    if (sender === undefined) return;
+    this.#revalidation?.cancel();
+    const revalidation = this.#components.clock.schedule(revalidateMsMax, () => {
+      // The probe may be queued behind responses, which closing the connection would lose.
+      if ([...sender.unanswered].length > 0) return;
+      const reason = 'no response after this process was paused';
+      this.#onFailed(new QuorateError('CONNECTION_FAILED', { reason }));
+    });
+    this.#revalidation = revalidation;
+    const onProbeEnd = (error?: QuorateError): void => {
+      if (this.#revalidation !== revalidation) return;
+      if (error?.code === 'CONNECTION_FAILED') return this.#onFailed(error);
+      this.#endRevalidation();
+      sender.flush();
+    };
+    this.#connection?.describeCluster().then(() => onProbeEnd(), onProbeEnd);
+  }
+
   /** The cluster as the node sees it now. @throws QuorateError */
   async describeCluster(): Promise<ClusterAnswer> {
     try {
@@ -166,11 +198,16 @@ export class NodeLink {
 
   /** Number of calls without a response, including abandoned ones. */
   get #outstanding(): number {
-    return this.pending + (this.#sender?.givenUp ?? 0);
+    return (this.#sender?.pending ?? 0) + (this.#sender?.givenUp ?? 0);
+  }
+
+  #endRevalidation(): void {
+    this.#revalidation?.cancel();
+    this.#revalidation = undefined;
   }
 
   async #connect(): Promise<void> {
-    const { clock, open } = this.#components;
+    const { clock, open, pauses } = this.#components;
     const connection = open(this.address);
     this.#connection = connection;
     const { cluster, roundTripMs } = await verifyConnection(this.#components, connection);
@@ -188,6 +225,10 @@ export class NodeLink {
     const init = {
       clock,
       connection,
+      mayTransmit: () => {
+        pauses.check();
+        return this.#revalidation === undefined;
+      },
       onLatency: (ms: number) => this.score.answered(ms, clock.monotonicMs()),
       onResponses: (count: number, waitedMs: number | undefined) => {
         this.#failureDetector?.heard();
@@ -201,6 +242,7 @@ export class NodeLink {
       clock,
       patienceMs: () => this.score.patienceMs,
       silentSinceMs: () => (this.#outstanding === 0 ? undefined : this.score.silentSinceMs),
+      receivedBytes: () => connection.receivedBytes ?? 0,
       probe: () => this.describeCluster(),
       onFrozen: () => {
         for (const attempt of [...(this.#sender?.unanswered ?? [])]) attempt.onFrozen();
@@ -225,6 +267,7 @@ export class NodeLink {
 
   #drop(error: QuorateError): void {
     this.#timer?.cancel();
+    this.#endRevalidation();
     this.#failureDetector?.stop();
     this.#failureDetector = undefined;
     const sender = this.#sender;

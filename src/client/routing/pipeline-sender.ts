@@ -49,7 +49,7 @@ export class PipelineSender implements Sender {
       onMessage: (message) => this.#onMessage(message),
       onDrain: () => {
         this.#isBlocked = false;
-        this.#flush();
+        this.flush();
       },
       onEnd: (error) => this.#onEnd(error),
     });
@@ -74,7 +74,7 @@ export class PipelineSender implements Sender {
     // Defer the flush to batch the other calls of this event loop iteration.
     this.#init.clock.schedule(0, () => {
       this.#isFlushing = false;
-      this.#flush();
+      this.flush();
     });
   }
 
@@ -90,7 +90,11 @@ export class PipelineSender implements Sender {
     this.#end(error, 'lost');
   }
 
-  #flush(): void {
+  flush(): void {
+    if (this.#init.mayTransmit()) this.#writeQueued();
+  }
+
+  #writeQueued(): void {
     const nowMs = this.#init.clock.monotonicMs();
     while (this.#next < this.#queue.length && !this.#isBlocked && !this.#isOver) {
       while (
@@ -176,7 +180,7 @@ export class PipelineSender implements Sender {
 
   /** Sends queued calls after responses have freed space in the window. */
   #flushQueued(): void {
-    if (this.#next < this.#queue.length && !this.#isFlushing) this.#flush();
+    if (this.#next < this.#queue.length && !this.#isFlushing) this.flush();
   }
 
   #onEnd(error: QuorateError | undefined): void {

@@ -1,6 +1,7 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import { abortWith, onAbort } from '../transport/on-abort.ts';
 import type { Connection } from './call-attempt.ts';
+import { progressBytesMin } from './failure-detector.ts';
 import { type ConnectionComponents, verifyConnection } from './verify-connection.ts';
 
 /** Below the concurrent stream limits of nodes (256) and nginx (128). */
@@ -9,6 +10,8 @@ const activeStreamsMax = 100;
 const lifetimeStreamsMax = 500;
 /** Limits how often failing streams replace a connection that is itself intact. */
 const connectionAgeMsMin = 1_000;
+/** How long streams count as receiving after they were last seen to make progress. */
+const progressMsMax = 10_000;
 
 interface PooledConnection {
   readonly connection: Connection;
@@ -16,6 +19,8 @@ interface PooledConnection {
   readonly openedAtMs: number;
   activeStreams: number;
   lifetimeStreams: number;
+  /** Bytes received when progress was last seen. */
+  progressBytes: number;
 }
 
 /**
@@ -32,6 +37,7 @@ export class StreamPool {
   /** Connections that are not retired. */
   readonly #available = new Set<PooledConnection>();
   readonly #closing = new AbortController();
+  #progressAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(components: ConnectionComponents, address: string) {
     this.#components = components;
@@ -43,6 +49,18 @@ export class StreamPool {
 
   readonly watch: Connection['watch'] = (request, signal) =>
     this.#stream((connection, ending) => connection.watch(request, ending), signal);
+
+  /** Whether a list or watch is receiving data, even if no complete message has arrived yet. */
+  isReceiving(): boolean {
+    const nowMs = this.#components.clock.monotonicMs();
+    for (const pooled of this.#available) {
+      const bytes = pooled.connection.receivedBytes ?? 0;
+      if (pooled.activeStreams === 0 || bytes - pooled.progressBytes < progressBytesMin) continue;
+      pooled.progressBytes = bytes;
+      this.#progressAtMs = nowMs;
+    }
+    return nowMs - this.#progressAtMs < progressMsMax;
+  }
 
   /** Cancels all streams and closes the connections. */
   close(): void {
@@ -98,6 +116,7 @@ export class StreamPool {
       openedAtMs: this.#components.clock.monotonicMs(),
       activeStreams: 0,
       lifetimeStreams: 0,
+      progressBytes: 0,
     };
     this.#available.add(pooled);
     pooled.verified.catch(() => {

@@ -15,7 +15,7 @@ const inFlightBytesMax = 8 * 1024 * 1024;
 export class UnarySender implements Sender {
   readonly #init: SenderInit;
   readonly #open = new Set<CallAttempt>();
-  /** Puts that wait for earlier uploads, in arrival order. */
+  /** Calls that wait for earlier uploads or for `mayTransmit`, in arrival order. */
   readonly #queued = new Set<CallAttempt>();
   #inFlightBytes = 0;
   #abandoned = 0;
@@ -38,18 +38,22 @@ export class UnarySender implements Sender {
   }
 
   send(attempt: CallAttempt): void {
-    const isFull = this.#inFlightBytes >= inFlightBytesMax;
-    if (isFull && attempt.outgoing.value !== undefined) this.#queued.add(attempt);
+    const isFull = this.#inFlightBytes >= inFlightBytesMax && attempt.outgoing.value !== undefined;
+    if (isFull || !this.#init.mayTransmit()) this.#queued.add(attempt);
     else this.#start(attempt);
+  }
+
+  flush(): void {
+    for (const attempt of this.#queued) {
+      if (this.#inFlightBytes >= inFlightBytesMax || !this.#init.mayTransmit()) return;
+      this.#queued.delete(attempt);
+      this.#start(attempt);
+    }
   }
 
   #onUploadEnd(bytes: number): void {
     this.#inFlightBytes -= bytes;
-    for (const attempt of this.#queued) {
-      if (this.#inFlightBytes >= inFlightBytesMax) return;
-      this.#queued.delete(attempt);
-      this.#start(attempt);
-    }
+    this.flush();
   }
 
   #start(attempt: CallAttempt): void {

@@ -94,6 +94,27 @@ describe('a client behind a TCP load balancer', () => {
     assert.deepEqual(cluster.writes, ['b k=2']);
   });
 
+  it('lets a slow list continue on a replaced connection while data arrives', async () => {
+    const { cluster, client, first } = await balanced();
+    // The list opens its own connection, which the balancer sends to node b.
+    const node = cluster.node('b');
+    client.list()[Symbol.asyncIterator]().next().catch(assert.fail);
+    await cluster.time.until(() => node.lists.length === 1);
+    node.receivedBytes += 10_000;
+    first.habit = noQuorum;
+    await cluster.time.settle(client.put('k', '1'));
+    for (let second = 0; second < 60; second++) {
+      node.receivedBytes += 10_000;
+      await cluster.time.advance(1_000);
+    }
+    assert.equal(node.lists[0]?.isCancelled, false);
+    await cluster.time.advance(30_000);
+    assert.deepEqual(
+      node.lists.map(({ isCancelled }) => isCancelled),
+      [true, false],
+    );
+  });
+
   it("keeps a connection to a node's own address", async () => {
     const cluster = new FakeCluster(['a']);
     const client = await cluster.connect();
