@@ -1,4 +1,5 @@
 import { QuorateError } from '../base/quorate-error.ts';
+import { mayContainSecret, redacted } from '../base/redact.ts';
 import { parseBoolean } from '../model/choices.ts';
 import { consistencyLevels, parseConsistencyLevel } from '../model/consistency-level.ts';
 import { parseDuration } from '../model/duration.ts';
@@ -12,7 +13,7 @@ import type { ConnectOptions } from './keys/key-view.ts';
  *     zookeeper://host:port[,host:port...][/root][?...]
  *
  * The first lists seed nodes, from which the client discovers the rest. The second names the
- * ZooKeeper ensemble in which the nodes register.
+ * ZooKeeper ensemble in which the nodes register. The user and the secret may be percent-encoded.
  */
 export interface ConnectionString {
   readonly seeds: Target;
@@ -21,6 +22,7 @@ export interface ConnectionString {
 
 const expectedSyntax =
   'quorate://host:port[,host:port] or zookeeper://host:port[,host:port][/root]';
+const credentialsSyntax = 'quorate://user:token@host:port, or pass the token as the secret option';
 
 const parameters: Readonly<Record<string, (text: string) => ConnectOptions>> = {
   consistency: (text) => ({ consistency: parseLevel(text) }),
@@ -42,34 +44,59 @@ const parameters: Readonly<Record<string, (text: string) => ConnectOptions>> = {
 /** @throws QuorateError CONFIGURATION if the string is malformed. */
 export function parseConnectionString(target: string): ConnectionString {
   // JavaScript callers may pass `undefined` or a URL object.
-  const given = String(target).trim();
-  const text = bareAddressPattern.test(given) ? nodesScheme + given : given;
-  const queryIndex = text.indexOf('?');
-  const base = queryIndex === -1 ? text : text.slice(0, queryIndex);
-  const options = parseParameters(queryIndex === -1 ? '' : text.slice(queryIndex + 1));
-  if (!base.startsWith(nodesScheme) && !base.startsWith(zookeeperScheme)) {
-    throw configurationError(text, `"${text}" is not a connection string: write ${expectedSyntax}`);
+  const text = String(target).trim();
+  try {
+    return parse(bareAddressPattern.test(text) ? nodesScheme + text : text);
+  } catch (error: unknown) {
+    if (!credentialsPattern.test(text) && !mayContainSecret(text)) throw error;
+    // In a malformed string, any part may be a piece of the secret.
+    const message = QuorateError.from(error).message.replace(/".*"/s, `"${redacted}"`);
+    throw new QuorateError('CONFIGURATION', {}, message);
   }
-  const [, secret, nodes] = userPattern.exec(base) ?? [];
-  if (secret === undefined) return { seeds: parseTarget(base), options };
-  return { seeds: parseTarget(`${nodesScheme}${nodes}`), options: { secret, ...options } };
 }
 
 /** A target that has a port and no scheme. */
 const bareAddressPattern = /^[^/?]+:\d+\/?(?:[,?]|$)/;
 
-/** The API token alone identifies the user, so the user name is ignored. */
-const userPattern = /^quorate:\/\/[^:@/,]*:([^@/,]+)@(.*)$/;
+/** Signs of a secret: the `@` after it, its parameter, or a word in place of a port. */
+const credentialsPattern = /@|%40|secret|:[^:/,?\]]{6}/i;
+
+function parse(text: string): ConnectionString {
+  const queryIndex = text.indexOf('?');
+  const base = queryIndex === -1 ? text : text.slice(0, queryIndex);
+  if (!base.startsWith(nodesScheme) && !base.startsWith(zookeeperScheme)) {
+    throw configurationError(text, `"${text}" is not a connection string: write ${expectedSyntax}`);
+  }
+  const options = parseParameters(queryIndex === -1 ? '' : text.slice(queryIndex + 1));
+  if (!base.includes('@')) return { seeds: parseTarget(base), options };
+  // The API token alone identifies the user, so the user name is ignored.
+  const [, secret, nodes] = /^quorate:\/\/[^:]*:(.+)@([^@]*)$/s.exec(base) ?? [];
+  if (secret === undefined) {
+    const message = `the connection string has malformed credentials: write ${credentialsSyntax}`;
+    throw new QuorateError('CONFIGURATION', {}, message);
+  }
+  const seeds = parseTarget(`${nodesScheme}${nodes}`);
+  return { seeds, options: { secret: percentDecode(secret), ...options } };
+}
+
+/** Leaves text that is not valid percent-encoding as it is. */
+function percentDecode(text: string): string {
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    return text;
+  }
+}
 
 function parseParameters(query: string): ConnectOptions {
   let options: ConnectOptions = {};
   for (const [name, text] of new URLSearchParams(query)) {
-    const parse = Object.hasOwn(parameters, name) ? parameters[name] : undefined;
-    if (parse === undefined) {
+    const read = Object.hasOwn(parameters, name) ? parameters[name] : undefined;
+    if (read === undefined) {
       const known = Object.keys(parameters).join(', ');
       throw configurationError(name, `there is no parameter "${name}": use ${known}`);
     }
-    options = { ...options, ...parse(text) };
+    options = { ...options, ...read(text) };
   }
   return options;
 }

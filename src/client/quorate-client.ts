@@ -14,7 +14,7 @@ import {
 } from './keys/checked-arguments.ts';
 import { ClientKeyView, type ClientKeyViewInit } from './keys/client-key-view.ts';
 import { type AnyValue, anyKind, type Codec } from './keys/codec.ts';
-import type { UntypedValue } from './keys/deprecated.ts';
+import { type UntypedValue, warnOfIgnoredTtl } from './keys/deprecated.ts';
 import { increment } from './keys/increment.ts';
 import type {
   CallOptions,
@@ -97,8 +97,8 @@ export class QuorateClient implements AsyncDisposable {
    * ensemble, as `zookeeper://host:port,host:port/root`. Options may follow as a query string, such
    * as `?consistency=quorum&timeout=2s`.
    * @param options override the options in `target`.
-   * @throws QuorateError CONFIGURATION if `target` is invalid, or NO_COORDINATOR if no node is
-   * ready within `connectTimeoutMs`.
+   * @throws QuorateError CONFIGURATION if `target` is invalid. If no node accepts the client within
+   * `connectTimeoutMs`: UNAUTHENTICATED if one rejected its credentials, otherwise NO_COORDINATOR.
    */
   static async connect(target: string, options: ConnectOptions = {}): Promise<QuorateClient> {
     const parsed = parseConnectionString(target);
@@ -106,6 +106,7 @@ export class QuorateClient implements AsyncDisposable {
       ...checkOptions(parsed.options, connectOptions),
       ...omitUndefined(checkOptions(options, connectOptions)),
     };
+    warnOfIgnoredTtl('connect', options);
     const machine = { clock: new SystemClock(), random: new SystemRandom() };
     const seeds = await openSeeds(machine, parsed.seeds);
     const nodeOptions = { timeoutMs: describeMsMax, isSingleUse: true, ...credentialsOf(all) };
@@ -141,7 +142,9 @@ export class QuorateClient implements AsyncDisposable {
    */
   view<T>(codec: Codec<T>, options: ViewOptions = {}): KeyView<T> {
     checkCodec(codec);
-    return this.#view(codec, checkOptions(options, viewOptions));
+    const checked = checkOptions(options, viewOptions);
+    warnOfIgnoredTtl('view', options);
+    return this.#view(codec, checked);
   }
 
   #view<T>(codec: Codec<T>, options: ViewOptions): ClientKeyView<T> {

@@ -25,6 +25,21 @@ describe('a connection string', () => {
     }
   });
 
+  it('carries an API token, percent-encoded or not', () => {
+    const secrets = {
+      'ada@example.com:a/b+c=': 'a/b+c=',
+      'ada%40example.com:a%2Fb%3F%25': 'a/b?%',
+      'ada:a@b:c,d': 'a@b:c,d',
+      ':100%': '100%',
+    };
+    for (const [credentials, secret] of Object.entries(secrets)) {
+      assert.deepEqual(parseConnectionString(`quorate://${credentials}@a:1?certificate=x@y.pem`), {
+        seeds: { kind: 'nodes', addresses: ['a:1'] },
+        options: { secret, certificate: 'x@y.pem' },
+      });
+    }
+  });
+
   it('specifies a ZooKeeper ensemble and root path', () => {
     const { seeds, options } = parseConnectionString(
       'zookeeper://zk1:2181,zk2:2181/shop?timeout=3s',
@@ -49,6 +64,8 @@ describe('a connection string', () => {
       ['quorate://', /is not host:port/],
       ['quorate://localhost', /is not host:port/],
       ['quorate://a:1,b', /"b" is not host:port/],
+      ['quorate://token@a:1', /write quorate:\/\/user:token@host:port/],
+      ['quorate://ada:token@a', /"\[redacted\]" is not host:port/],
       ['zookeeper://a', /is not the address of a ZooKeeper/],
       ['quorate://a:1?level=one', /no parameter "level": use consistency, timeout/],
       ['quorate://a:1?__proto__=1', /no parameter "__proto__"/],

@@ -94,11 +94,12 @@ describe('the local cluster', () => {
     const env = { QUORATE_CERTIFICATE: certificate };
     assert.equal((await runCli(['put', '7', 'x', ...node], { env })).code, 0);
     const authority = join(folder.path, 'data', 'security', 'authority.crt');
-    const QUORATE_SECRET = readFileSync(secretFile, 'utf8').trim();
+    const QUORATE_SECRET = readFileSync(secretFile, 'utf8');
     const got = await runCli(['get', '7', ...node, '--certificate', authority], {
       env: { QUORATE_SECRET },
     });
     assert.equal(got.stdout, 'x\n');
+    assert.ok(!(launcher.stdout + launcher.stderr).includes(QUORATE_SECRET.trim()));
   });
 
   it('stops all nodes within 5 s of SIGTERM or SIGINT and exits with 0', async () => {

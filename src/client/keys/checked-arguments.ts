@@ -6,7 +6,9 @@
 import { inspect, types } from 'node:util';
 import { timeoutMsMax, timerMsMax, ttlMsMax } from '../../base/limits.ts';
 import { QuorateError, type QuorateErrorCode } from '../../base/quorate-error.ts';
+import { mayContainSecret } from '../../base/redact.ts';
 import { consistencyLevels, parseConsistencyLevel } from '../../model/consistency-level.ts';
+import { isSendableSecret } from '../transport/credentials.ts';
 import type { Codec } from './codec.ts';
 import { sharedOptions } from './deprecated.ts';
 import type {
@@ -29,6 +31,8 @@ export interface Rule {
   readonly form: string;
   /** INVALID_ARGUMENT by default. */
   readonly code?: QuorateErrorCode;
+  /** Whether errors must not show the value. */
+  readonly isSecret?: boolean;
 }
 
 export type OptionRules = Readonly<Record<string, Rule | 'ignored'>>;
@@ -44,6 +48,8 @@ const consistency: Rule = {
   code: 'INVALID_CONSISTENCY',
 };
 const text: Rule = { holds: (value) => typeof value === 'string', form: 'text' };
+/** Callers may pass the contents of a key file by mistake. */
+const path: Rule = { ...text, form: 'the path of a file', isSecret: true };
 const flag: Rule = { holds: (value) => typeof value === 'boolean', form: 'true or false' };
 const timeoutMs = milliseconds(timeoutMsMax);
 
@@ -127,12 +133,16 @@ export const connectOptions: OptionRules = withSharedOptions<ConnectOptions>({
   },
   pipelining: flag,
   hedging: flag,
-  certificate: text,
-  tlsKey: text,
-  tlsCa: text,
+  certificate: path,
+  tlsKey: path,
+  tlsCa: path,
   tlsCluster: text,
   tlsServerName: text,
-  secret: text,
+  secret: {
+    holds: (value) => typeof value === 'string' && isSendableSecret(value),
+    form: 'a string with one line of printable ASCII characters',
+    isSecret: true,
+  },
   numberKeys: { holds: (value) => value === 'text' || value === 'byte', form: "'text' or 'byte'" },
 });
 
@@ -147,7 +157,7 @@ export function checkOptions<Options extends object>(
   example = "{ consistency: 'ONE' }",
 ): Options {
   if (typeof options !== 'object' || options === null) {
-    throw invalid('options', options, `an object such as ${example}`);
+    throw invalid('options', options, { form: `an object such as ${example}` });
   }
   let checked = options;
   for (const [name, value] of Object.entries(options)) {
@@ -155,7 +165,7 @@ export function checkOptions<Options extends object>(
     if (rule === 'ignored') checked = { ...checked, [name]: undefined };
     else if (value !== undefined && !rule.holds(value)) {
       const normalized = rule.normalize?.(value);
-      if (normalized === undefined) throw invalid(name, value, rule.form, rule.code);
+      if (normalized === undefined) throw invalid(name, value, rule);
       checked = { ...checked, [name]: normalized };
     }
   }
@@ -189,9 +199,9 @@ export function checkWork<Options extends object, Work>(
   rules: OptionRules,
 ): readonly [Options, Work] {
   const [options, work] = args.length === 1 ? [{} as Options, args[0]] : args;
-  if (typeof name !== 'string' || name === '') throw invalid('name', name, 'text');
+  if (typeof name !== 'string' || name === '') throw invalid('name', name, text);
   checkOptions(options, rules);
-  if (typeof work !== 'function') throw invalid('work', work, 'a function');
+  if (typeof work !== 'function') throw invalid('work', work, { form: 'a function' });
   return [options, work];
 }
 
@@ -203,23 +213,26 @@ export function checkKey(key: Key): void {
     throw new QuorateError('INVALID_KEY', { field: 'key', mayHaveApplied: false }, message);
   }
   if (typeof key === 'number' || types.isUint8Array(key)) return;
-  throw invalid('key', key, 'text, a whole number, or a Uint8Array', 'INVALID_KEY');
+  throw invalid('key', key, { form: 'text, a whole number, or a Uint8Array', code: 'INVALID_KEY' });
 }
 
 /** @throws QuorateError INVALID_ARGUMENT */
 export function checkCodec<T>(codec: Codec<T>): void {
   if (typeof codec?.encode === 'function' && typeof codec.decode === 'function') return;
-  throw invalid('codec', codec, 'text, bytes, json(), or an object with encode and decode');
+  throw invalid('codec', codec, {
+    form: 'text, bytes, json(), or an object with encode and decode',
+  });
 }
 
 function invalid(
   name: string,
   value: unknown,
-  form: string,
-  code: QuorateErrorCode = 'INVALID_ARGUMENT',
+  { form, code, isSecret }: Omit<Rule, 'holds'>,
 ): QuorateError {
   const short = { depth: 0, maxStringLength: 40, maxArrayLength: 3, breakLength: Infinity };
   // Keep the first line only, because inspecting an Error includes its stack.
-  const [found] = inspect(value, short).split('\n', 1);
-  return QuorateError.invalid(name, `${name} is ${found}: it must be ${form}`, code);
+  const [found = ''] = inspect(value, short).split('\n', 1);
+  const isHidden = isSecret || mayContainSecret(typeof value === 'string' ? value : found);
+  const subject = isHidden ? name : `${name} is ${found}: it`;
+  return QuorateError.invalid(name, `${subject} must be ${form}`, code);
 }

@@ -28,6 +28,19 @@ export const sharedOptions = {
   hedging: 'ignored',
 } as const;
 
+const warnedMethods = new Set<string>();
+
+/**
+ * Warns, once per method, that `ttlMs` sets no default TTL. Applying it would expire keys that
+ * existing programs expect to keep.
+ */
+export function warnOfIgnoredTtl(method: 'connect' | 'view', options: object): void {
+  if (Reflect.get(options, 'ttlMs') === undefined || warnedMethods.has(method)) return;
+  warnedMethods.add(method);
+  const message = `${method}() ignores ttlMs, so keys do not expire: pass ttlMs to each put or update`;
+  process.emitWarning(message, { code: 'QUORATE_TTL_IGNORED' });
+}
+
 export interface DeprecatedConnectOptions {
   /**
    * How a number is encoded as a key: as its decimal `text` (the default), or as one `byte` from

@@ -22,6 +22,20 @@ before(async () => {
 after(() => cluster.stop());
 
 describe('a program written for the first release', () => {
+  it('is warned once that connect and view ignore ttlMs, and its keys do not expire', async (test) => {
+    const warn = test.mock.method(process, 'emitWarning', () => undefined);
+    const shared = { timeoutMs: 10_000, ttlMs: 60_000 };
+    client.view(text, { prefix: 'quiet:' });
+    assert.equal(warn.mock.callCount(), 0);
+    const other = await cluster.connect(shared);
+    for (const view of [other.view(text, shared), client.view(text, shared)]) {
+      await view.put('kept', 'value');
+      assert.equal((await view.getEntry('kept')).expireTimeMs, undefined);
+    }
+    const warnings = warn.mock.calls.map((call) => String(call.arguments[0]).split(',')[0]);
+    assert.deepEqual(warnings, ['connect() ignores ttlMs', 'view() ignores ttlMs']);
+  });
+
   it('uses the client as a view of text', async () => {
     const view: KeyView<string> = client;
     await view.put('name', 'ada');
