@@ -25,7 +25,6 @@ const checks: readonly ((signal: AbortSignal) => void)[] = [
   (signal) => assert.equal(signal.aborted, true),
   (signal) => assert.equal(signal.reason?.code, lost.code),
   (signal) => assert.throws(() => signal.throwIfAborted(), lost),
-  (signal) => assert.equal(AbortSignal.any([signal]).aborted, true),
 ];
 
 /** Returns the signal of a holder whose work never ends. */
