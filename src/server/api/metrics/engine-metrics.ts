@@ -100,7 +100,7 @@ function writeIntegrity(text: PrometheusText, cluster: DescribeClusterResponse):
   const staleKeysMax = Math.max(0, ...cluster.nodes.map(({ mayLack }) => Number(mayLack)));
   text.gauge(
     'quorate_lacking_keys_max',
-    'Known upper bound on the number of stale or missing keys on any one replica.',
+    'Known upper bound on the number of stale or missing keys on any one replica. Without hinted handoff, missed writes are not counted.',
     [[staleKeysMax]],
   );
 }
