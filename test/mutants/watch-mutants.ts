@@ -120,7 +120,7 @@ export const watchScenarioPlants: readonly ScenarioPlant[] = [
   },
   {
     name: 'ignores keys that a replica no longer lists',
-    edits: [{ file: sync, find: 'of core.unconfirmed())', replace: 'of [])' }],
+    edits: [{ file: sync, find: 'core.unconfirmed()', replace: '[]' }],
     test: [scenarios, 'reports a key as deleted once no replica lists it'],
   },
   {

@@ -3,14 +3,15 @@ import { describe, it } from 'node:test';
 import { encodeText } from '../../src/base/bytes.ts';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import { rangeOfPrefix } from '../../src/model/key-range.ts';
+import { RecordPacker } from '../../src/model/packed-records.ts';
 import type { WatchEvents } from '../../src/model/range-request.ts';
 import { firstKey } from '../support/queue-head.ts';
 import { connectClient } from '../support/simulated-client.ts';
 import { SimulatedCluster } from '../support/simulated-cluster.ts';
 import { numberedKeys, storeKeys } from '../support/stored-keys.ts';
 
-/** Leaves 1 MiB for watches, which is about 4,900 short keys. */
-const memoryBytes = 8 * 1024 * 1024;
+/** Leaves 1 MiB for watches, which is about 8,000 short keys. */
+const memoryBytes = 5 * 1024 * 1024;
 const key = 'k'.charCodeAt(0);
 
 /** Opens a watch on replica0 and collects its messages. */
@@ -33,31 +34,43 @@ const keysOf = ({ messages }: { messages: WatchEvents[] }) =>
   messages.flatMap(({ changes }) => changes).length;
 
 describe('the memory quota of watches', () => {
-  it('refuses a range that cannot fit, before sending anything, and keeps other watches', async () => {
+  it('refuses a range that cannot fit, after one page, and keeps other watches', async (context) => {
     const cluster = await SimulatedCluster.start({ nodes: 3, memoryBytes });
     await storeKeys(cluster, numberedKeys('large', 10_000), 'x');
     const small = open(cluster, 'k');
+    const compared = context.mock.method(RecordPacker.prototype, 'addOutline');
     const large = open(cluster, 'large');
     await cluster.time.advance(400);
     assert.deepEqual([large.error, large.messages], ['INVALID_ARGUMENT', []]);
+    assert.equal(compared.mock.callCount(), 1_000);
     await cluster.put('replica1', key, 'x');
     await cluster.time.advance(100);
     assert.deepEqual([small.error, keysOf(small)], [undefined, 1]);
   });
 
+  it('admits a range that is too large only on a replica that missed its deletes', async () => {
+    const cluster = await SimulatedCluster.start({ nodes: 3, memoryBytes: 9 * memoryBytes });
+    const keys = numberedKeys('x'.repeat(1_000), 9_000);
+    await storeKeys(cluster, keys, 'x');
+    await storeKeys(cluster, keys.slice(300), undefined, 'replica0');
+    const watch = open(cluster, 'x');
+    await cluster.time.until(() => watch.error !== undefined || keysOf(watch) === 300);
+    assert.equal(watch.error, undefined);
+  });
+
   it('refuses the newer of two ranges, and admits it once the other has closed', async () => {
     const cluster = await SimulatedCluster.start({ nodes: 3, memoryBytes });
-    await storeKeys(cluster, [...numberedKeys('a', 3_500), ...numberedKeys('b', 2_500)], 'x');
+    await storeKeys(cluster, [...numberedKeys('a', 5_500), ...numberedKeys('b', 3_500)], 'x');
     const first = open(cluster, 'a');
     await cluster.time.advance(1_000);
     const second = open(cluster, 'b');
     await cluster.time.advance(1_000);
-    assert.deepEqual([first.error, keysOf(first), second.error], [undefined, 3_500, 'OVERLOADED']);
+    assert.deepEqual([first.error, keysOf(first), second.error], [undefined, 5_500, 'OVERLOADED']);
     first.cancel();
     await cluster.time.advance(10);
     const third = open(cluster, 'b');
     await cluster.time.advance(1_000);
-    assert.deepEqual([third.error, keysOf(third)], [undefined, 2_500]);
+    assert.deepEqual([third.error, keysOf(third)], [undefined, 3_500]);
   });
 
   it('refuses further watchers without ending those that filled it, and leaks nothing', async () => {

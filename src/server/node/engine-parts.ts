@@ -326,7 +326,7 @@ function createRequestParts(
     { ...context, ring, backlog, coordinator, arrivals: bootstrap },
     onDeparting,
   );
-  const watches = new Watches({ ...context, ring, clockMonitor, replicas, coordinator });
+  const watches = new Watches({ ...context, ring, clockMonitor, replicas, coordinator, storage });
   const loadMeter = new LoadMeter({ ...context, storage, coordinator });
   const finish = (key: Uint8Array) => coordinator.completePaxosRound(key);
   const paxosRepair = new PaxosRepair({ ...context, storage, floors, backlog, changes, finish });

@@ -10,7 +10,7 @@ const delayMsMax = 5_000;
 const pastMax = 32 * 1024;
 const pastMsMax = 10 * 60 * 1_000;
 /** Heap bytes per entry, apart from the key's own. A timer's includes a share of its bucket. */
-const timerBytes = 250;
+export const expiryTimerBytes = 250;
 const pastBytes = 100;
 
 /**
@@ -40,7 +40,7 @@ export class Expiries {
 
   /** An estimate of the heap in use. */
   get bytes(): number {
-    return this.#timers.size * timerBytes + this.#pastBytes;
+    return this.#timers.size * expiryTimerBytes + this.#pastBytes;
   }
 
   /** The time up to which all expiries have been delivered. */

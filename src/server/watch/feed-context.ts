@@ -5,6 +5,7 @@ import type { Coordinator } from '../coordinator/coordinator.ts';
 import type { ClockMonitor } from '../protocol/clock-monitor.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
+import type { Storage } from '../storage/records/storage.ts';
 import type { Expiries } from './expiries.ts';
 import type { FeedCore } from './feed-core.ts';
 
@@ -13,6 +14,7 @@ export interface WatchComponents extends NodeContext {
   readonly clockMonitor: ClockMonitor;
   readonly replicas: ReplicaDirectory;
   readonly coordinator: Pick<Coordinator, 'get' | 'list' | 'compare'>;
+  readonly storage: Pick<Storage, 'skim'>;
 }
 
 /** Adds the limits that all feeds of a node share. */

@@ -1,7 +1,8 @@
 import { compareVersions, type Version } from '../../model/version.ts';
 import { isMet, type Quorum } from '../protocol/quorum-tally.ts';
 import type { ChangePosition } from '../protocol/watch-messages.ts';
-import type { KnownKey, KnownKeys } from './known-keys.ts';
+import type { KnownKey } from './key-table.ts';
+import type { KnownKeys } from './known-keys.ts';
 
 /**
  * Decides which keys a feed reads and which watchers receive each result. Pure: Feed passes in the
@@ -123,7 +124,7 @@ export class FeedCore {
   confirm(mapKey: string, version: Version): boolean {
     const known = this.#known.live.get(mapKey);
     if (known === undefined || compareVersions(known, version) !== 0) return false;
-    known.sync = this.#sync;
+    this.#known.live.set(mapKey, { ...known, sync: this.#sync });
     return true;
   }
 
@@ -140,8 +141,10 @@ export class FeedCore {
 
   /** The live keys that the current synchronization has not found. They may have been deleted. */
   *unconfirmed(): Iterable<string> {
-    for (const [mapKey, { sync }] of this.#known.live) {
-      if (sync !== this.#sync && !this.#pending.get(mapKey)?.wantedBy.has('sync')) yield mapKey;
+    const { live } = this.#known;
+    for (const mapKey of live.keys()) {
+      if (live.get(mapKey)?.sync !== this.#sync && !this.#pending.get(mapKey)?.wantedBy.has('sync'))
+        yield mapKey;
     }
   }
 

@@ -14,6 +14,8 @@ export interface SyncContext extends FeedPartContext {
   /** The replicas that the feed follows, and whether each is synchronized. */
   readonly followed: () => readonly string[];
   readonly isSynchronized: (node: string) => boolean;
+  /** Charges the keys of the rest of the range to the quota in advance, which may end the feed. */
+  readonly expectKeys: (range: KeyRange) => Promise<void>;
 }
 
 /** How long a synchronization waits for the other replicas, to save a second one. */
@@ -80,13 +82,17 @@ export class FeedSync {
   async #pass(nodes: readonly string[]): Promise<readonly string[]> {
     const { clock, coordinator, core, hasEnded, onProgress, range, until } = this.#context;
     const reader = coordinator.compare(nodes);
+    const isFirst = !core.hasSynced;
     core.beginSync(clock.monotonicMs());
     for (let remaining: KeyRange | undefined = range; remaining !== undefined; ) {
       const page = await this.#readPage(reader, remaining);
       if (page === undefined || reader.compared.length === 0) return [];
+      // A range of several pages may be too large, which a count reveals much sooner than this pass.
+      const isLarge = remaining === range && page.records.length > 0 && core.generation === 0;
       ({ remaining } = page);
+      if (isLarge && remaining !== undefined) await this.#context.expectKeys(remaining);
     }
-    for (const mapKey of core.unconfirmed()) {
+    for (const mapKey of isFirst ? [] : core.unconfirmed()) {
       core.want('sync', mapKey, clock.monotonicMs());
       if (core.wantsOf('sync') >= pendingKeysMax) await this.#untilRoom();
       if (hasEnded()) return [];

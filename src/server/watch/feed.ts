@@ -10,6 +10,7 @@ import { madeAt } from '../../model/versioned-value.ts';
 import type { Timer } from '../../runtime/clock.ts';
 import { quorumsOf } from '../coordinator/plan/replica-plan.ts';
 import { isMet, type Quorum } from '../protocol/quorum-tally.ts';
+import { estimateKeys, noKeys } from './estimate-keys.ts';
 import { Expiries } from './expiries.ts';
 import type { FeedContext, FeedPartContext } from './feed-context.ts';
 import { type Audience, FeedCore, type Found, pendingKeysMax, type Reading } from './feed-core.ts';
@@ -50,6 +51,8 @@ export class Feed {
   #following: Promise<void> | undefined;
   /** The watchers that are waiting for reads, by generation. */
   readonly #settling = new Map<number, () => void>();
+  /** The size that the feed is expected to reach, until it is established. */
+  #expected = noKeys;
   #isEnded = false;
 
   /** @param onChange receives each result with the watchers to notify. */
@@ -61,7 +64,7 @@ export class Feed {
     const { clock, ring } = context;
     const { partitioner } = ring.current;
     this.#onChange = onChange;
-    this.#known = new KnownKeys(clock.realtimeMs());
+    this.#known = new KnownKeys(clock);
     this.#core = new FeedCore(
       (mapKey) => quorumsOf(ring.current, partitioner.tokenOf(mapKeyToBytes(mapKey)), 'QUORUM'),
       this.#known,
@@ -81,6 +84,12 @@ export class Feed {
       ...this.#context,
       followed: () => [...this.#followers.keys()],
       isSynchronized: (node) => this.#isSynchronized(node),
+      expectKeys: (remaining) =>
+        estimateKeys(context, remaining, (count) => {
+          this.#expected = count;
+          context.enforceLimits();
+          return !this.#isEnded;
+        }),
     });
     this.followRing();
   }
@@ -125,7 +134,7 @@ export class Feed {
 
   /** The number of live keys tracked. */
   get keys(): number {
-    return this.#known.live.size;
+    return Math.max(this.#known.live.size, this.#expected.keys);
   }
 
   /** Whether the feed has yet to look at the replicas, and so will find every write made so far. */
@@ -140,7 +149,7 @@ export class Feed {
 
   /** An estimate of the heap in use. */
   get bytes(): number {
-    return this.#core.bytes + this.#context.expiries.bytes;
+    return Math.max(this.#core.bytes + this.#context.expiries.bytes, this.#expected.bytes);
   }
 
   /** Whether no key is pending. */
@@ -162,9 +171,8 @@ export class Feed {
 
   /** Forgets old deletions and expiries. */
   age(): void {
-    const { clock, expiries } = this.#context;
-    this.#known.age(clock.monotonicMs(), clock.realtimeMs());
-    expiries.trim();
+    this.#known.age();
+    this.#context.expiries.trim();
   }
 
   /** Resolves when enough replicas are synchronized to observe every future change. */
@@ -178,6 +186,7 @@ export class Feed {
 
   /** Begins a generation of watchers. */
   join(): number {
+    this.#expected = noKeys;
     return this.#core.join();
   }
 

@@ -4,14 +4,14 @@ const mebibyte = 1024 * 1024;
 /** Limit on the keys tracked by all feeds. */
 const keysMax = 500_000;
 /** The quota's share of the node's memory. */
-const memoryShare = 1 / 8;
+const memoryShare = 1 / 5;
 /**
  * The load, relative to the quota, up to which memory is reserved, a new feed may grow, and a running
  * feed may grow. The steps let whatever was admitted earlier outlast a full quota.
  */
-const loadMax = { reserving: 0.9, starting: 1, running: 1.25 };
+const loadMax = { reserving: 0.9, starting: 1, running: 1.15 };
 /** The heap that an open stream and an empty feed use. */
-export const watcherBytes = 12 * 1024;
+export const watcherBytes = 10 * 1024;
 export const emptyFeedBytes = 16 * 1024;
 
 /** The size of a feed. */

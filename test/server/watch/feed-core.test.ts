@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { beforeEach, describe, it } from 'node:test';
 import type { Version } from '../../../src/model/version.ts';
+import type { Clock } from '../../../src/runtime/clock.ts';
 import { type Audience, FeedCore, type Reading } from '../../../src/server/watch/feed-core.ts';
 import { KnownKeys } from '../../../src/server/watch/known-keys.ts';
 import { versionAt } from '../../model/samples.ts';
@@ -16,9 +17,10 @@ describe('FeedCore', () => {
   let nowMs: number;
 
   beforeEach(() => {
-    known = new KnownKeys(startMs);
-    core = new FeedCore(() => [{ nodes: ['a', 'b', 'c'], required: 2 }], known);
     nowMs = 0;
+    const clock = { monotonicMs: () => nowMs, realtimeMs: () => startMs + nowMs };
+    known = new KnownKeys(clock as Clock);
+    core = new FeedCore(() => [{ nodes: ['a', 'b', 'c'], required: 2 }], known);
     core.join();
   });
 
@@ -190,9 +192,11 @@ describe('FeedCore', () => {
   it('returns the memory of deleted keys within a minute', () => {
     write(v1);
     write(v2, false);
-    for (const atMs of [0, 30_000, 30_001]) known.age(atMs, startMs + atMs);
+    nowMs = 30_000;
+    known.age();
     assert.ok(core.bytes > 0);
-    known.age(60_001, startMs + 60_001);
+    nowMs = 60_000;
+    known.age();
     assert.equal(core.bytes, 0);
   });
 });
