@@ -140,10 +140,13 @@ export function expireTimeIn(bytes: Uint8Array): number | undefined {
   return Number(asBuffer(bytes).readBigUInt64BE(nameEndOf(bytes)));
 }
 
+export function isTombstone(bytes: Uint8Array): boolean {
+  return ((bytes[flagsOffset] ?? 0) & ~originFlag) === tombstoneKind;
+}
+
 /** Whether a record is a tombstone, or a value that had expired by a Unix time. */
 export function isGoneBy(bytes: Uint8Array, timeMs: number): boolean {
-  const flags = bytes[flagsOffset] ?? 0;
-  if ((flags & expiryFlag) === 0) return (flags & kindMask) === tombstoneKind;
+  if (((bytes[flagsOffset] ?? 0) & expiryFlag) === 0) return isTombstone(bytes);
   return millisecondsAt(bytes, nameEndOf(bytes), expiryBytes) <= timeMs;
 }
 

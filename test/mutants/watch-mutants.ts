@@ -176,8 +176,8 @@ export const watchScenarioPlants: readonly ScenarioPlant[] = [
     edits: [
       {
         file: 'src/server/replica/replica-slices.js',
-        find: 'if (tokens.has(token))',
-        replace: 'if (tokens.has(token) && !isGoneBy(record, 0))',
+        find: 'digest.addTombstone(record);',
+        replace: ';',
       },
     ],
     test: ['test/scenarios/deleted-keys.test.js', 'once a list has skipped a partial delete'],

@@ -166,6 +166,15 @@ describe('a list', () => {
     assert.deepEqual(textsOf(await list(cluster)), ['\u0007=x']);
   });
 
+  it('includes a value that corruption has made look like a tombstone', async () => {
+    const cluster = await SimulatedCluster.start({ nodes: 3, mode: 'NONE', isDurable: true });
+    await cluster.put('replica1', 7, '', 'ALL');
+    await cluster.time.advance(3_000);
+    // The flags precede the clock and the node's name; the lowest bit marks text.
+    cluster.disk('replica0').flipRecord(Uint8Array.of(7), 1 + 8 + 1 + 'replica1'.length, 1);
+    assert.deepEqual(textsOf(await list(cluster)), ['\u0007=']);
+  });
+
   it('includes all earlier acknowledged writes despite a concurrent list of the same keys', async () => {
     const cluster = await SimulatedCluster.start({ nodes: 3 });
     const { coordinator } = cluster.engine('replica0');

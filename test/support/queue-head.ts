@@ -20,7 +20,7 @@ export async function countScanned(cluster: SimulatedCluster, work: () => Promis
   for (const storage of storages) {
     const visit = storage.visit.bind(storage);
     storage.visit = (walk, isWanted, onRecord) =>
-      visit(walk, (key) => ++scanned > 0 && isWanted(key), onRecord);
+      visit(walk, (key, record) => ++scanned > 0 && isWanted(key, record), onRecord);
   }
   await cluster.time.settle(work());
   for (const storage of storages) Reflect.deleteProperty(storage, 'visit');

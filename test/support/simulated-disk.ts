@@ -155,10 +155,10 @@ export class SimulatedDisk {
    * Flips bits in a record, at an offset from its end: 1 is the last byte of its value. A newer
    * record in the journal hides the corruption; see {@link checkpointMs}.
    */
-  flipRecord(key: Uint8Array, fromEnd: number): void {
+  flipRecord(key: Uint8Array, fromEnd: number, bits = 0x40): void {
     const bytes = this.#record(key);
     const at = bytes.length - fromEnd;
-    bytes[at] = (bytes[at] ?? 0) ^ 0x40;
+    bytes[at] = (bytes[at] ?? 0) ^ bits;
     this.#rows?.writeNow([{ table: 'data', key, value: bytes }]);
   }
 

@@ -6,6 +6,8 @@ import {
   absentSinceMsIn,
   isGoneBy,
   isLasting,
+  isRecord,
+  isTombstone,
   recordIn,
   versionIn,
 } from '../../model/record-layout.ts';
@@ -94,14 +96,22 @@ export class ReplicaSlices {
       return { tokens: TokenSet.fromBytes(tokens), digest: new SliceDigest() };
     });
     const { expiredByMs } = request;
-    const { damaged, last } = this.#walk(request, (key, record, token) => {
-      for (const { tokens, digest } of groups) if (tokens.has(token)) digest.add(key, record);
+    const digestOf = (token: Token) => groups.find(({ tokens }) => tokens.has(token))?.digest;
+    const skip: Skip = (record, token) => {
+      const digest = expiredByMs !== undefined && isTombstone(record) ? digestOf(token) : undefined;
+      if (digest === undefined || this.#isAbsent(token, record)) return false;
+      digest.addTombstone(record);
+      return true;
+    };
+    const visit: Visit = (key, record, token) => {
+      digestOf(token)?.add(key, record);
       if (expiredByMs !== undefined && isGoneBy(record, expiredByMs)) return false;
       if (!sent.has(token)) return true;
       if (request.isOutline) packer.addOutline(key, record);
       else packer.add(key, record);
       return true;
-    });
+    };
+    const { damaged, last } = this.#walk(request, visit, skip);
     if (damaged.length > sliceKeysMax) return refused('damaged');
     const digests = groups.map(({ digest }) => digest.end());
     return { outcome: 'slice', records: packer.packed(), digests, damaged, last };
@@ -120,10 +130,10 @@ export class ReplicaSlices {
    *
    * @returns the corrupt keys, and the last key if the slice ends before the range does.
    */
-  #walk(slice: Slice, visit: Visit) {
+  #walk(slice: Slice, visit: Visit, skip?: Skip) {
     const { range, isReverse } = slice;
     const tokens = TokenSet.fromBytes(slice.tokens);
-    const last = this.#visit(slice, tokens, visit);
+    const last = this.#visit(slice, tokens, visit, skip);
     // A key with a corrupt record must not look absent.
     const damaged = this.#storage.damagedKeys().filter((key) => {
       const isBehind = last !== undefined && compareBytes(key, last) * (isReverse ? -1 : 1) > 0;
@@ -136,14 +146,15 @@ export class ReplicaSlices {
     { range, isReverse, ...slice }: Slice,
     tokens: TokenSet,
     visit: Visit,
+    skip: Skip | undefined,
   ): Uint8Array | undefined {
     const { partitioner } = this.#ring.current;
     let keysLeft = Math.min(slice.limit, sliceKeysMax);
     let bytesLeft = Math.min(slice.bytesMax, sliceBytesMax);
     let token: Token = 0;
-    const isWanted = (key: Uint8Array) => {
+    const isWanted = (key: Uint8Array, record: Uint8Array) => {
       token = partitioner.tokenOf(key);
-      return tokens.has(token);
+      return tokens.has(token) && skip?.(record, token) !== true;
     };
     const onRecord = (key: Uint8Array, record: Uint8Array) => {
       if (this.#isAbsent(token, record) || !visit(key, record, token)) return true;
@@ -167,7 +178,8 @@ export class ReplicaSlices {
     if (threshold === 0n) return false;
     // Decoding would dominate a scan of tombstones, and only a tie in milliseconds needs it.
     const marginMs = clockToMs(threshold) - absentSinceMsIn(record);
-    return marginMs === 0 ? isAbsentBefore(recordIn(record), threshold) : marginMs > 0;
+    if (marginMs !== 0) return marginMs > 0;
+    return isRecord(record) && isAbsentBefore(recordIn(record), threshold);
   }
 
   #tokenOf(key: Uint8Array): Token {
@@ -177,3 +189,5 @@ export class ReplicaSlices {
 
 /** @returns whether the record counts against the limits of the slice. */
 type Visit = (key: Uint8Array, record: Uint8Array, token: Token) => boolean;
+/** Handles a record without the cost of verifying it, if possible. @returns whether it did. */
+type Skip = (unverified: Uint8Array, token: Token) => boolean;

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { keyBytesMax } from '../../base/limits.ts';
-import { copyVersion, versionBytesMax } from '../../model/record-layout.ts';
+import { copyVersion, sumBytes, versionBytesMax } from '../../model/record-layout.ts';
 
 /**
  * Hashes keys and versions so that replicas can compare a slice. Entries are buffered, because a
@@ -18,6 +18,15 @@ export class SliceDigest {
     this.#buffer.writeUInt16BE(key.length, this.#end);
     this.#buffer.set(key, keyStart);
     this.#end = keyStart + key.length;
+  }
+
+  /**
+   * Adds a tombstone by its stored checksum, which covers its key and version. The record need not be
+   * verified: if it is a corrupt value, the other replicas hash that value, and the digests differ.
+   */
+  addTombstone(record: Uint8Array): void {
+    if (this.#end + sumBytes > bufferBytes) this.#flush();
+    for (let at = 0; at < sumBytes; at++) this.#buffer[this.#end++] = record[at] ?? 0;
   }
 
   /** Returns the digest. No entry may be added afterwards. */

@@ -135,14 +135,14 @@ export class DurableStorage implements Storage {
 
   visit(
     { range, isReverse, keysMax }: RecordWalk,
-    isWanted: (key: Uint8Array) => boolean,
+    isWanted: (key: Uint8Array, unverified: Uint8Array) => boolean,
     visit: (key: Uint8Array, record: Uint8Array) => boolean,
   ): Uint8Array | undefined {
     const corrupt: Uint8Array[] = [];
     let [keysLeft, last]: [number, Uint8Array | undefined] = [keysMax, undefined];
     const visitRow = (key: Uint8Array, record: Uint8Array) => {
       let isDone = --keysLeft <= 0;
-      if (isWanted(key) && !this.#corrupt.has(key)) {
+      if (isWanted(key, record) && !this.#corrupt.has(key)) {
         if (!isIntact(key, record)) corrupt.push(key);
         else if (!visit(key, record)) isDone = true;
       }

@@ -61,12 +61,12 @@ export interface RecordStore {
    * Visits verified, encoded records (see `record-layout.ts`) until `visit` returns false, skipping
    * corrupt keys. The visitor must not retain the bytes or call other methods.
    *
-   * @param isWanted filters keys before the much more expensive checksum verification.
+   * @param isWanted filters records before the much more expensive checksum verification.
    * @returns the last key examined if the visit stopped early.
    */
   visit(
     walk: RecordWalk,
-    isWanted: (key: Uint8Array) => boolean,
+    isWanted: (key: Uint8Array, unverified: Uint8Array) => boolean,
     visit: (key: Uint8Array, record: Uint8Array) => boolean,
   ): Uint8Array | undefined;
   /** Number of keys, including tombstones and corrupt records. */
