@@ -3,7 +3,10 @@ import assert from 'node:assert/strict';
 import { WatchRequest, type WatchResponse } from '../../generated/quorate/v1/key_value.ts';
 import { keyBytesMax, streamsPerConnectionMax } from '../../src/base/limits.ts';
 import type { NodeClient } from '../../src/client/transport/node-client.ts';
+import { sleep } from '../../src/runtime/clock.ts';
 import { methods } from '../../src/wire/methods.ts';
+import { usageOf } from '../node-usage.ts';
+import { withRunScope } from '../run-scope.ts';
 import { grpc, largeValue, nodeClient, stall, typedClient } from './clients.ts';
 import { padded, restoreKeys, sliceCount, slicePrefix, smallValue, times } from './dataset.ts';
 import type { Probe, ProbeScope } from './probe.ts';
@@ -48,7 +51,7 @@ function watchAll(
 
 /** Opens watchers of a new key, writes the key, and waits until each has received the change. */
 async function broadcast(scope: ProbeScope, count: number, text: string): Promise<void> {
-  const key = `broadcast:${count}`;
+  const key = `broadcast:${count}:${scope.clock.realtimeMs()}`;
   const request = { ...watchOf(''), keys: { $case: 'textKey', value: key } } as const;
   const watches = await watchAll(scope, count, () => request, 0);
   await nodeClient(scope).put(key, { kind: 'text', text });
@@ -86,6 +89,23 @@ export const watchProbes: readonly Probe[] = [
     name: 'watch-one-key',
     load: '10,000 watchers opened at once on one key, then a change',
     run: (scope) => broadcast(scope, scope.keys / 100, smallValue.text),
+  },
+  {
+    name: 'watch-cost',
+    load: '1,000 and then 10,000 watchers of one key, which may cost 15 times the CPU',
+    run: async (scope) => {
+      const cpuOf = async (count: number): Promise<number> => {
+        const usedMs = () => usageOf(scope.cluster.pids())?.cpuMs ?? Number.NaN;
+        const beforeMs = usedMs();
+        await withRunScope(scope.signal, (own) => broadcast({ ...scope, ...own }, count, 'v'));
+        await sleep(scope.clock, 2_000);
+        return usedMs() - beforeMs;
+      };
+      // The first round warms up the nodes.
+      await cpuOf(scope.keys / 500);
+      const [few, many] = [await cpuOf(scope.keys / 1_000), await cpuOf(scope.keys / 100)];
+      assert.ok(many <= 15 * few, `${many} ms of CPU against ${few} ms`);
+    },
   },
   {
     name: 'watch-large-value',

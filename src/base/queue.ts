@@ -3,6 +3,10 @@ export class Queue<Item> {
   #back: Item[] = [];
   #front: Item[] = [];
 
+  get isEmpty(): boolean {
+    return this.#front.length === 0 && this.#back.length === 0;
+  }
+
   push(item: Item): void {
     this.#back.push(item);
   }

@@ -3,6 +3,11 @@ import type { Clock } from './clock.ts';
 
 /** The work allowed per event loop iteration. A unit is about 0.1 ms, the cost of a small message. */
 const workMax = 128;
+/**
+ * A burst pauses this long after an iteration that took twice as long. Sending a large frame to a peer takes
+ * many iterations, and heartbeats wait behind it.
+ */
+const restMs = 25;
 
 /** The work of encoding or decoding some bytes. */
 export function workOfBytes(bytes: number): number {
@@ -32,14 +37,23 @@ export class Pacer {
     while (this.#work < workMax) {
       const next = this.#waiting.shift();
       if (next === undefined) return;
-      if (this.#work === 0) this.#clock.schedule(0, () => this.#beginIteration());
+      if (this.#work === 0) this.#scheduleNextIteration();
       this.#work += next.work;
       next.task();
     }
   }
 
-  #beginIteration(): void {
-    this.#work = 0;
-    this.#runWaiting();
+  #scheduleNextIteration(): void {
+    const clock = this.#clock;
+    const startMs = clock.monotonicMs();
+    const begin = () => {
+      this.#work = 0;
+      this.#runWaiting();
+    };
+    clock.schedule(0, () => {
+      const isHeavy = this.#work >= workMax && clock.monotonicMs() - startMs > 2 * restMs;
+      if (isHeavy && !this.#waiting.isEmpty) clock.schedule(restMs, begin);
+      else begin();
+    });
   }
 }

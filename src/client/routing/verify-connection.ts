@@ -23,7 +23,8 @@ export async function verifyConnection(
   const sentAtMs = clock.monotonicMs();
   const cluster = await connection.describeCluster();
   if (cluster.status !== 'ready') {
-    const reason = `the node is ${cluster.status}`;
+    // A node that is starting names in its warnings what it is waiting for.
+    const reason = [`the node is ${cluster.status}`, ...cluster.warnings].join('; ');
     throw new QuorateError('NODE_NOT_READY', { reason, mayHaveApplied: false });
   }
   pin.verify(cluster);

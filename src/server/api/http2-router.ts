@@ -46,9 +46,8 @@ const requestStreamPaths: readonly string[] = [
   methods.pipeline.path,
   '/quorate.internal.v1.PeerService/Connect',
 ];
-/** A fleet opens its watches all at once when their node fails. */
-const watchPath = /^\/(quorate\.v1\.KeyValueService\/Watch|v1\/watch)($|\?)/;
-const openingWork = 3;
+/** The work of opening a stream, for Pacer. A fleet opens its watches at once when their node fails. */
+const openingWork = { direct: 0.25, other: 2 };
 
 /**
  * Takes over the streams of the gRPC library's newest HTTP/2 server, which would reject plain HTTP with
@@ -76,30 +75,31 @@ export function routeHttp2Streams(components: Http2RouterComponents): void {
     const isStreamed = requestStreamPaths.includes(headers[':path'] ?? '');
     requestQuota?.watch(stream, isStreamed, () => refuse(stream));
   };
-  const pacer = new Pacer(clock);
-  const servePaced: StreamListener = (stream, ...rest) => {
-    // The client may reset the stream while it waits. Each error is followed by a close.
-    stream.on('error', () => undefined);
-    pacer.run(() => stream.closed || stream.destroyed || serveOther(stream, ...rest), openingWork);
-  };
-  server?.on('stream', (stream, headers, ...rest) => {
-    const { session } = stream;
-    const [, rawHeaders = []] = rest as [flags?: number, rawHeaders?: string[]];
-    requestQuota?.watchHeaders(stream, rawHeaders, refuse);
-    const protocol = isGrpc(headers) ? 'grpc' : 'http';
-    if (session !== undefined) keepalives.get(session)?.onRequest(protocol);
-    const fallBack = (): void => {
-      const serve = watchPath.test(headers[':path'] ?? '') ? servePaced : serveOther;
-      serve(stream, headers, ...rest);
-    };
-    if (protocol === 'http') return fallBack();
-    if (tls?.isRequired === true && session?.encrypted !== true) return refuseWithoutTls(stream);
+  const serve: StreamListener = (stream, headers, ...rest) => {
+    const fallBack = (): void => serveOther(stream, headers, ...rest);
+    if (!isGrpc(headers)) return fallBack();
+    const isEncrypted = stream.session?.encrypted === true;
+    if (tls?.isRequired === true && !isEncrypted) return refuseWithoutTls(stream);
     const timeout = headers['grpc-timeout'];
     if (typeof timeout === 'string') headers['grpc-timeout'] = normalizeTimeout(timeout);
     if (direct === undefined) fallBack();
     else direct.serve(stream, headers, fallBack);
+  };
+  const pacer = new Pacer(clock);
+  server?.on('stream', (stream, headers, flags, rawHeaders: string[] = []) => {
+    const { session } = stream;
+    requestQuota?.watchHeaders(stream, rawHeaders, refuse);
+    if (session !== undefined)
+      keepalives.get(session)?.onRequest(isGrpc(headers) ? 'grpc' : 'http');
+    // The client may reset the stream while it waits. Each error is followed by a close.
+    stream.on('error', ignore);
+    const open = () =>
+      stream.closed || stream.destroyed || serve(stream, headers, flags, rawHeaders);
+    pacer.run(open, openingWork[direct?.methods.has(headers[':path'] ?? '') ? 'direct' : 'other']);
   });
 }
+
+function ignore(): void {}
 
 /** gRPC clients report this code as RESOURCE_EXHAUSTED. */
 function refuse(stream: ServerHttp2Stream): void {

@@ -112,8 +112,8 @@ class DirectCall implements UnaryCall {
     if (Number.isFinite(timeoutMs)) {
       this.#deadline = deadlines.add(this, clock.monotonicMs() + timeoutMs);
     }
-    // Each error is followed by a close.
-    stream.on('error', ignore).on('close', this.#onClose);
+    // The router ignores errors, each of which is followed by a close.
+    stream.on('close', this.#onClose);
   }
 
   get metadata() {
@@ -186,8 +186,6 @@ const noBytes = Buffer.alloc(0);
 function sendOk(this: ServerHttp2Stream): void {
   this.sendTrailers(ok);
 }
-
-function ignore(): void {}
 
 function isCompleteMessage(chunk: Buffer): boolean {
   return (
