@@ -1,12 +1,12 @@
 /** Probes of the limits on watches. The descriptions assume a million keys; most loads scale with them. */
 import assert from 'node:assert/strict';
+import { setMaxListeners } from 'node:events';
 import { WatchRequest, type WatchResponse } from '../../generated/quorate/v1/key_value.ts';
 import { keyBytesMax, streamsPerConnectionMax } from '../../src/base/limits.ts';
 import type { NodeClient } from '../../src/client/transport/node-client.ts';
 import { sleep } from '../../src/runtime/clock.ts';
 import { methods } from '../../src/wire/methods.ts';
 import { usageOf } from '../node-usage.ts';
-import { withRunScope } from '../run-scope.ts';
 import { grpc, largeValue, nodeClient, stall, typedClient } from './clients.ts';
 import { padded, restoreKeys, sliceCount, slicePrefix, smallValue, times } from './dataset.ts';
 import type { Probe, ProbeScope } from './probe.ts';
@@ -97,7 +97,11 @@ export const watchProbes: readonly Probe[] = [
       const cpuOf = async (count: number): Promise<number> => {
         const usedMs = () => usageOf(scope.cluster.pids())?.cpuMs ?? Number.NaN;
         const beforeMs = usedMs();
-        await withRunScope(scope.signal, (own) => broadcast({ ...scope, ...own }, count, 'v'));
+        const closing = new AbortController();
+        setMaxListeners(0, closing.signal);
+        await broadcast({ ...scope, signal: closing.signal }, count, 'v').finally(() =>
+          closing.abort(),
+        );
         await sleep(scope.clock, 2_000);
         return usedMs() - beforeMs;
       };

@@ -73,7 +73,10 @@ export function routeHttp2Streams(components: Http2RouterComponents): void {
     if (!isGrpc(headers)) return void servePlain?.call(server, stream, headers, ...rest);
     serveGrpc?.call(server, stream, headers, ...rest);
     const isStreamed = requestStreamPaths.includes(headers[':path'] ?? '');
-    requestQuota?.watch(stream, isStreamed, () => refuse(stream));
+    // gRPC clients report this code as RESOURCE_EXHAUSTED.
+    requestQuota?.watch(stream, isStreamed, () =>
+      stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM),
+    );
   };
   const serve: StreamListener = (stream, headers, ...rest) => {
     const fallBack = (): void => serveOther(stream, headers, ...rest);
@@ -88,11 +91,13 @@ export function routeHttp2Streams(components: Http2RouterComponents): void {
   const pacer = new Pacer(clock);
   server?.on('stream', (stream, headers, flags, rawHeaders: string[] = []) => {
     const { session } = stream;
-    requestQuota?.watchHeaders(stream, rawHeaders, refuse);
     if (session !== undefined)
       keepalives.get(session)?.onRequest(isGrpc(headers) ? 'grpc' : 'http');
     // The client may reset the stream while it waits. Each error is followed by a close.
     stream.on('error', ignore);
+    if (requestQuota?.admitHeaders(stream, rawHeaders) === false) {
+      return session?.destroy(undefined, constants.NGHTTP2_ENHANCE_YOUR_CALM);
+    }
     const open = () =>
       stream.closed || stream.destroyed || serve(stream, headers, flags, rawHeaders);
     pacer.run(open, openingWork[direct?.methods.has(headers[':path'] ?? '') ? 'direct' : 'other']);
@@ -100,11 +105,6 @@ export function routeHttp2Streams(components: Http2RouterComponents): void {
 }
 
 function ignore(): void {}
-
-/** gRPC clients report this code as RESOURCE_EXHAUSTED. */
-function refuse(stream: ServerHttp2Stream): void {
-  stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
-}
 
 /** gRPC-Web is a different protocol. Like methods other than POST, the HTTP handler rejects it. */
 function isGrpc({ ':method': method, 'content-type': type = '' }: IncomingHttpHeaders): boolean {

@@ -19,6 +19,7 @@ export class RequestQuota {
   /** Oldest first. */
   readonly #uploads = new Set<Upload>();
   #bytes = 0;
+  #headerBytes = 0;
 
   /** Charges newly received bytes. */
   add(upload: Upload, bytes: number): void {
@@ -39,19 +40,24 @@ export class RequestQuota {
     this.#uploads.delete(upload);
   }
 
-  /** Charges unusually large headers until their request has been received. */
-  watchHeaders(
-    stream: ServerHttp2Stream,
-    rawHeaders: readonly string[],
-    refuse: (stream: ServerHttp2Stream) => void,
-  ): void {
-    if (stream.endAfterHeaders) return;
+  /**
+   * Charges unusually large headers until their request has been received.
+   *
+   * @returns whether they fit. If not, the caller should close the connection: its further headers
+   * would be decoded, at great cost, before their streams can be refused.
+   */
+  admitHeaders(stream: ServerHttp2Stream, rawHeaders: readonly string[]): boolean {
     let bytes = 0;
     for (const text of rawHeaders) bytes += text.length;
-    if (bytes <= usualHeaderBytesMax) return;
-    const upload = { bytes: 0, giveUp: () => refuse(stream) };
-    for (const event of ['end', 'close']) stream.once(event, () => this.close(upload));
-    this.add(upload, bytes);
+    if (bytes <= usualHeaderBytesMax || stream.endAfterHeaders) return true;
+    if (this.#headerBytes + bytes > requestBytesInFlightMax) return false;
+    this.#headerBytes += bytes;
+    const release = () => {
+      this.#headerBytes -= bytes;
+      bytes = 0;
+    };
+    stream.once('end', release).once('close', release);
+    return true;
   }
 
   /**

@@ -4,13 +4,14 @@ import type { ServerHttp2Stream } from 'node:http2';
 import { it } from 'node:test';
 import { RequestQuota } from '../../../../src/server/api/request/request-quota.ts';
 
-it('refuses the oldest unfinished requests once their headers fill the quota', () => {
+it('admits 64 MiB of headers of unfinished requests, and small headers regardless', () => {
   const quota = new RequestQuota();
-  const streams = Array.from({ length: 1_100 }, () => new EventEmitter() as ServerHttp2Stream);
-  const refused: number[] = [];
-  for (const [index, stream] of streams.entries()) {
-    quota.watchHeaders(stream, ['', 'x'.repeat(64 * 1024)], () => refused.push(index));
-    if (index < 74) stream.emit('end');
-  }
-  assert.deepEqual(refused, [74, 75]);
+  const admit = (bytes: number, stream = new EventEmitter()) =>
+    quota.admitHeaders(stream as ServerHttp2Stream, ['', 'x'.repeat(bytes)]);
+  const first = new EventEmitter();
+  assert.ok(admit(64 * 1024, first));
+  for (let count = 1; count < 1_024; count++) assert.ok(admit(64 * 1024));
+  assert.deepEqual([admit(64 * 1024), admit(1_000)], [false, true]);
+  for (const event of ['end', 'close']) first.emit(event);
+  assert.deepEqual([admit(64 * 1024), admit(64 * 1024)], [true, false]);
 });
