@@ -5,7 +5,6 @@ import type { Coordinator } from '../coordinator/coordinator.ts';
 import type { ClockMonitor } from '../protocol/clock-monitor.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import type { ReplicaDirectory } from '../protocol/ports.ts';
-import type { Storage } from '../storage/records/storage.ts';
 import type { Expiries } from './expiries.ts';
 import type { FeedCore } from './feed-core.ts';
 
@@ -14,7 +13,10 @@ export interface WatchComponents extends NodeContext {
   readonly clockMonitor: ClockMonitor;
   readonly replicas: ReplicaDirectory;
   readonly coordinator: Pick<Coordinator, 'get' | 'list' | 'compare'>;
-  readonly storage: Pick<Storage, 'skim'>;
+  /** Visits the raw records of the local replica, until `visit` returns false. */
+  readonly storage: {
+    skim(range: KeyRange, visit: (key: Uint8Array, record: Uint8Array) => boolean): void;
+  };
 }
 
 /** Adds the limits that all feeds of a node share. */

@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
-import { SystemClock } from '../../../src/runtime/system-clock.ts';
 import { SendPacer } from '../../../src/server/watch/send-pacer.ts';
+import { FrozenClock } from '../../support/frozen-clock.ts';
 
 const mebibyte = 1024 * 1024;
 
 describe('SendPacer', () => {
   it('admits a fleet in order, a little per event loop iteration', async () => {
-    const pacer = new SendPacer(new SystemClock(), mebibyte);
+    const pacer = new SendPacer(new FrozenClock(), mebibyte);
     const admitted: number[] = [];
     for (let index = 0; index < 10_000; index++) void pacer.pace().then(() => admitted.push(index));
     for (let before = 0; before < 10_000; before = admitted.length) {
@@ -19,7 +19,7 @@ describe('SendPacer', () => {
   });
 
   it('holds large messages back until earlier ones are sent, but not small ones', async () => {
-    const pacer = new SendPacer(new SystemClock(), 2 * mebibyte);
+    const pacer = new SendPacer(new FrozenClock(), 2 * mebibyte);
     const sending: (() => void)[] = [];
     for (let count = 0; count < 5; count++) {
       void pacer.send(mebibyte).then((onSent) => sending.push(onSent));

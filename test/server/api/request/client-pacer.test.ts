@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
-import { SystemClock } from '../../../../src/runtime/system-clock.ts';
 import { ClientPacer } from '../../../../src/server/api/request/client-pacer.ts';
 import type { Handlers } from '../../../../src/server/api/request/engine.ts';
 import { textRecord, versionAt } from '../../../model/samples.ts';
+import { FrozenClock } from '../../../support/frozen-clock.ts';
 
 const mebibyte = 1024 * 1024;
 
@@ -19,14 +19,14 @@ async function assertOneAtATime(count: () => number, total: number): Promise<voi
 
 describe('ClientPacer', () => {
   it('starts hundreds of small requests at once', () => {
-    const pacer = new ClientPacer(new SystemClock());
+    const pacer = new ClientPacer(new FrozenClock());
     let started = 0;
     for (let count = 0; count < 2_000; count++) pacer.admit(100, () => started++);
     assert.ok(started >= 400 && started <= 512, `${started}`);
   });
 
   it('starts large requests one per iteration, and refuses them beyond 64 MiB', async () => {
-    const pacer = new ClientPacer(new SystemClock());
+    const pacer = new ClientPacer(new FrozenClock());
     let started = 0;
     const admit = () => pacer.admit(mebibyte, () => started++);
     for (let count = 0; count < 64; count++) admit();
@@ -38,7 +38,7 @@ describe('ClientPacer', () => {
   it('releases large results one per iteration', async () => {
     const record = textRecord(versionAt(1), 'x'.repeat(mebibyte));
     const handlers = { get: async () => ({ record }) } as unknown as Handlers;
-    const { get } = new ClientPacer(new SystemClock()).paceResults(handlers);
+    const { get } = new ClientPacer(new FrozenClock()).paceResults(handlers);
     let released = 0;
     for (let count = 0; count < 10; count++) {
       void Promise.resolve(get({} as never, {} as never)).then(() => released++);
