@@ -235,7 +235,10 @@ export class NodeLink {
         this.score.heard(clock.monotonicMs());
         backlog.answered(count, waitedMs, this.#outstanding, clock.monotonicMs());
       },
-      onEnd: (error: QuorateError) => this.#onFailed(error),
+      onEnd: (error: QuorateError) => {
+        // Dropping a connection ends its sender too, which must not start a second reconnection.
+        if (this.#connection === connection) this.#onFailed(error);
+      },
     };
     this.#sender = this.#init.isPipelining ? new PipelineSender(init) : new UnarySender(init);
     this.#failureDetector = new FailureDetector({

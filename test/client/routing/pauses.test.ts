@@ -3,9 +3,11 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { after, before, describe, it, type TestContext } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { QuorateClient } from '../../../src/client/index.ts';
 import { PauseDetector } from '../../../src/client/routing/pause-detector.ts';
 import { TestCluster } from '../../../src/testing/index.ts';
+import { until } from '../../support/processes.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
 let cluster: TestCluster;
@@ -74,6 +76,19 @@ it('a write that was queued before the pause also moves to a new connection', as
   suspend(test);
   for (const socket of sockets) socket.destroy();
   assert.equal((await queued).value, 1);
+});
+
+it('a connection that was dropped during a pause is replaced by one, which close() ends', async (test) => {
+  const { client, sockets } = await connectThroughProxy(test, true);
+  suspend(test);
+  for (const socket of sockets) socket.unpipe();
+  await client.increment('replaced');
+  // A duplicate connection would open within the first backoff of 100 ms.
+  await sleep(300);
+  const replacements = sockets.slice(1);
+  assert.equal(replacements.length, 1);
+  await client.close();
+  await until('the connection closes', () => replacements.every(({ closed }) => closed));
 });
 
 it('a blocked event loop is reported once, and an idle process never', async () => {
