@@ -42,7 +42,7 @@ describe('quorate lock', { skip, concurrency: true }, () => {
     writeFileSync(path('worker'), worker);
     writeFileSync(path('job'), `echo $PPID > holder\n${job}\n`);
     const lock = `"${process.execPath}" "${main}" lock ${name} --ttl 6s -s ${cluster.address('replica0')}`;
-    const line = `sleep 30 & echo $! > bystander; ${lock} -- sh job; echo $? > code; read reply`;
+    const line = `sleep 30 & echo $! > bystander; ${lock} -- sh job 2> errors; echo $? > code; read reply`;
     const onTerminal = name.startsWith('terminal');
     const args = onTerminal ? ['-qec', line, '/dev/null'] : ['-c', line];
     const shell = spawn(onTerminal ? 'script' : 'sh', args, {
@@ -97,6 +97,38 @@ describe('quorate lock', { skip, concurrency: true }, () => {
     process.kill(holder, 'SIGUSR2');
     assert.deepEqual([await exitCode(), workers()], [140, []]);
     assert.equal(await client.get('lock:usr2'), undefined);
+  });
+
+  it('leaves it to a nested lock to signal its job, so that the job gets one SIGTERM', async (context) => {
+    const program = `process.on('SIGTERM', () => {
+      fs.appendFileSync('signals', 'TERM ');
+      setTimeout(process.exit, 1000);
+    });
+    fs.writeFileSync('workers', String(process.pid));
+    setTimeout(() => {}, 30000);`;
+    const lock = `"${process.execPath}" "${main}" lock inner -s ${cluster.address('replica0')}`;
+    const job = `exec ${lock} -- "${process.execPath}" -e "${program}"`;
+    const { holder, exitCode, path } = await start(context, 'outer', job, 1);
+    process.kill(holder, 'SIGTERM');
+    assert.deepEqual([await exitCode(), readFileSync(path('signals'), 'utf8')], [0, 'TERM ']);
+  });
+
+  it('does not let a suspended job continue after the lock has expired', async (context) => {
+    const job = 'echo $$ > workers; until [ -e proceed ]; do :; done; : > wrote; sleep 30';
+    const { holder, exitCode, path, workers } = await start(context, 'expired', job, 1);
+    process.kill(holder, 'SIGTSTP');
+    await until('all are suspended', () => [holder, ...workers()].map(stateOf).join() === 'T,T');
+    await client.lock('expired', () => writeFileSync(path('proceed'), ''));
+    process.kill(holder, 'SIGCONT');
+    assert.deepEqual([await exitCode(), existsSync(path('wrote'))], [5, false]);
+  });
+
+  it('names a lost lock whose name looks like a token', async (context) => {
+    const name = 'job-3f2b8c1e-9a4d-4e7b-b6c5-1d2e3f4a5b6c';
+    const { exitCode, path } = await start(context, name, 'sh worker -', 1);
+    await client.delete(`lock:${name}`);
+    assert.equal(await exitCode(), 5);
+    assert.match(readFileSync(path('errors'), 'utf8'), new RegExp(`lost the lock "${name}"`));
   });
 
   it('leaves a daemon running after a normal exit', async (context) => {

@@ -18,13 +18,19 @@ interface ProcessEntry {
   readonly readEnvironment: () => string;
 }
 
+/** The signals that a nested `quorate lock` does not pass on to its job. */
+const unforwardedSignals: readonly NodeJS.Signals[] = ['SIGKILL', 'SIGSTOP', 'SIGCONT'];
+
 export class JobProcesses {
   readonly #command: ChildProcess;
   readonly #marker: string;
   /** The members at the last search, which remain members after their parents exit. */
   #known: ReadonlySet<string> = new Set();
 
-  /** @param marker text that occurs only in the environment of this command. */
+  /**
+   * @param marker `[PID@TIME]` of this process, which occurs only in the environment of this command.
+   * A nested lock appends its own marker.
+   */
   constructor(command: ChildProcess, marker: string) {
     this.#command = command;
     this.#marker = marker;
@@ -35,11 +41,13 @@ export class JobProcesses {
     return this.#find().length > 0;
   }
 
-  /** Sends a signal to every process of the job. */
+  /** Sends a signal to every process of the job, directly or through a nested `quorate lock`. */
   signal(signal: NodeJS.Signals): void {
-    const pids = this.#find();
-    if (!pids.includes(this.#command.pid ?? 0)) this.#command.kill(signal);
-    for (const pid of pids) {
+    const members = this.#find();
+    if (!members.some(({ pid }) => pid === this.#command.pid)) this.#command.kill(signal);
+    const nested = unforwardedSignals.includes(signal) ? new Set() : this.#inNestedJobs(members);
+    for (const { pid } of members) {
+      if (nested.has(pid)) continue;
       try {
         process.kill(pid, signal);
       } catch {
@@ -48,8 +56,21 @@ export class JobProcesses {
     }
   }
 
-  /** The PIDs of the job's live processes. */
-  #find(): readonly number[] {
+  /**
+   * The PIDs of the jobs whose own `quorate lock` is still running. It forwards signals to them, and a
+   * duplicate signal would interrupt their cleanup.
+   */
+  #inNestedJobs(members: readonly ProcessEntry[]): ReadonlySet<number> {
+    const isNested = (entry: ProcessEntry): boolean => {
+      const [, rest = ''] = entry.readEnvironment().split(this.#marker);
+      const holder = Number(/^\[(\d+)@/.exec(rest)?.[1]);
+      return members.some(({ pid }) => pid === holder);
+    };
+    return withDescendants(members.filter(isNested), members);
+  }
+
+  /** The job's live processes. */
+  #find(): readonly ProcessEntry[] {
     const { pid: leader, exitCode, signalCode } = this.#command;
     const all = process.platform === 'linux' ? listFromProc() : listFromPs();
     const idOf = ({ pid, startTime }: ProcessEntry): string => `${pid} ${startTime}`;
@@ -58,13 +79,23 @@ export class JobProcesses {
       (entry.pid === leader && (exitCode ?? signalCode) === null) ||
       this.#known.has(idOf(entry)) ||
       entry.readEnvironment().includes(this.#marker);
-    const members = new Set(all.filter(isRoot).map(({ pid }) => pid));
-    for (const member of members) {
-      for (const { pid, parent } of all) if (parent === member) members.add(pid);
-    }
-    this.#known = new Set(all.filter(({ pid }) => members.has(pid)).map(idOf));
-    return [...members];
+    const pids = withDescendants(all.filter(isRoot), all);
+    const members = all.filter(({ pid }) => pids.has(pid));
+    this.#known = new Set(members.map(idOf));
+    return members;
   }
+}
+
+/** The PIDs of `roots` and of their descendants among `all`. */
+function withDescendants(
+  roots: readonly ProcessEntry[],
+  all: readonly ProcessEntry[],
+): ReadonlySet<number> {
+  const pids = new Set(roots.map(({ pid }) => pid));
+  for (const ancestor of pids) {
+    for (const { pid, parent } of all) if (parent === ancestor) pids.add(pid);
+  }
+  return pids;
 }
 
 /** Lists the live processes on Linux, where a container may have no `ps`. */

@@ -1,5 +1,5 @@
 import { QuorateError } from '../../base/quorate-error.ts';
-import { quote } from '../../base/quote.ts';
+import { quoteUnredacted } from '../../base/quote.ts';
 import { QuorateClient } from '../../client/quorate-client.ts';
 import { leaseMsMin } from '../../client/recipes/lease.ts';
 import { credentialsOf } from '../../client/transport/credentials.ts';
@@ -65,11 +65,12 @@ async function runUnderLock(
   session: Session,
 ): Promise<number> {
   const clock = new SystemClock();
+  const shownName = quoteUnredacted(name);
   // The abort reason is the exit code.
   const waiting = new AbortController();
   const stopListening = onStopSignal((signal) => waiting.abort(exitCodeOfSignal(signal)));
   const notice = clock.schedule(waitNoticeMs, () =>
-    session.say(`quorate: waiting for the lock ${quote(name)}`),
+    session.say(`quorate: waiting for the lock ${shownName}`),
   );
   const limit =
     waitMs === undefined
@@ -85,11 +86,11 @@ async function runUnderLock(
   } catch (error: unknown) {
     const { code } = QuorateError.from(error);
     if (code === 'LOCK_LOST') {
-      session.say(`quorate: LOCK_LOST: lost the lock ${quote(name)} while the command was running`);
+      session.say(`quorate: LOCK_LOST: lost the lock ${shownName} while the command was running`);
       return exitCodes.uncertain;
     }
     if (code !== 'CANCELLED' || !waiting.signal.aborted) throw error;
-    session.say(`quorate: stopped waiting for the lock ${quote(name)}; the command did not run`);
+    session.say(`quorate: stopped waiting for the lock ${shownName}; the command did not run`);
     return Number(waiting.signal.reason);
   } finally {
     notice.cancel();

@@ -64,7 +64,7 @@ export async function runLockedProcess(
       lastSignal = signal;
     }),
     onAbort(lost, () => terminate(graceMs)),
-    ...(hasOwnGroup ? [suspendTogether(job)] : []),
+    ...(hasOwnGroup ? [suspendTogether(job, lost)] : []),
   ];
   try {
     await once(child, 'exit').catch((error: unknown) => {
@@ -86,11 +86,13 @@ export async function runLockedProcess(
  * Extends Ctrl-Z to a job outside the foreground group, which would otherwise keep running while the
  * lock is not renewed. @returns a function that stops doing so.
  */
-function suspendTogether(job: JobProcesses): () => void {
+function suspendTogether(job: JobProcesses, lost: AbortSignal): () => void {
   const suspend = (): void => {
     job.signal('SIGSTOP');
     // Returns when this process is resumed.
     process.kill(process.pid, 'SIGSTOP');
+    // Reading the signal checks the lease, so a job that lost it gets SIGTERM before it continues.
+    void lost.aborted;
     job.signal('SIGCONT');
   };
   process.on('SIGTSTP', suspend);
