@@ -145,6 +145,20 @@ describe('import formats', () => {
     });
   }
 
+  it('does not split a CSV row at a bar between quotes', async () => {
+    for (const [text, value] of [
+      ['a,{"roles":"x|y"}\n', '{"roles":"x|y"}'],
+      ['a,"x|y"\n', 'x|y'],
+      ['a|{"x":1,"y":2}\n', '{"x":1,"y":2}'],
+    ] as const) {
+      const { values, code, messages } = await read(text);
+      assert.deepEqual([values, code], [{ a: value }, 0], messages);
+    }
+    for (const text of ['a|b,{"x":1}\n', 'Monitor, 24";199\n']) {
+      assert.match((await read(text)).messages, /--delimiter/);
+    }
+  });
+
   it('stores nothing from a TSV file whose first ambiguous row is beyond the sample', async () => {
     const { entries, messages } = await read(`${`k\t${'v'.repeat(99)}\n`.repeat(700)}a\t"x"\n`);
     assert.deepEqual(entries, []);

@@ -113,11 +113,16 @@ export function findLayouts(
     const filled = rows.slice(skippedRows).filter((row) => row.join('').trim() !== '');
     const pairs = filled.filter((row) => row.length >= 2 && row.slice(2).join('') === '');
     const share = pairs.length / Math.max(1, filled.length);
-    // A tab or padding inside a key is more likely the real separator.
+    // A tab or padding inside a key is more likely the real separator. Stray quotes on both sides
+    // of the delimiter suggest that it is part of a value.
+    const isBetweenQuotes =
+      !isUnquoted &&
+      delimiter !== '\t' &&
+      pairs.some(([key = '', value = '']) => key.includes('"') && value.includes('"'));
     const isExact =
       share === 1 &&
       pairs.every(([key = '']) => !/\t| {3}/.test(key)) &&
-      (isUnquoted || isQuotingOptional(delimiter) || hasValidQuotes(head, delimiter));
+      (!isBetweenQuotes || hasValidQuotes(head, delimiter));
     const score = share + Number(isExact);
     return { ...columns, delimiter, skippedRows, isExact, firstPair: pairs[0], score };
   });
