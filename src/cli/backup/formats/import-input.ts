@@ -11,6 +11,8 @@ import { UnreadableInput } from './import-item.ts';
 
 const headBytes = 64 * 1024;
 const mebibyte = 1024 * 1024;
+/** Smaller pipes are reread from memory, so they need no writable file system. */
+const bufferedBytesMax = 16 * mebibyte;
 
 /** A file, pipe or stdin as a stream of UTF-8, decompressed if it is gzip. */
 export class ImportInput {
@@ -25,6 +27,7 @@ export class ImportInput {
   #readBytes = 0;
   #source: Readable | undefined;
   #unread: AsyncIterable<Buffer> | undefined;
+  #buffered: Buffer[] | undefined;
   #spool: FileHandle | undefined;
 
   /** @throws QuorateError CONFIGURATION if there is no such file. */
@@ -60,17 +63,34 @@ export class ImportInput {
   chunks(): AsyncIterable<Buffer> {
     const unread = this.#unread;
     this.#unread = undefined;
+    if (this.#buffered !== undefined) return Readable.from(this.#buffered);
     return unread ?? (this.#spool === undefined ? this.#decoded() : readFromStart(this.#spool));
   }
 
-  /** Copies a pipe to an unlinked temporary file. */
+  /** Copies a pipe to memory or, if it is large, to an unlinked temporary file. */
   async allowRereading(): Promise<void> {
     if (this.#fileBytes !== undefined) return;
-    const folder = await mkdtemp(join(tmpdir(), 'quorate-import-'));
-    const chunks = this.chunks();
-    this.#spool = await open(join(folder, 'input'), 'a+');
+    const buffered: Buffer[] = [];
+    let bytes = 0;
+    for await (const chunk of this.chunks()) {
+      buffered.push(chunk);
+      bytes += chunk.length;
+      if (bytes <= bufferedBytesMax) continue;
+      this.#spool ??= await this.#openSpool();
+      await this.#spool.appendFile(Buffer.concat(buffered.splice(0)));
+    }
+    if (this.#spool === undefined) this.#buffered = buffered;
+  }
+
+  async #openSpool(): Promise<FileHandle> {
+    const folder = await mkdtemp(join(tmpdir(), 'quorate-import-')).catch((error: Error) => {
+      throw usageError(
+        `cannot copy ${this.name} to a temporary file (${error.message}): set TMPDIR to a writable directory, or import a regular file`,
+      );
+    });
+    const spool = await open(join(folder, 'input'), 'a+');
     await rm(folder, { recursive: true });
-    for await (const chunk of chunks) await this.#spool.appendFile(chunk);
+    return spool;
   }
 
   /** Reads a format that is not streamed. @throws UnreadableInput if the input is too large. */
