@@ -94,7 +94,7 @@ export const watchScenarioPlants: readonly ScenarioPlant[] = [
         replace: 'nodes.includes(node), 1);',
       },
     ],
-    test: [scenarios, 'queries a majority for events that a client missed'],
+    test: [restarts, 'receives a write that a running feed has settled without this replica'],
   },
   {
     name: 'advances a watch position past undelivered changes',

@@ -6,6 +6,7 @@ import { rangeOfPrefix } from '../../src/model/key-range.ts';
 import { RecordPacker } from '../../src/model/packed-records.ts';
 import type { WatchEvents } from '../../src/model/range-request.ts';
 import { firstKey } from '../support/queue-head.ts';
+import { ReturningWatcher } from '../support/returning-watcher.ts';
 import { connectClient } from '../support/simulated-client.ts';
 import { SimulatedCluster } from '../support/simulated-cluster.ts';
 import { numberedKeys, storeKeys } from '../support/stored-keys.ts';
@@ -98,6 +99,17 @@ describe('the memory quota of watches', () => {
     const client = await cluster.time.settle(connectClient(cluster));
     const first = cluster.time.settle(firstKey(client.watch({ prefix: 'k' })), 3_000);
     await assert.rejects(first, { code: 'OVERLOADED', message: /for watches/ });
+  });
+});
+
+describe('a watcher that resumes after many large values changed', () => {
+  it('receives them all without a restart', async () => {
+    const cluster = await SimulatedCluster.start({ nodes: 3 });
+    const watcher = new ReturningWatcher('');
+    await cluster.time.settle(watcher.catchUp(cluster.engine('replica0')));
+    for (let at = 0; at < 64; at++) await cluster.put('replica0', at, 'x'.repeat(300_000));
+    await cluster.time.settle(watcher.catchUp(cluster.engine('replica1')));
+    assert.deepEqual([watcher.values.size, watcher.restarts], [64, 0]);
   });
 });
 

@@ -80,7 +80,7 @@ describe('a watch whose position is in the log of only one replica', () => {
     await cluster.put('replica0', key, 'old', 'ALL');
     await storeKeys(cluster, numberedKeys('same', 20), 'same');
     const watcher = new ReturningWatcher('s');
-    await time.settle(watcher.catchUp(cluster.engine('replica2')));
+    await time.settle(watcher.catchUp(cluster.engine('replica0')));
     watcher.values.delete('same000000');
     network.cut('replica0', 'replica2');
     await change(cluster);
@@ -104,7 +104,7 @@ describe('a watch whose position is in the log of only one replica', () => {
     const cluster = await SimulatedCluster.start({ nodes: 3, isDurable: true, mode: 'NONE' });
     const { network, time } = cluster;
     const watcher = new ReturningWatcher('s');
-    await time.settle(watcher.catchUp(cluster.engine('replica2')));
+    await time.settle(watcher.catchUp(cluster.engine('replica0')));
     for (const node of ['replica0', 'replica1']) {
       cluster.kill(node);
       await time.settle(cluster.boot(node));

@@ -71,7 +71,7 @@ export async function runLockedProcess(
       const { details } = QuorateError.from(error);
       throw usageError(`cannot run ${quote(program)}: ${details['reason']}`);
     });
-    if (lastSignal !== undefined || child.signalCode !== null) {
+    if (lost.aborted || lastSignal !== undefined || child.signalCode !== null) {
       terminate(cleanupMs);
       while (job.isRunning) await sleep(clock, pollMs);
     }

@@ -4,6 +4,8 @@ import { type Clock, readClock, type Timer } from '../../runtime/clock.ts';
 const checkEveryMs = 1_000;
 /** Below the 3 s after which a node closes a connection that has not acknowledged its ping. */
 const gapMsMax = 2_000;
+/** More suspensions per second come from a test that advances a fake `Date`, and would starve calls. */
+const suspensionsMax = 3;
 
 /**
  * Detects that this process did not run for a while: its event loop was blocked, it was frozen, or
@@ -13,6 +15,7 @@ export class PauseDetector {
   readonly #clock: Clock;
   readonly #onPause: () => void;
   #checkedAt: ClockReading;
+  #suspensions = 0;
   #timer: Timer | undefined;
 
   constructor(clock: Clock, onPause: () => void) {
@@ -22,6 +25,7 @@ export class PauseDetector {
   }
 
   start(): void {
+    this.#suspensions = 0;
     this.check();
     this.#timer = this.#clock.schedule(checkEveryMs, () => this.start());
   }
@@ -31,11 +35,9 @@ export class PauseDetector {
     const before = this.#checkedAt;
     const now = readClock(this.#clock);
     this.#checkedAt = now;
-    const gapMs = Math.max(
-      now.monotonicMs - before.monotonicMs,
-      now.realtimeMs - before.realtimeMs,
-    );
-    if (gapMs > gapMsMax) this.#onPause();
+    const wasBlocked = now.monotonicMs - before.monotonicMs > gapMsMax;
+    const hasJumped = now.realtimeMs - before.realtimeMs > gapMsMax;
+    if (wasBlocked || (hasJumped && ++this.#suspensions <= suspensionsMax)) this.#onPause();
   }
 
   stop(): void {

@@ -7,7 +7,8 @@ const waitMsMax = 60 * 60 * 1_000;
 /** Upper bound on the delay of an expiry event without a backlog, by any node's clock. */
 const delayMsMax = 5_000;
 /** Limits of the history. */
-const pastMax = 32 * 1024;
+const pastKept = 32 * 1024;
+const pastMax = 40 * 1024;
 const pastMsMax = 10 * 60 * 1_000;
 /** Heap bytes per entry, apart from the key's own. A timer's includes a share of its bucket. */
 export const expiryTimerBytes = 250;
@@ -79,14 +80,17 @@ export class Expiries {
     return found;
   }
 
-  /** Enforces the limits of the history, from its oldest entry on. */
+  /** Enforces the limits of the history. */
   trim(): void {
     const untilMs = this.#clock.realtimeMs() - pastMsMax;
     for (const [mapKey, atMs] of this.#past) {
-      if (atMs >= untilMs && this.#past.size <= pastMax) return;
-      this.#forgottenMs = Math.max(this.#forgottenMs, atMs);
-      this.#removePast(mapKey);
+      if (atMs >= untilMs) break;
+      this.#forget(mapKey, atMs);
     }
+    if (this.#past.size <= pastMax) return;
+    // A synchronization adds expiries in key order, so the first are not the oldest.
+    const oldest = [...this.#past].sort(([, left], [, right]) => left - right);
+    for (const [mapKey, atMs] of oldest.slice(0, -pastKept)) this.#forget(mapKey, atMs);
   }
 
   stop(): void {
@@ -96,8 +100,14 @@ export class Expiries {
   /** Records an expiry in the history. */
   addPast(mapKey: string, expireTimeMs: number): void {
     this.#removePast(mapKey);
+    if (expireTimeMs <= this.#forgottenMs) return;
     this.#past.set(mapKey, expireTimeMs);
     this.#pastBytes += pastBytes + mapKey.length;
+  }
+
+  #forget(mapKey: string, atMs: number): void {
+    this.#forgottenMs = Math.max(this.#forgottenMs, atMs);
+    this.#removePast(mapKey);
   }
 
   #removePast(mapKey: string): void {

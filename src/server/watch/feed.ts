@@ -23,6 +23,9 @@ import type { WatchPosition } from './watch-position.ts';
 
 const concurrentReadsMax = 64;
 const dispatchIntervalMs = 10;
+/** A catch-up reads keys in growing batches, each of which should fit in a watcher's buffer. */
+const firstBatchKeys = 4;
+const batchBytesMax = 4 * 1024 * 1024;
 
 /**
  * The change feed of one key range. A ReplicaFollower polls each replica, and the feed reads the
@@ -41,6 +44,7 @@ export class Feed {
   /** The distinct quorums of the range's tokens. */
   #quorums: readonly Quorum[] = [];
   #reads = 0;
+  #largestValueBytes = 1;
   /** The error of the last read, if it failed. */
   #readError: QuorateError | undefined;
   /** Whether an immediate dispatch is scheduled. */
@@ -210,12 +214,15 @@ export class Feed {
     try {
       const find = async () => isActive() && missed.find([...this.#followers.values()]);
       if (!(await resumes.run(find))) return false;
+      let batchKeys = firstBatchKeys;
       for (const mapKey of missed.keys) {
         this.#core.want(watcher, mapKey, clock.monotonicMs());
-        if (this.#core.wantsOf(watcher) < concurrentReadsMax) continue;
+        if (this.#core.wantsOf(watcher) < batchKeys) continue;
         await this.settled(watcher);
         await drained();
         if (!isActive()) break;
+        const fitting = batchBytesMax / this.#largestValueBytes;
+        batchKeys = Math.min(2 * batchKeys, concurrentReadsMax, fitting);
       }
       await this.settled(watcher);
       return true;
@@ -318,6 +325,8 @@ export class Feed {
 
   #settle(reading: Reading, change: KeyedResult, nowMs: number): void {
     const found = foundIn(change);
+    const valueBytes = change.record?.value?.bytes.length ?? 0;
+    this.#largestValueBytes = Math.max(this.#largestValueBytes, valueBytes);
     const audience = this.#core.settle(reading, found, nowMs);
     this.#context.expiries.set(reading.mapKey, change.expireTimeMs, found.isPresent);
     this.#onChange(change, audience);

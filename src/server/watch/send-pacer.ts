@@ -4,17 +4,21 @@ import { Pacer, workOfBytes } from '../../runtime/pacer.ts';
 
 /** Smaller messages do not wait for memory, so stalled clients cannot hold them up. */
 const smallBytesMax = 16 * 1024;
+/** A message that is unread for this long no longer delays others. The response quota limits it. */
+const holdMsMax = 1_000;
 
 /**
  * Paces the work for a node's watchers, and bounds the memory of the messages that are being sent,
  * of which every watcher needs its own copy.
  */
 export class SendPacer {
+  readonly #clock: Clock;
   readonly #pacer: Pacer;
   readonly #waiting = new Queue<() => void>();
   #freeBytes: number;
 
   constructor(clock: Clock, sendingBytesMax: number) {
+    this.#clock = clock;
     this.#pacer = new Pacer(clock);
     this.#freeBytes = sendingBytesMax;
   }
@@ -26,13 +30,19 @@ export class SendPacer {
 
   /** Resolves when a message may be sent, with a function to call once it has been. */
   async send(bytes: number): Promise<() => void> {
-    const heldBytes = bytes > smallBytesMax ? bytes : 0;
-    if (heldBytes > 0) await this.#hold(heldBytes);
+    const isLarge = bytes > smallBytesMax;
+    if (isLarge) await this.#hold(bytes);
     await this.pace(bytes);
-    return () => {
+    if (!isLarge) return () => undefined;
+    let heldBytes = bytes;
+    const release = () => {
+      timer.cancel();
       this.#freeBytes += heldBytes;
+      heldBytes = 0;
       this.#admit();
     };
+    const timer = this.#clock.schedule(holdMsMax, release);
+    return release;
   }
 
   #hold(bytes: number): Promise<void> {

@@ -34,7 +34,8 @@ export class Watcher {
   #isOver = false;
   #error: QuorateError | undefined;
   #wake: (() => void) | undefined;
-  #onTaken: (() => void) | undefined;
+  /** After a restart, the abandoned catch-up may still be waiting beside the new one. */
+  readonly #onTaken: (() => void)[] = [];
 
   constructor(quota: WatchBufferQuota, pacer: SendPacer) {
     this.#quota = quota;
@@ -91,9 +92,7 @@ export class Watcher {
   /** Resolves when the buffer is drained or the watch has ended. */
   taken(): Promise<void> {
     if (this.#waiting === undefined || this.#isOver) return Promise.resolve();
-    return new Promise((resolve) => {
-      this.#onTaken = resolve;
-    });
+    return new Promise((resolve) => this.#onTaken.push(resolve));
   }
 
   /**
@@ -137,7 +136,7 @@ export class Watcher {
     this.#waiting = undefined;
     this.#newest = undefined;
     this.#bytes = 0;
-    this.#onTaken?.();
+    for (const resolve of this.#onTaken.splice(0)) resolve();
     return waiting && newest ? { ...waiting, changes: [...newest.values()] } : waiting;
   }
 

@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { SendPacer } from '../../../src/server/watch/send-pacer.ts';
 import { FrozenClock } from '../../support/frozen-clock.ts';
+import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
 const mebibyte = 1024 * 1024;
 
@@ -18,19 +19,25 @@ describe('SendPacer', () => {
     assert.ok(admitted.every((index, at) => index === at));
   });
 
+  it('lets messages that are never read delay another by seconds at most', async () => {
+    const time = new SimulatedTime();
+    const pacer = new SendPacer(new SimulatedHost(time), 64 * mebibyte);
+    for (let count = 0; count < 160; count++) void pacer.send(mebibyte);
+    await time.settle(pacer.send(20_000));
+    assert.ok(time.nowMs <= 3_100, `${time.nowMs} ms`);
+  });
+
   it('holds large messages back until earlier ones are sent, but not small ones', async () => {
-    const pacer = new SendPacer(new FrozenClock(), 2 * mebibyte);
+    const time = new SimulatedTime();
+    const pacer = new SendPacer(new SimulatedHost(time), 2 * mebibyte);
     const sending: (() => void)[] = [];
     for (let count = 0; count < 5; count++) {
       void pacer.send(mebibyte).then((onSent) => sending.push(onSent));
     }
-    const turns = async () => {
-      for (let count = 0; count < 10; count++) await setImmediate();
-    };
-    await Promise.all([pacer.send(100), turns()]);
+    await time.settle(Promise.all([pacer.send(100), time.sleep(100)]), 200);
     assert.equal(sending.length, 2);
     sending[0]?.();
-    await turns();
+    await time.advance(100);
     assert.equal(sending.length, 3);
   });
 });

@@ -57,6 +57,15 @@ describe('Watcher', () => {
     assert.equal(await watcher.next(), restart);
   });
 
+  it('wakes every caller that waits for the buffer to drain', async () => {
+    const watcher = newWatcher();
+    watcher.tell(eventsOf(1, 1));
+    let woken = 0;
+    for (const taken of [watcher.taken(), watcher.taken()]) void taken.then(() => woken++);
+    await watcher.next();
+    assert.equal(woken, 2);
+  });
+
   it('throws the closing error even if events are buffered', async () => {
     const watcher = newWatcher();
     const next = watcher.next();

@@ -150,16 +150,19 @@ export class ResponseQuota {
     this.#stallTimer ??= this.#clock.schedule(stallCheckMs, () => {
       this.#stallTimer = undefined;
       this.#disconnectStalled(stallMsMax);
+      // Open streams add to an exhausted quota without asking for capacity.
+      while (!this.hasCapacityFor(0) && this.#evictOldest());
       if (this.#sentinel.after !== this.#sentinel) this.#scheduleStallCheck();
     });
   }
 
   /** Disconnects the longest-stalled client if it has stalled for at least `stallMsMin`. */
-  #evictOldest(): void {
+  #evictOldest(): boolean {
     const { after: oldest } = this.#sentinel;
-    if (this.#clock.monotonicMs() - oldest.sinceMs < stallMsMin) return;
+    if (this.#clock.monotonicMs() - oldest.sinceMs < stallMsMin) return false;
     this.close(oldest);
     this.#cutOff(new Set([oldest.client.getPeer()]));
+    return true;
   }
 
   #disconnectStalled(stallMs: number): void {

@@ -85,6 +85,13 @@ describe('the response quota', () => {
     assert.deepEqual(cut, [['first']]);
   });
 
+  it('disconnects stalled clients when open streams exhaust it', async () => {
+    const { add, time, cut } = open();
+    for (const name of ['first', 'second', 'third']) add(name, 16 * mebibyte);
+    await time.advance(2_100);
+    assert.deepEqual(cut, [['first'], ['second']]);
+  });
+
   it('holds nothing for sent responses or disconnected clients', () => {
     const { responseQuota, add } = open();
     const delivery = add('a', 1_000);
