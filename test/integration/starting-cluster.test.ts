@@ -1,6 +1,7 @@
 /** What a new cluster tells its users while one of its nodes has not been started. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
+import { QuorateClient } from '../../src/client/index.ts';
 import {
   CliProcess,
   freePorts,
@@ -52,6 +53,15 @@ describe('a new cluster with a missing node', () => {
       assert.match(await response.text(), cause);
       assert.equal(response.status, status, path);
     }
+  });
+
+  it('names that node when the typed client cannot connect', async () => {
+    await assert.rejects(
+      QuorateClient.connect(`quorate://${address}`, { connectTimeoutMs: 1_000 }),
+      {
+        message: cause,
+      },
+    );
   });
 
   it('reports only that node as down', async () => {

@@ -38,6 +38,7 @@ describe('the memory quota of watches', () => {
   it('refuses a range that cannot fit, after one page, and keeps other watches', async (context) => {
     const cluster = await SimulatedCluster.start({ nodes: 3, memoryBytes });
     await storeKeys(cluster, numberedKeys('large', 10_000), 'x');
+    await storeKeys(cluster, numberedKeys('large!', 8_000), undefined);
     const small = open(cluster, 'k');
     const compared = context.mock.method(RecordPacker.prototype, 'addOutline');
     const large = open(cluster, 'large');

@@ -20,6 +20,8 @@ export interface SyncContext extends FeedPartContext {
 
 /** How long a synchronization waits for the other replicas, to save a second one. */
 const gatherMs = 20;
+/** A page with fewer live keys ends because of tombstones, and says nothing about the size. */
+const largePageKeys = 100;
 
 /**
  * Synchronizes a feed with replicas whose change logs it starts to follow: at first, and after a
@@ -75,7 +77,8 @@ export class FeedSync {
       isLate = true;
       onProgress();
     });
-    await until(() => isLate || followed().every((n) => isIncluded(n) || !replicas.servesReads(n)));
+    const isMissing = (node: string) => !isIncluded(node) && replicas.servesReads(node);
+    await until(() => isLate || !followed().some(isMissing));
   }
 
   /** @returns the nodes that took part in the whole pass. */
@@ -83,14 +86,16 @@ export class FeedSync {
     const { clock, coordinator, core, hasEnded, onProgress, range, until } = this.#context;
     const reader = coordinator.compare(nodes);
     const isFirst = !core.hasSynced;
+    let isCounted = core.generation > 0;
     core.beginSync(clock.monotonicMs());
     for (let remaining: KeyRange | undefined = range; remaining !== undefined; ) {
       const page = await this.#readPage(reader, remaining);
       if (page === undefined || reader.compared.length === 0) return [];
-      // A range of several pages may be too large, which a count reveals much sooner than this pass.
-      const isLarge = remaining === range && page.records.length > 0 && core.generation === 0;
       ({ remaining } = page);
-      if (isLarge && remaining !== undefined) await this.#context.expectKeys(remaining);
+      // A count reveals much sooner than this pass whether a large range fits in memory.
+      if (isCounted || remaining === undefined || page.records.length < largePageKeys) continue;
+      isCounted = true;
+      await this.#context.expectKeys(remaining);
     }
     for (const mapKey of isFirst ? [] : core.unconfirmed()) {
       core.want('sync', mapKey, clock.monotonicMs());

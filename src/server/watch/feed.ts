@@ -90,6 +90,7 @@ export class Feed {
       isSynchronized: (node) => this.#isSynchronized(node),
       expectKeys: (remaining) =>
         estimateKeys(context, remaining, (count) => {
+          if (this.isEstablished) return false;
           this.#expected = count;
           context.enforceLimits();
           return !this.#isEnded;
