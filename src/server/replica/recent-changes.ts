@@ -1,4 +1,5 @@
 import { bytesToMapKey, mapKeyToBytes } from '../../base/bytes.ts';
+import { ChurnMap } from '../../base/churn-map.ts';
 import { reached } from '../../base/rare-paths.ts';
 import type { Ring } from '../../model/ring.ts';
 import { compareVersions, type Version } from '../../model/version.ts';
@@ -72,6 +73,7 @@ export class RecentChanges {
   /** The number of range starts of each length. */
   readonly #startLengths = new Map<number, number>();
   #due: PendingPoll[] = [];
+  readonly #batches = new ChurnMap<Promise<void>, Promise<void>>();
 
   constructor(context: RecentChangesContext) {
     this.#context = context;
@@ -120,15 +122,25 @@ export class RecentChanges {
     for (const { answer } of [...this.#polls.values()].flatMap((held) => [...held])) answer();
   }
 
+  /** Registers a batch of writes, which calls {@link note} before it settles. */
+  expect(batch: Promise<void>): void {
+    this.#batches.set(batch, batch);
+    void batch.then(() => this.#batches.delete(batch));
+  }
+
   /**
-   * Replies immediately, unless this is a long poll and nothing has changed. A catch-up poll gets
-   * every changed key, including those whose newest version is readable but not yet logged.
+   * A long poll waits until something has changed. A catch-up poll gets every changed key, so it waits
+   * for the running batches: their records can be readable before they are logged.
    */
   answer({ key, end, since, isPatient }: WatchPoll): ChangesReply | Promise<ChangesReply> {
     const range = { start: bytesToMapKey(key), end: end && bytesToMapKey(end) };
-    const reply = this.#changesSince(range, since, isPatient);
-    const isReady = !reply.isComplete || reply.hasMore || reply.changes.length > 0;
-    if (isReady || !isPatient) return reply;
+    if (!isPatient) {
+      return Promise.all(this.#batches.values()).then(() =>
+        this.#changesSince(range, since, false),
+      );
+    }
+    const reply = this.#changesSince(range, since, true);
+    if (!reply.isComplete || reply.hasMore || reply.changes.length > 0) return reply;
     return new Promise((resolve) => this.#hold(range, resolve));
   }
 

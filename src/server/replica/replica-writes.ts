@@ -224,7 +224,7 @@ export class ReplicaWrites {
       if (record.origin !== undefined) this.#context.outcomes.noteChosen(key, record);
       this.#context.leases.note(key, record);
     }
-    this.#context.storage.applyBatch(stores).then(
+    const batch = this.#context.storage.applyBatch(stores).then(
       (versions) => {
         assert(versions.length === stores.length, 'storage returns one version per record');
         const clockMs = this.#context.clock.realtimeMs();
@@ -248,6 +248,7 @@ export class ReplicaWrites {
         for (let index = 0; index < stores.length; index++) respond(index, reply);
       },
     );
+    this.#context.changes.expect(batch);
   }
 }
 

@@ -135,6 +135,11 @@ describe('RecentChanges', () => {
     assert.equal((await ask('', { ...start, number: 1 })).isComplete, false);
   });
 
+  it('includes in a catch-up poll a record that is readable but not yet logged', async () => {
+    changes.expect(time.sleep(50).then(() => store('a', 1)));
+    assert.deepEqual(told(await time.settle(ask('', start))), ['a']);
+  });
+
   it('paginates a large result', async () => {
     for (let number = 0; number < 3_000; number++) store(`a:${number}`, number);
     const seen: string[] = [];
