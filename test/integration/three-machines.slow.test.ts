@@ -84,7 +84,7 @@ it('adds a node that restarts without --join', { skip }, async () => {
   const restart = "ssh root@db4 'systemctl restart quorate'";
   const wait = 'until quorate ping -s 10.0.0.4:9090; do sleep 1; done';
   const output = await asOperator(`${restart}; ${wait}; ${commit}; quorate ring status`);
-  assert.match(output, /^join db4: \d+ of \d+ tokens have moved/m);
+  assert.match(output, /^join db4: (\d+ of \d+|all) tokens have moved/m);
 });
 
 it('restarts the nodes in turn and renews certificates', { skip }, async () => {

@@ -33,6 +33,8 @@ const largePageKeys = 100;
 export class FeedSync {
   readonly #context: SyncContext;
   readonly #waiting = new Map<string, (isSynchronized: boolean) => void>();
+  /** The replicas on which the running pass has found corrupt records. */
+  readonly corrupt = new Set<string>();
   #isRunning = false;
   #error: QuorateError | undefined;
 
@@ -62,6 +64,7 @@ export class FeedSync {
       const batch = new Map(this.#waiting);
       this.#waiting.clear();
       const compared = await this.#pass([...batch.keys()]);
+      this.corrupt.clear();
       for (const [node, resolve] of batch) resolve(compared.includes(node));
     }
     this.#isRunning = false;
@@ -138,9 +141,10 @@ export class FeedSync {
     else if (expireTimeMs !== undefined) expiries.set(mapKey, expireTimeMs, true);
   }
 
-  #onDiffering({ key, versions }: ComparedKey, compared: readonly string[]): void {
+  #onDiffering({ key, versions, corrupt }: ComparedKey, compared: readonly string[]): void {
     const { clock, core } = this.#context;
     const mapKey = bytesToMapKey(key);
+    for (const node of corrupt) this.corrupt.add(node);
     for (const [node, version] of versions) {
       // Generation -1: such a report never replaces a QUORUM read.
       const report = { node, version, generation: -1 };

@@ -16,7 +16,7 @@ import type { FeedContext, FeedPartContext } from './feed-context.ts';
 import { type Audience, FeedCore, type Found, pendingKeysMax, type Reading } from './feed-core.ts';
 import { FeedSync } from './feed-sync.ts';
 import { KnownKeys } from './known-keys.ts';
-import { MissedKeys } from './missed-keys.ts';
+import { MissedKeys, noMajority } from './missed-keys.ts';
 import { readChange } from './read-change.ts';
 import { ReplicaFollower } from './replica-follower.ts';
 import type { WatchPosition } from './watch-position.ts';
@@ -167,11 +167,15 @@ export class Feed {
     return this.#core.generation > 0;
   }
 
-  /** Why the feed makes no progress: an error, or `true` if a majority is down. */
-  get problem(): QuorateError | true | undefined {
-    if (!this.#hasMajorities((node) => this.#context.replicas.servesReads(node))) return true;
-    if (this.#readError !== undefined && !this.#core.isIdle) return this.#readError;
-    return this.#isFollowing ? undefined : this.#sync.error;
+  /** Why the feed makes no progress; `undefined` if it does. */
+  get problem(): string | undefined {
+    if (!this.#hasMajorities((node) => this.#context.replicas.servesReads(node))) return noMajority;
+    if (this.#readError === undefined || this.#core.isIdle) {
+      return this.#isFollowing ? undefined : this.#sync.error?.message;
+    }
+    const corrupt = [...this.#sync.corrupt].sort().join(' and ');
+    if (corrupt === '') return this.#readError.message;
+    return `corrupt records on ${corrupt} block this watch until they are repaired: see quorate status`;
   }
 
   /** Forgets old deletions and expiries. */

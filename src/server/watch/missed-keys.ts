@@ -53,7 +53,7 @@ export class MissedKeys {
     if (!expired?.every((mapKey) => this.#add(mapKey))) return false;
     const logged = await this.#readLogs(followers, (nodes) => this.#cover(nodes));
     if (this.#cover(logged)) return true;
-    if (!hasMajorities((node) => replicas.servesReads(node))) throw unreadable(own);
+    if (!hasMajorities((node) => replicas.servesReads(node))) throw unreadable(own, noMajority);
     if (!this.#cover(logged, 1)) return false;
     reached('watch: resumes from a minority of the logs');
     const compared = await this.#compare(logged);
@@ -124,9 +124,10 @@ function holdsNewest(nodes: readonly string[], { versions }: ComparedKey): boole
   });
 }
 
+export const noMajority = 'too few replicas are reachable';
+
 /** The error that sends a watch to another node. */
-export function unreadable(node: string, cause?: QuorateError): QuorateError {
-  const reason = cause === undefined ? '' : ` (${cause.message})`;
-  const message = `${node} cannot read the watched keys${reason}: resume the watch at another node`;
+export function unreadable(node: string, reason: string): QuorateError {
+  const message = `${node} cannot read the watched keys (${reason}): resume the watch at another node`;
   return new QuorateError('NOT_ENOUGH_REPLICAS', { mayHaveApplied: false }, message);
 }

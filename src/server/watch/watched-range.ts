@@ -113,7 +113,7 @@ export class WatchedRange {
     this.feed.age();
     if (problem === undefined) this.#failedChecks = 0;
     else if (++this.#failedChecks > failedChecksMax) {
-      const error = unreadable(this.#context.node, problem === true ? undefined : problem);
+      const error = unreadable(this.#context.node, problem);
       for (const watcher of this.#watchers) watcher.end(error);
     }
     if (nowMs > this.#flushedAtMs + positionEveryMs) this.#flush();

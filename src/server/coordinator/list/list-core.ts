@@ -119,6 +119,8 @@ export interface ComparedKey {
   readonly record: PackedRecord | undefined;
   /** By node. Omits replicas whose record is missing or corrupt. */
   readonly versions: ReadonlyMap<string, Version>;
+  /** The replicas whose record is corrupt. */
+  readonly corrupt: readonly string[];
 }
 
 /**
@@ -140,9 +142,13 @@ export function compareSlices(
     const mapKey = bytesToMapKey(key);
     return found.get(mapKey) ?? found.set(mapKey, new Map()).get(mapKey);
   };
+  const corrupt = new Map<string, readonly string[]>();
   for (const [node, { records, damaged }] of slices) {
     for (const record of records.entries) holdersOf(record.key)?.set(node, record);
-    for (const key of damaged) holdersOf(key);
+    for (const key of damaged) {
+      holdersOf(key);
+      corrupt.set(bytesToMapKey(key), [...(corrupt.get(bytesToMapKey(key)) ?? []), node]);
+    }
   }
   const keys = [...found]
     .sort(([left], [right]) => (left < right ? -sign : sign))
@@ -152,7 +158,13 @@ export function compareSlices(
       const [first, ...others] = versions.values();
       const isUnanimous =
         holders.size === slices.size && others.every((one) => compareVersions(one, first) === 0);
-      return { key: mapKeyToBytes(mapKey), record: isUnanimous ? record : undefined, versions };
+      const key = mapKeyToBytes(mapKey);
+      return {
+        key,
+        record: isUnanimous ? record : undefined,
+        versions,
+        corrupt: corrupt.get(mapKey) ?? [],
+      };
     });
   return { keys, last };
 }
