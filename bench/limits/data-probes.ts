@@ -158,7 +158,8 @@ export const dataProbes: readonly Probe[] = [
   },
   {
     name: 'metrics',
-    load: '4,096 concurrent scrapes',
+    load: '4,096 concurrent scrapes, whose responses can exceed the quota for unread ones',
+    isOverLimit: true,
     run: (scope) => flood(scope, 4_096, () => http('/metrics'), 1_000),
   },
   {

@@ -115,7 +115,7 @@ function createReplicaParts({ context, disk, options }: Wiring, lazy: LazyParts)
   const { incarnation } = options;
   const clocks = new ClockSupervisor(context, disk);
   const saved = disk.takeChangeLog();
-  const changes = new RecentChanges({ clock: context.clock, storage, incarnation, saved });
+  const changes = new RecentChanges({ ...context, storage, incarnation, saved });
   const leases = new LeaseTimers({ ...context, storage });
   const bootstrap = new Bootstrap({
     ...context,

@@ -1,4 +1,5 @@
 import type { Version } from '../../model/version.ts';
+import { memoryBudget } from '../../runtime/resource-limits.ts';
 
 /** Exceeding either limit discards the oldest entries. */
 const entriesMax = 128 * 1024;
@@ -15,12 +16,17 @@ export class ChangeLog {
   readonly #clocks = new BigUint64Array(entriesMax);
   readonly #nodes: string[] = [];
   readonly #versionNumbers: (number | undefined)[] = [];
+  readonly #keyBytesMax: number;
   #first: number;
   #next: number;
   #keyBytes = 0;
 
-  /** @param first the position of the first entry. */
-  constructor(first = 0) {
+  /**
+   * @param first the position of the first entry.
+   * @param memoryBytes see NodeContext.
+   */
+  constructor(first = 0, memoryBytes?: number) {
+    this.#keyBytesMax = memoryBudget(keyBytesMax, memoryBytes);
     this.#first = first;
     this.#next = first;
   }
@@ -37,7 +43,7 @@ export class ChangeLog {
 
   append(mapKey: string, { clock, node, number }: Version): void {
     this.#keyBytes += mapKey.length;
-    while (this.#next - this.#first === entriesMax || this.#keyBytes > keyBytesMax) {
+    while (this.#next - this.#first === entriesMax || this.#keyBytes > this.#keyBytesMax) {
       this.#discardOldest();
     }
     const slot = this.#next++ % entriesMax;

@@ -18,6 +18,7 @@ import { isCorruptionError } from './replica-reads.ts';
 /** The dependencies of {@link RecentChanges}. */
 export interface RecentChangesContext {
   readonly clock: Clock;
+  readonly memoryBytes?: number;
   readonly storage: Pick<Storage, 'isDoubted' | 'newestVersionOf' | 'versionOf'>;
   /** A random 64-bit ID of this process run. */
   readonly incarnation: bigint;
@@ -80,7 +81,7 @@ export class RecentChanges {
     this.#memory = context.incarnation;
     const { runs = [], first = 0, entries = [] } = context.saved ?? {};
     this.#earlierRuns = runs;
-    this.#log = new ChangeLog(first);
+    this.#log = new ChangeLog(first, context.memoryBytes);
     for (const [mapKey, version] of entries) this.#log.append(mapKey, version);
     if (context.saved !== undefined) reached('watch: change log is restored');
   }

@@ -11,7 +11,7 @@ const memoryShare = 1 / 5;
  */
 const loadMax = { reserving: 0.9, starting: 1, running: 1.15 };
 /** The heap that an open stream and an empty feed use. */
-export const watcherBytes = 10 * 1024;
+export const watcherBytes = 14 * 1024;
 export const emptyFeedBytes = 16 * 1024;
 
 /** The size of a feed. */

@@ -31,3 +31,10 @@ describe('ChangeLog', () => {
     }
   });
 });
+
+it('keeps fewer bytes of keys on a node with little memory', () => {
+  const log = new ChangeLog(0, 512 * 1024 * 1024);
+  for (let count = 0; count < 10_000; count++)
+    log.append('k'.repeat(1_024), { clock: 1n, node: 'a' });
+  assert.equal(log.next - log.first, 8 * 1_024);
+});
