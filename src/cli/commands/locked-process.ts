@@ -100,18 +100,22 @@ function suspendTogether(job: JobProcesses, lost: AbortSignal): () => void {
 }
 
 /** The signals that terminate Node.js by default, except faults such as SIGSEGV, which it cannot handle. */
-const stopSignals = [
-  ...(['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR2', 'SIGALRM', 'SIGVTALRM'] as const),
-  ...([
-    'SIGPROF',
-    'SIGXCPU',
-    'SIGIO',
-    'SIGPWR',
-    'SIGSTKFLT',
-    'SIGSYS',
-    'SIGTRAP',
-    'SIGABRT',
-  ] as const),
+const stopSignals: readonly NodeJS.Signals[] = [
+  'SIGINT',
+  'SIGTERM',
+  'SIGHUP',
+  'SIGQUIT',
+  'SIGUSR2',
+  'SIGALRM',
+  'SIGVTALRM',
+  'SIGPROF',
+  'SIGXCPU',
+  'SIGIO',
+  'SIGPWR',
+  'SIGSTKFLT',
+  'SIGSYS',
+  'SIGTRAP',
+  'SIGABRT',
 ];
 
 /** Handles the signals that would terminate this process. @returns a function that stops doing so. */

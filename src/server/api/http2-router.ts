@@ -78,9 +78,8 @@ export function routeHttp2Streams(components: Http2RouterComponents): void {
       stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM),
     );
   };
-  const serve: StreamListener = (stream, headers, ...rest) => {
+  const serveCall: StreamListener = (stream, headers, ...rest) => {
     const fallBack = (): void => serveOther(stream, headers, ...rest);
-    if (!isGrpc(headers)) return fallBack();
     const isEncrypted = stream.session?.encrypted === true;
     if (tls?.isRequired === true && !isEncrypted) return refuseWithoutTls(stream);
     const timeout = headers['grpc-timeout'];
@@ -91,8 +90,9 @@ export function routeHttp2Streams(components: Http2RouterComponents): void {
   const pacer = new Pacer(clock);
   server?.on('stream', (stream, headers, flags, rawHeaders: string[] = []) => {
     const { session } = stream;
-    if (session !== undefined)
-      keepalives.get(session)?.onRequest(isGrpc(headers) ? 'grpc' : 'http');
+    const protocol = isGrpc(headers) ? 'grpc' : 'http';
+    const serve = protocol === 'grpc' ? serveCall : serveOther;
+    if (session !== undefined) keepalives.get(session)?.onRequest(protocol);
     // The client may reset the stream while it waits. Each error is followed by a close.
     stream.on('error', ignore);
     if (requestQuota?.admitHeaders(stream, rawHeaders) === false) {

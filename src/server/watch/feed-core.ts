@@ -1,4 +1,5 @@
 import { compareVersions, type Version } from '../../model/version.ts';
+import { clockDriftMsMax } from '../protocol/hybrid-clock.ts';
 import { isMet, type Quorum } from '../protocol/quorum-tally.ts';
 import type { ChangePosition } from '../protocol/watch-messages.ts';
 import type { KnownKey } from './key-table.ts';
@@ -229,7 +230,7 @@ export class FeedCore {
     // An unknown key was created and deleted between two polls, unless one replica is only now
     // receiving an old deletion.
     const logged = this.#pending.get(mapKey)?.reports.filter(({ since }) => since) ?? [];
-    const isRecent = found.absentSinceMs >= this.#known.deletedSinceMs - clockErrorMsMax;
+    const isRecent = found.absentSinceMs >= this.#known.deletedSinceMs - clockDriftMsMax;
     return isRecent || this.#isMajority(mapKey, logged);
   }
 
@@ -293,8 +294,6 @@ const pendingKeyBytes = 800;
  */
 const agreeMs = 100;
 const retryMs = 100;
-/** The largest difference between two trusted clocks. */
-const clockErrorMsMax = 500;
 
 /**
  * A watcher by its generation, or a task of the feed. `newcomers` are the watchers that joined while
