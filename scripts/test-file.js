@@ -2,10 +2,12 @@
 import { run } from 'node:test';
 import { inspect } from 'node:util';
 
+const excerptLength = 1_000;
+
 /**
  * @param options.label the file's name in the report.
  * @param options.isVerbose also prints passed tests, diagnostics and the file's own output.
- * @returns the counts `passed`, `failed` and `skipped`.
+ * @returns the counts `passed`, `failed` and `skipped`, and `firstFailure`, an excerpt of that failure.
  */
 export async function runTestFile(file, { label, timeoutMs, signal, isVerbose }) {
   const report = new FileReport(label, isVerbose);
@@ -45,6 +47,7 @@ class FileReport {
     this.#counts.failed++;
     const text = typeof cause === 'string' ? cause : inspect(cause, { depth: 6 });
     console.log(`FAILED  ${title}\n${indent(text)}`);
+    this.#counts.firstFailure ??= `${title}\n${indent(text.slice(0, excerptLength))}`;
   }
 
   finish() {

@@ -50,6 +50,7 @@ const cpuBound = [
   'export',
   'greedy-clients',
   'nemesis',
+  'paused-nodes',
   'pipeline',
   'zones',
   'zookeeper-start',

@@ -82,10 +82,11 @@ async function runSuite(files) {
     `Ran ${results.length} of ${files.length} files in ${Math.round(process.uptime())} s.`,
   );
   if (results.length < files.length) process.exitCode = 1;
+  const failedFiles = results.filter(({ failed }) => failed > 0);
   const sum = (count) => results.reduce((total, result) => total + result[count], 0);
   finish(
     { passed: sum('passed'), failed: sum('failed') + failedChecks.length, skipped: sum('skipped') },
-    [...failedChecks, ...results.filter(({ failed }) => failed > 0).map(({ label }) => label)],
+    [...failedChecks, ...failedFiles.map(({ label, firstFailure }) => firstFailure ?? label)],
   );
 }
 

@@ -69,11 +69,15 @@ async function runLoad(
     await sleep((everyMs * index) / clientsPerNode);
     for (let round = index; performance.now() - startMs < runMs; round++) {
       const sentMs = performance.now();
+      // A reference timer marks the deadline, so that a stall of this process does not count.
+      let dueMs = Infinity;
+      const reference = setTimeout(() => (dueMs = performance.now()), timeoutMs);
       const code = await call(client, round);
+      clearTimeout(reference);
       const tookMs = performance.now() - sentMs;
       tally.calls++;
       tally.outcomes.set(code, (tally.outcomes.get(code) ?? 0) + 1);
-      tally.latestMs = Math.max(tally.latestMs, tookMs - timeoutMs);
+      tally.latestMs = Math.max(tally.latestMs, sentMs + tookMs - dueMs);
       await sleep(Math.max(0, everyMs - tookMs));
     }
   };

@@ -83,8 +83,9 @@ it('adds a node that restarts without --join', { skip }, async () => {
   const [commit] = /quorate ring join db4 --commit \S+/.exec(plan) ?? assert.fail(plan);
   const restart = "ssh root@db4 'systemctl restart quorate'";
   const wait = 'until quorate ping -s 10.0.0.4:9090; do sleep 1; done';
-  const output = await asOperator(`${restart}; ${wait}; ${commit}; quorate ring status`);
-  assert.match(output, /^join db4: (\d+ of \d+|all) tokens have moved/m);
+  await asOperator(`${restart}; ${wait}; ${commit}; quorate ring status --watch`);
+  const { ranges } = JSON.parse(await asOperator('quorate ring -o json'));
+  assert.ok(ranges.some(({ owner }: { owner: string }) => owner === 'db4'));
 });
 
 it('restarts the nodes in turn and renews certificates', { skip }, async () => {
