@@ -8,8 +8,8 @@ lint:
     # Declared as others define them.
     - third_party
   ignore_only:
-    # The enum is scoped by the message Consistency, so that JSON and shells spell a level "QUORUM".
-    ENUM_VALUE_PREFIX: [proto/quorate/v1/key_value.proto]
-    ENUM_ZERO_VALUE_SUFFIX: [proto/quorate/v1/key_value.proto]
+    # Enums are scoped by a message, so that JSON and shells spell a value "QUORUM" or "LEADER".
+    ENUM_VALUE_PREFIX: [proto/quorate/v1/key_value.proto, proto/quorate/v1/lock.proto]
+    ENUM_ZERO_VALUE_SUFFIX: [proto/quorate/v1/key_value.proto, proto/quorate/v1/lock.proto]
 breaking:
   use: [FILE]

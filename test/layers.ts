@@ -5,6 +5,7 @@ export const layerOrder: readonly string[] = [
   'base',
   'model',
   'runtime',
+  'locks',
   'tls',
   'wire',
   'zookeeper',
@@ -35,6 +36,7 @@ export const layerOrder: readonly string[] = [
   'server/coordinator/cas',
   'server/coordinator',
   'server/watch',
+  'server/locks',
   'server/hinted-handoff',
   'server/repair',
   'server/gc',
@@ -62,15 +64,15 @@ export const layerOrder: readonly string[] = [
 ];
 
 const engine =
-  'server/(paxos|storage|membership|peers|replica|coordinator|watch|hinted-handoff|repair|gc|topology)/';
+  'server/(paxos|storage|membership|peers|replica|coordinator|watch|locks|hinted-handoff|repair|gc|topology)/';
 const transport = '(generated|wire|tls)/';
 
 /** Lower layers that a path must not import either, as pairs of importer and target patterns. */
 export const forbiddenImports: readonly (readonly [string, string])[] = [
   ['server/', 'client/'],
-  ['(base|model|runtime|tls)/', 'generated/'],
+  ['(base|model|runtime|locks|tls)/', 'generated/'],
   [`(?!server/peers/codecs/)${engine}`, transport],
-  ['server/(coordinator|watch)/', 'server/(storage|membership|peers|replica)/'],
+  ['server/(coordinator|watch|locks)/', 'server/(storage|membership|peers|replica)/'],
   ['server/(hinted-handoff|repair|gc|topology)/', 'server/(coordinator|replica)/'],
   ['server/api/', engine],
   ['cli/', `(generated|wire|server/api)/|(?!server/storage/directory/compaction)${engine}`],

@@ -20,6 +20,8 @@ export const rarePaths = [
   'hints: dropped by an operator',
   'import: record is stored',
   'import: record is stored as new',
+  'lock: handed to the next waiter',
+  'lock: retry takes over a ticket',
   'rebuild: skips a lost source',
   'rebuild: starts without waiting',
   'restore: node has no snapshot',

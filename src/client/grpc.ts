@@ -10,3 +10,4 @@ export { ErrorInfo } from '../../generated/google/rpc/error_details.ts';
 export { Status } from '../../generated/google/rpc/status.ts';
 export * from '../../generated/quorate/v1/cluster.ts';
 export * from '../../generated/quorate/v1/key_value.ts';
+export * from '../../generated/quorate/v1/lock.ts';

@@ -1,6 +1,8 @@
 import { hostname } from 'node:os';
 import { timeoutMsDefault } from '../base/limits.ts';
+import type { RecipeContext } from '../locks/context.ts';
 import { defaultConsistencyLevel } from '../model/consistency-level.ts';
+import { OpenWork } from '../runtime/open-work.ts';
 import { SystemClock } from '../runtime/system-clock.ts';
 import { SystemRandom } from '../runtime/system-random.ts';
 import { parseConnectionString } from './connection-string.ts';
@@ -40,14 +42,12 @@ import type {
   WatchRange,
 } from './keys/range-options.ts';
 import { type Claimed, type ClaimOptions, claim } from './recipes/claim.ts';
-import type { RecipeContext } from './recipes/context.ts';
 import { type LeadOptions, lead } from './recipes/lead.ts';
 import type { HeldLock } from './recipes/lease.ts';
 import { type LockOptions, lock } from './recipes/lock.ts';
 import { claimOptions, lockOptions, runOnceOptions } from './recipes/options.ts';
 import { type Run, type RunOnceOptions, runOnce } from './recipes/run-once.ts';
 import { Calls } from './routing/calls.ts';
-import { OpenWork } from './routing/open-work.ts';
 import { openSeeds } from './routing/seeds.ts';
 import { credentialsOf } from './transport/credentials.ts';
 import { NodeClient } from './transport/node-client.ts';

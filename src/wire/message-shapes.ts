@@ -36,5 +36,6 @@ export const requestShapes = {
   put: { nested: { 6: jsonValue, 8: flatShape }, oneof: delimited(4, 5, 6) },
   increment: { nested: { 6: flatShape } },
   list: { nested: { 3: flatShape }, oneof: delimited(1, 2, 3) },
+  acquire: { nested: { 3: flatShape } },
   importEntries: { nested: { 1: entry }, repeated: 1 },
 } as const satisfies Record<string, MessageShape>;

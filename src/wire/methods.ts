@@ -1,7 +1,9 @@
 import { ClusterServiceService as cluster } from '../../generated/quorate/v1/cluster.ts';
 import { KeyValueServiceService as keyValue } from '../../generated/quorate/v1/key_value.ts';
+import { LockServiceService as locks } from '../../generated/quorate/v1/lock.ts';
 import { decodeImport } from './entry-proto.ts';
 import { encodeListed } from './listed-codec.ts';
+import { decodeAcquire, decodeLeaseRequest, encodeAcquired, encodeRenewed } from './lock-proto.ts';
 import { encodeRequest } from './outgoing-request.ts';
 import { decodeStrictly, type StrictDecoder } from './protobuf.ts';
 import { decodeList, decodeWatch, encodeWatchEvents } from './range-proto.ts';
@@ -63,6 +65,19 @@ export const methods = {
   },
   // Pipeline sessions decode each call themselves.
   pipeline: { ...keyValue.pipeline, ...bytesCodec(), isWrite: true, verb: 'each' },
+  acquire: {
+    ...locks.acquire,
+    requestDeserialize: decodeAcquire,
+    responseSerialize: encodeAcquired,
+    ...write,
+  },
+  renew: {
+    ...locks.renew,
+    requestDeserialize: decodeLeaseRequest,
+    responseSerialize: encodeRenewed,
+    ...write,
+  },
+  release: { ...locks.release, requestDeserialize: decodeLeaseRequest, ...write },
   describeCluster: { ...strict(cluster.describeCluster), ...status },
   locateKey: { ...strict(cluster.locateKey), ...status },
   listEntries: { ...strict(cluster.listEntries), ...inspect },

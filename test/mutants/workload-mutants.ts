@@ -41,7 +41,7 @@ export const workloadMutants: readonly Mutant[] = [
     name: 'lets a lock holder trust its lease for longer than the TTL',
     edits: [
       {
-        file: 'src/client/recipes/lease.js',
+        file: 'src/locks/grant.js',
         find: '* 0.9 - clockSkewMsMax',
         replace: '* 4',
       },
@@ -53,7 +53,7 @@ export const workloadMutants: readonly Mutant[] = [
     firstSeed: 6,
     edits: [
       {
-        file: 'src/client/recipes/lock-contender.js',
+        file: 'src/locks/lock-contender.js',
         find: 'queue.reservedMs(first) > 0',
         replace: 'false',
       },

@@ -1,9 +1,9 @@
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import { anyKind } from '../../src/client/keys/codec.ts';
 import type { Change } from '../../src/client/keys/range-options.ts';
-import type { ConditionalKeys, RecipeContext } from '../../src/client/recipes/context.ts';
-import { OpenWork } from '../../src/client/routing/open-work.ts';
 import type { KeyEntry, WriteOutcome } from '../../src/client/transport/responses.ts';
+import type { ConditionalKeys, RecipeContext } from '../../src/locks/context.ts';
+import { OpenWork } from '../../src/runtime/open-work.ts';
 import { FakeAnswers } from './fake-answers.ts';
 import { SeededRandom, SimulatedHost, SimulatedTime } from './simulated-time.ts';
 
@@ -74,8 +74,8 @@ export class MemoryKeys {
           }),
         );
       },
-      delete: (key, { ifVersion, timeoutMs }) =>
-        this.#write(host, timeoutMs, (clockMs) =>
+      delete: (key, { ifVersion }) =>
+        this.#write(host, undefined, (clockMs) =>
           this.#writeIf(key, clockMs, ifVersion, { value: undefined, expireTimeMs: undefined }),
         ),
       watch: ({ key }, { signal }) => this.#watch(host, key, signal),

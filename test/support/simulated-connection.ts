@@ -14,6 +14,7 @@ import { PipelineSession } from '../../src/server/api/grpc/pipeline-session.ts';
 import type { Handlers, StreamHandler } from '../../src/server/api/request/engine.ts';
 import { ResponseQuota } from '../../src/server/api/request/response-quota.ts';
 import { keyHandlers } from '../../src/server/handlers/key-handlers.ts';
+import { lockHandlers } from '../../src/server/handlers/lock-handlers.ts';
 import { rangeHandlers } from '../../src/server/handlers/range-handlers.ts';
 import { reportingFailures } from '../../src/server/handlers/reporting-failures.ts';
 import { clusterAnswer } from '../../src/wire/cluster-proto.ts';
@@ -116,6 +117,7 @@ export class SimulatedConnection implements Connection {
     return reportingFailures(engine.healthMonitor, {
       ...keyHandlers(engine.coordinator),
       ...rangeHandlers(engine),
+      ...lockHandlers(engine.locks, () => ''),
       ...handlersOf(this.#cluster, this.#node),
     });
   }

@@ -1,8 +1,8 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import { quoteUnredacted } from '../../base/quote.ts';
 import { QuorateClient } from '../../client/quorate-client.ts';
-import { leaseMsMin } from '../../client/recipes/lease.ts';
 import { credentialsOf } from '../../client/transport/credentials.ts';
+import { leaseMsMin } from '../../locks/grant.ts';
 import { formatDuration, parseDuration } from '../../model/duration.ts';
 import { nodesScheme, zookeeperScheme } from '../../model/target.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';

@@ -11,8 +11,8 @@ import { constants } from 'node:os';
 import { isatty } from 'node:tty';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { quote } from '../../base/quote.ts';
-import { onAbort } from '../../client/transport/on-abort.ts';
 import { type Clock, sleep, type Timer } from '../../runtime/clock.ts';
+import { onAbort } from '../../runtime/on-abort.ts';
 import { usageError } from '../framework/exit-code.ts';
 import { JobProcesses } from './job-processes.ts';
 

@@ -1,9 +1,9 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import { watchRequest } from '../../client/keys/range-requests.ts';
 import { type SyncEvent, WatchCall } from '../../client/keys/watch-call.ts';
-import { pause } from '../../client/routing/backoff.ts';
 import type { NodeClient } from '../../client/transport/node-client.ts';
 import { toListedResult } from '../../client/transport/responses.ts';
+import { pause } from '../../runtime/backoff.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { formatKey } from '../../server/config/key-spelling.ts';
 import { defineCommand } from '../framework/command.ts';

@@ -1,9 +1,9 @@
 import { EventEmitter } from 'node:events';
 import { decodeText } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
+import { jitteredBackoffMs, pause } from '../../runtime/backoff.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Random } from '../../runtime/random.ts';
-import { jitteredBackoffMs, pause } from '../routing/backoff.ts';
 import { callListener } from '../transport/call-listener.ts';
 import type { Change, ListedEntry } from './range-options.ts';
 

@@ -1,7 +1,7 @@
 import { QuorateError } from '../../base/quorate-error.ts';
+import { pause } from '../../runtime/backoff.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Random } from '../../runtime/random.ts';
-import { pause } from '../routing/backoff.ts';
 import type { KeyEntry, Written } from '../transport/responses.ts';
 import type { Key, KeyView, PutOptions } from './key-view.ts';
 

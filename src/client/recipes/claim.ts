@@ -1,6 +1,6 @@
 import { QuorateError } from '../../base/quorate-error.ts';
-import type { RecipeContext } from './context.ts';
-import { create } from './create.ts';
+import type { RecipeContext } from '../../locks/context.ts';
+import { create } from '../../locks/create.ts';
 import { type HeldLock, Lease } from './lease.ts';
 
 /** Options of `QuorateClient.claim`. */
@@ -30,7 +30,7 @@ export async function claim<T>(
   work: (claim: HeldLock) => Promise<T> | T,
 ): Promise<Claimed<T>> {
   const key = `claim:${name}`;
-  const creation = await create(context, key, ttlMs, 0);
+  const creation = await create(context, key, { ttlMs });
   if (!creation.isCreated) return parseClaim<T>(creation.current.value ?? {});
   const lease = new Lease(context, key, ttlMs, creation);
   if (lease.signal.aborted) {

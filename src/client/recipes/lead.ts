@@ -1,6 +1,7 @@
-import { acquire } from './acquire.ts';
+import type { RecipeContext } from '../../locks/context.ts';
+import { leaderTtlMsDefault } from '../../locks/grant.ts';
 import { checkOnRead } from './check-on-read.ts';
-import type { RecipeContext } from './context.ts';
+import { Lease } from './lease.ts';
 
 /** Options of `QuorateClient.lead`. */
 export interface LeadOptions {
@@ -10,13 +11,11 @@ export interface LeadOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-const ttlMsDefault = 10_000;
-
 /** Implements `QuorateClient.lead`: campaigns for a lease, and campaigns again after losing it. */
 export async function lead(
   context: RecipeContext,
   name: string,
-  { ttlMs = ttlMsDefault, signal }: LeadOptions,
+  { ttlMs = leaderTtlMsDefault, signal }: LeadOptions,
   work: (signal: AbortSignal, token: string) => Promise<void> | void,
 ): Promise<void> {
   // Retry indefinitely, since no other candidate can lead while the cluster is down. Candidates do
@@ -26,7 +25,7 @@ export async function lead(
   while (!isStopped()) {
     let termSignal: AbortSignal | undefined;
     try {
-      const lease = await acquire(context, `lead:${name}`, options);
+      const lease = await Lease.acquire(context, `lead:${name}`, options);
       const sources = signal === undefined ? [lease.signal] : [signal, lease.signal];
       const workSignal = checkOnRead(AbortSignal.any(sources), () => lease.signal.aborted);
       termSignal = workSignal;

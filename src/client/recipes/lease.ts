@@ -1,13 +1,22 @@
 import { QuorateError } from '../../base/quorate-error.ts';
+import { type AcquireOptions, acquire } from '../../locks/acquire.ts';
+import type { RecipeContext } from '../../locks/context.ts';
+import {
+  type Grant,
+  type HeldValue,
+  type Holding,
+  isHeldBy,
+  isInDoubt,
+  validityMsOf,
+  writeAsHolder,
+} from '../../locks/grant.ts';
+import { LockContender } from '../../locks/lock-contender.ts';
 import type { ClockReading } from '../../model/clock-reading.ts';
 import { leaseMsMax } from '../../model/lease.ts';
+import { jitteredBackoffMs, pause } from '../../runtime/backoff.ts';
 import { readClock, type Timer } from '../../runtime/clock.ts';
-import { jitteredBackoffMs, pause } from '../routing/backoff.ts';
-import { abortWith } from '../transport/on-abort.ts';
-import type { WriteOutcome } from '../transport/responses.ts';
+import { abortWith } from '../../runtime/on-abort.ts';
 import { checkOnRead } from './check-on-read.ts';
-import { type HeldValue, isHeldBy, type RecipeContext } from './context.ts';
-import type { Creation } from './create.ts';
 
 /** Passed to the callback that holds a lock or claim. */
 export interface HeldLock {
@@ -57,11 +66,20 @@ export class Lease implements HeldLock {
   #isEnded = false;
   readonly #stopListening: () => void;
 
+  /** Waits for a key and holds it. @throws QuorateError as {@link acquire} */
+  static async acquire(
+    context: RecipeContext,
+    key: string,
+    options: AcquireOptions,
+  ): Promise<Lease> {
+    return new Lease(context, key, options.ttlMs, await acquire(context, key, options));
+  }
+
   constructor(
     context: RecipeContext,
     key: string,
     ttlMs: number,
-    { holder, version, since }: Extract<Creation, { readonly isCreated: true }>,
+    { holder, version, since }: Grant,
   ) {
     this.#context = context;
     this.#key = key;
@@ -102,14 +120,14 @@ export class Lease implements HeldLock {
   }
 
   /**
-   * Deletes the key so that waiters need not wait for its expiry.
+   * Frees the key so that waiters need not wait for its expiry.
    *
    * @returns whether the cluster confirmed that this process still held the key.
    */
   release(): Promise<boolean> {
-    const { keys } = this.#context;
+    const release = (holding: Holding) => LockContender.release(this.#context, this.#key, holding);
     // Best effort: the TTL frees the key anyway.
-    return this.#finish((ifVersion) => keys.delete(this.#key, { ifVersion })).catch(() => false);
+    return this.#finish(release).catch(() => false);
   }
 
   /**
@@ -120,15 +138,15 @@ export class Lease implements HeldLock {
   async leave(value: object, ttlMs: number): Promise<void> {
     const { keys } = this.#context;
     const finalValue = { ...value, ...this.#value };
-    const isOurs = await this.#finish((ifVersion) =>
-      keys.put(this.#key, finalValue, { ifVersion, ttlMs }),
+    const put = (ifVersion: string) => keys.put(this.#key, finalValue, { ifVersion, ttlMs });
+    const isOurs = await this.#finish(
+      async (holding) => (await writeAsHolder(holding, put)).applied,
     );
     if (!isOurs) throw lockLost(this.#key);
   }
 
-  /** How long the lease is valid after a write is sent, with margins for clock drift and skew. */
   get #validityMs(): number {
-    return this.#ttlMs * 0.9 - clockSkewMsMax;
+    return validityMsOf(this.#ttlMs);
   }
 
   get #isExpired(): boolean {
@@ -138,8 +156,7 @@ export class Lease implements HeldLock {
 
   /** Whether the lease has expired by either clock. */
   get #isInDoubt(): boolean {
-    const ageMs = this.#context.clock.realtimeMs() - this.#writtenAt.realtimeMs;
-    return this.#isExpired || ageMs >= this.#validityMs;
+    return this.#isLost || isInDoubt(this.#context.clock, this.#writtenAt, this.#ttlMs);
   }
 
   #loseIfInDoubt(): void {
@@ -218,16 +235,13 @@ export class Lease implements HeldLock {
    * @returns false if this process no longer holds the key.
    * @throws QuorateError
    */
-  async #finish(write: (version: string) => Promise<WriteOutcome<unknown>>): Promise<boolean> {
+  async #finish(write: (holding: Holding) => Promise<boolean>): Promise<boolean> {
     this.#stop();
     // A renewal in flight may change the key's version.
     await this.#renewal;
     for (let tries = 0; ; tries++) {
       try {
-        const outcome = await write(this.#version);
-        if (outcome.applied) return true;
-        if (!isHeldBy(this.#value.holder, outcome.current)) return false;
-        this.#version = outcome.current.version;
+        return await write({ holder: this.#value.holder, version: this.#version });
       } catch (thrown: unknown) {
         const error = QuorateError.from(thrown);
         if (!error.retryable || tries === triesMax) throw error;
@@ -237,10 +251,6 @@ export class Lease implements HeldLock {
   }
 }
 
-/** Minimum lease TTL. A shorter one would leave too little time to renew. */
-export const leaseMsMin = 2_000;
-/** Maximum skew between the clocks of the nodes that enforce expiry. */
-const clockSkewMsMax = 500;
 const wallCheckMs = 1_000;
 const renewalMsMax = 2_000;
 const triesMax = 5;

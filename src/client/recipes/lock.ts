@@ -1,6 +1,6 @@
-import { acquire } from './acquire.ts';
-import type { RecipeContext } from './context.ts';
-import type { HeldLock } from './lease.ts';
+import type { RecipeContext } from '../../locks/context.ts';
+import { lockTtlMsDefault } from '../../locks/grant.ts';
+import { type HeldLock, Lease } from './lease.ts';
 
 /** Options of `QuorateClient.lock`. */
 export interface LockOptions {
@@ -13,7 +13,6 @@ export interface LockOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-const ttlMsDefault = 30_000;
 /** How long to retry while the cluster is unavailable. */
 const patienceMs = 10_000;
 
@@ -21,9 +20,10 @@ const patienceMs = 10_000;
 export async function lock<T>(
   context: RecipeContext,
   name: string,
-  { ttlMs = ttlMsDefault, signal }: LockOptions,
+  { ttlMs = lockTtlMsDefault, signal }: LockOptions,
   work: (lock: HeldLock) => Promise<T> | T,
 ): Promise<T> {
-  const lease = await acquire(context, `lock:${name}`, { ttlMs, signal, patienceMs, isFair: true });
+  const options = { ttlMs, signal, patienceMs, isFair: true };
+  const lease = await Lease.acquire(context, `lock:${name}`, options);
   return lease.hold(work);
 }

@@ -1,10 +1,10 @@
 /** Validation rules for the options of the recipes. */
 
 import { timerMsMax } from '../../base/limits.ts';
+import { leaseMsMin } from '../../locks/grant.ts';
 import { type Rule, type Rules, signal, ttlMs } from '../keys/checked-arguments.ts';
 import type { ClaimOptions } from './claim.ts';
 import type { LeadOptions } from './lead.ts';
-import { leaseMsMin } from './lease.ts';
 import type { LockOptions } from './lock.ts';
 import type { RunOnceOptions } from './run-once.ts';
 

@@ -1,5 +1,5 @@
-import type { RecipeContext } from './context.ts';
-import { create } from './create.ts';
+import type { RecipeContext } from '../../locks/context.ts';
+import { create } from '../../locks/create.ts';
 
 /** Options of `QuorateClient.runOnce`. */
 export interface RunOnceOptions {
@@ -23,6 +23,6 @@ export async function runOnce<T>(
   { ttlMs = ttlMsDefault }: RunOnceOptions,
   job: () => Promise<T> | T,
 ): Promise<Run<T>> {
-  const { isCreated } = await create(context, `once:${name}`, ttlMs, patienceMs);
+  const { isCreated } = await create(context, `once:${name}`, { ttlMs, patienceMs });
   return isCreated ? { ran: true, value: await job() } : { ran: false };
 }

@@ -1,9 +1,9 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { Clock, Timer } from '../../runtime/clock.ts';
 import type { Deadline, Deadlines } from '../../runtime/deadlines.ts';
+import { onAbort } from '../../runtime/on-abort.ts';
 import type { Random } from '../../runtime/random.ts';
 import type { OutgoingRequest } from '../../wire/outgoing-request.ts';
-import { onAbort } from '../transport/on-abort.ts';
 import type { CallAttempt, CallResponse, Failure, OpenCall } from './call-attempt.ts';
 import type { CallTrace } from './call-trace.ts';
 import type { ClusterLinks } from './cluster-links.ts';

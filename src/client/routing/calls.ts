@@ -1,13 +1,13 @@
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { Deadlines } from '../../runtime/deadlines.ts';
+import { clientClosed } from '../../runtime/open-work.ts';
 import type { Random } from '../../runtime/random.ts';
 import type { OutgoingRequest } from '../../wire/outgoing-request.ts';
 import { Call, type SharedCallState } from './call.ts';
 import type { CallResponse } from './call-attempt.ts';
 import { CallTrace } from './call-trace.ts';
 import { ClusterLinks, type ClusterLinksComponents } from './cluster-links.ts';
-import { clientClosed } from './open-work.ts';
 import { RecentLatencies } from './recent-latencies.ts';
 import { RetryBudget } from './retry-policy.ts';
 import { SlowReads } from './slow-reads.ts';

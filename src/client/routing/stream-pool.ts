@@ -1,5 +1,5 @@
 import { QuorateError } from '../../base/quorate-error.ts';
-import { abortWith, onAbort } from '../transport/on-abort.ts';
+import { abortWith, onAbort } from '../../runtime/on-abort.ts';
 import type { Connection } from './call-attempt.ts';
 import { progressBytesMin } from './failure-detector.ts';
 import { type ConnectionComponents, verifyConnection } from './verify-connection.ts';

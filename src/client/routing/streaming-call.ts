@@ -1,8 +1,8 @@
 import { QuorateError } from '../../base/quorate-error.ts';
+import { jitteredBackoffMs, pause } from '../../runtime/backoff.ts';
 import type { Clock, Timer } from '../../runtime/clock.ts';
+import { abortWith } from '../../runtime/on-abort.ts';
 import type { Random } from '../../runtime/random.ts';
-import { abortWith } from '../transport/on-abort.ts';
-import { jitteredBackoffMs, pause } from './backoff.ts';
 import type { Connection } from './call-attempt.ts';
 import { CallTrace, type TracedCall } from './call-trace.ts';
 import type { ClusterLinks } from './cluster-links.ts';

@@ -1,10 +1,12 @@
 import type { EngineHealth, EngineService, Handlers } from '../api/request/engine.ts';
+import type { Locks } from '../locks/locks.ts';
 import {
   type ClusterComponents,
   type ClusterOptions,
   clusterHandlers,
 } from './cluster-handlers.ts';
 import { keyHandlers } from './key-handlers.ts';
+import { lockHandlers } from './lock-handlers.ts';
 import { rangeHandlers } from './range-handlers.ts';
 import { ReadinessProbe } from './readiness-probe.ts';
 import { reportingFailures } from './reporting-failures.ts';
@@ -21,7 +23,8 @@ export class NodeEngineService implements EngineService {
   #health: EngineHealth = { isReady: false, isMembershipCurrent: false };
 
   constructor(
-    components: ClusterComponents & Pick<EngineService, 'numbers' | 'exchangeActivity'>,
+    components: ClusterComponents &
+      Pick<EngineService, 'numbers' | 'exchangeActivity'> & { readonly locks: Locks },
     options: ClusterOptions,
   ) {
     this.node = components.node;
@@ -33,6 +36,7 @@ export class NodeEngineService implements EngineService {
     this.handlers = reportingFailures(components.healthMonitor, {
       ...keyHandlers(components.coordinator),
       ...rangeHandlers(components),
+      ...lockHandlers(components.locks, options.clusterId),
       ...clusterHandlers(components, options),
     });
   }

@@ -7,20 +7,22 @@ import type { HealthMonitor } from './health-monitor.ts';
 /** A timeout under a shorter deadline says more about the caller than about the node. */
 const fairTimeoutMsMin = 500;
 
-/** Wraps the key-value handlers so that the health monitor sees the errors that clients see. */
+/** Wraps the key-value and lock handlers so that the health monitor sees the errors that clients see. */
 export function reportingFailures(
   monitor: Pick<HealthMonitor, 'noteFailure'>,
   handlers: Handlers,
 ): Handlers {
   const unary =
-    <Response>(handler: UnaryHandler<KeyRequest, Response>): UnaryHandler<KeyRequest, Response> =>
+    <Request, Response>(
+      kindOf: (request: Request) => RequestKind,
+      handler: UnaryHandler<Request, Response>,
+    ): UnaryHandler<Request, Response> =>
     (request, context) => {
       const response = handler(request, context);
       Promise.resolve(response).catch((error: unknown) => {
         const { code } = QuorateError.from(error);
         if (code.endsWith('_TIMEOUT') && context.timeoutMs < fairTimeoutMsMin) return;
-        const isCas = 'change' in request && request.kind !== 'increment';
-        monitor.noteFailure(isCas ? 'cas' : request.kind, code);
+        monitor.noteFailure(kindOf(request), code);
       });
       return response;
     };
@@ -42,13 +44,20 @@ export function reportingFailures(
     };
   return {
     ...handlers,
-    get: unary(handlers.get),
-    put: unary(handlers.put),
-    delete: unary(handlers.delete),
-    increment: unary(handlers.increment),
+    get: unary(kindOfKeyRequest, handlers.get),
+    put: unary(kindOfKeyRequest, handlers.put),
+    delete: unary(kindOfKeyRequest, handlers.delete),
+    increment: unary(kindOfKeyRequest, handlers.increment),
     list: streaming('list', handlers.list),
     watch: streaming('watch', handlers.watch),
+    acquire: streaming('cas', handlers.acquire),
+    renew: unary(() => 'cas', handlers.renew),
+    release: unary(() => 'cas', handlers.release),
   };
+}
+
+function kindOfKeyRequest(request: KeyRequest): RequestKind {
+  return 'change' in request && request.kind !== 'increment' ? 'cas' : request.kind;
 }
 
 async function* catching<Response>(

@@ -3,6 +3,7 @@ import { ReadRepair } from '../coordinator/read-repair/read-repair.ts';
 import { GcParticipant } from '../gc/gc-participant.ts';
 import { TombstoneGc, tombstoneAgeMsDefault } from '../gc/tombstone-gc.ts';
 import { HealthMonitor } from '../handlers/health-monitor.ts';
+import { Locks } from '../locks/locks.ts';
 import { LinkSet } from '../peers/link-set.ts';
 import type { HeartbeatStats } from '../protocol/heartbeat-stats.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
@@ -80,6 +81,7 @@ interface RequestParts {
   readonly coordinator: Coordinator;
   readonly decommission: Decommission;
   readonly watches: Watches;
+  readonly locks: Locks;
   readonly loadMeter: LoadMeter;
   readonly paxosRepair: PaxosRepair;
 }
@@ -327,8 +329,9 @@ function createRequestParts(
     onDeparting,
   );
   const watches = new Watches({ ...context, ring, clockMonitor, replicas, coordinator, storage });
+  const locks = new Locks({ ...context, coordinator, watches });
   const loadMeter = new LoadMeter({ ...context, storage, coordinator });
   const finish = (key: Uint8Array) => coordinator.completePaxosRound(key);
   const paxosRepair = new PaxosRepair({ ...context, storage, floors, backlog, changes, finish });
-  return { readRepair, coordinator, decommission, watches, loadMeter, paxosRepair };
+  return { readRepair, coordinator, decommission, watches, locks, loadMeter, paxosRepair };
 }

@@ -6,6 +6,7 @@ import type { TombstoneGc } from '../gc/tombstone-gc.ts';
 import type { HealthMonitor } from '../handlers/health-monitor.ts';
 import type { RepairBacklog } from '../hinted-handoff/repair-backlog.ts';
 import { RepairScheduler } from '../hinted-handoff/repair-scheduler.ts';
+import type { Locks } from '../locks/locks.ts';
 import type { Membership } from '../membership/membership.ts';
 import type { LinkSet } from '../peers/link-set.ts';
 import { type Activity, peakRequestRate } from '../protocol/activity.ts';
@@ -55,6 +56,7 @@ export class Engine {
   readonly antiEntropy: AntiEntropy;
   readonly splits: SplitDetector;
   readonly watches: Watches;
+  readonly locks: Locks;
   readonly loadMeter: LoadMeter;
   readonly scrubber: Scrubber;
   readonly reclaim: TombstoneGc;
@@ -106,6 +108,7 @@ export class Engine {
     this.streamer = parts.streamer;
     this.reclaim = parts.tombstoneGc;
     this.watches = parts.watches;
+    this.locks = parts.locks;
     disk.onSpace((space) => this.#onSpace(space));
     parts.watchdog.onChange(() => this.#updateWritability());
   }
@@ -190,6 +193,7 @@ export class Engine {
   /** Rejects new requests and waits for those in flight. */
   async drain(): Promise<void> {
     this.#isStopped = true;
+    void this.locks.stop();
     this.watches.stop();
     this.coordinator.accept(false);
     await this.coordinator.idle();
@@ -202,6 +206,7 @@ export class Engine {
    */
   async stop(isKilled = false): Promise<void> {
     this.#isStopped = true;
+    void this.locks.stop();
     this.watches.stop();
     this.#parts.changes.answerAll();
     this.coordinator.accept(false);

@@ -194,6 +194,8 @@ export class QuorateNode {
     this.#status = 'draining';
     this.#reportHealth();
     this.#warnings.stop();
+    // Lock waiters need the coordinator to leave their queues.
+    await this.#engine.locks.stop();
     await this.#drain();
     await this.#zookeeper?.stop();
     // Stop the API server before the engine, because its remaining requests need the disk.

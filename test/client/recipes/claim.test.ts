@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { claim } from '../../../src/client/recipes/claim.ts';
-import { pause } from '../../../src/client/routing/backoff.ts';
+import { pause } from '../../../src/runtime/backoff.ts';
 import { MemoryKeys } from '../../support/memory-keys.ts';
 
 describe('claim', () => {

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { lead } from '../../../src/client/recipes/lead.ts';
-import { pause } from '../../../src/client/routing/backoff.ts';
+import { pause } from '../../../src/runtime/backoff.ts';
 import { MemoryKeys } from '../../support/memory-keys.ts';
 
 /** Candidates in one election, and the sequence of leaders. */

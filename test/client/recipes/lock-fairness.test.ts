@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { acquire } from '../../../src/client/recipes/acquire.ts';
-import type { RecipeContext } from '../../../src/client/recipes/context.ts';
+import { Lease } from '../../../src/client/recipes/lease.ts';
 import { lock } from '../../../src/client/recipes/lock.ts';
-import { pause } from '../../../src/client/routing/backoff.ts';
+import type { RecipeContext } from '../../../src/locks/context.ts';
+import { pause } from '../../../src/runtime/backoff.ts';
 import { MemoryKeys } from '../../support/memory-keys.ts';
 
 const queueKey = 'lock:a#quorate-waiters';
@@ -104,7 +104,7 @@ describe('the waiters of a lock', () => {
     const workers = [true, false, true, false].map(async (isFair) => {
       const process = keys.process('p');
       for (let turn = 0; turn < 10; turn++) {
-        const lease = await acquire(process, 'lock:a', { ...options, isFair });
+        const lease = await Lease.acquire(process, 'lock:a', { ...options, isFair });
         const read = counter;
         await pause(process, 30);
         counter = read + 1;

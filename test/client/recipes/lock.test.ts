@@ -3,10 +3,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
-import type { RecipeContext } from '../../../src/client/recipes/context.ts';
 import type { HeldLock } from '../../../src/client/recipes/lease.ts';
 import { lock } from '../../../src/client/recipes/lock.ts';
-import { pause } from '../../../src/client/routing/backoff.ts';
+import type { RecipeContext } from '../../../src/locks/context.ts';
+import { pause } from '../../../src/runtime/backoff.ts';
 import { MemoryKeys } from '../../support/memory-keys.ts';
 import type { SimulatedHost } from '../../support/simulated-time.ts';
 

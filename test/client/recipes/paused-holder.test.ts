@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { claim } from '../../../src/client/recipes/claim.ts';
-import type { RecipeContext } from '../../../src/client/recipes/context.ts';
 import { lead } from '../../../src/client/recipes/lead.ts';
 import { lock } from '../../../src/client/recipes/lock.ts';
-import { pause } from '../../../src/client/routing/backoff.ts';
+import type { RecipeContext } from '../../../src/locks/context.ts';
+import { pause } from '../../../src/runtime/backoff.ts';
 import { MemoryKeys } from '../../support/memory-keys.ts';
 
 const ttlMs = 30_000;

@@ -1,7 +1,7 @@
 import { QuorateError } from '../../../base/quorate-error.ts';
 import type { KeyRange } from '../../../model/key-range.ts';
 import type { ListPart, ListQuery, WatchEvents, WatchQuery } from '../../../model/range-request.ts';
-import type { CallContext, Caller, KeyRequest } from '../../../model/request.ts';
+import type { CallContext, Caller } from '../../../model/request.ts';
 import type { Proof } from '../../../tls/proof.ts';
 import { methods } from '../../../wire/methods.ts';
 import type { User } from '../../config/users-file.ts';
@@ -158,11 +158,15 @@ export class Authorizer {
 }
 
 /** @throws QuorateError PERMISSION_DENIED */
-function requireRequest(user: User, request: KeyRequest): void {
+function requireRequest(
+  user: User,
+  request: { readonly kind?: string; readonly key: Uint8Array },
+): void {
   const { kind, key } = request;
   if (kind !== 'get') requireKey(user, 'write', key);
-  // A conditional write or increment reveals the current value.
-  if (kind === 'get' || 'change' in request) requireKey(user, 'read', key);
+  // Every other write reveals something about the current value.
+  const isBlindWrite = (kind === 'put' || kind === 'delete') && !('change' in request);
+  if (!isBlindWrite) requireKey(user, 'read', key);
 }
 
 function nameOf(name: Name): string {

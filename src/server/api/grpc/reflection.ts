@@ -43,6 +43,11 @@ function createService(): ReflectionService {
   const type = { format: 'proto', type: {}, fileDescriptorProtos: [...fileDescriptors()] };
   const definition: unknown = { quorate: type };
   return new ReflectionService(definition as ConstructorParameters<typeof ReflectionService>[0], {
-    services: ['quorate.v1.KeyValueService', 'quorate.v1.ClusterService', 'grpc.health.v1.Health'],
+    services: [
+      'quorate.v1.KeyValueService',
+      'quorate.v1.LockService',
+      'quorate.v1.ClusterService',
+      'grpc.health.v1.Health',
+    ],
   });
 }

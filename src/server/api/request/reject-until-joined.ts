@@ -33,5 +33,8 @@ export function rejectUntilJoined(handlers: Handlers, joinError: JoinError): Han
     increment: unary(handlers.increment),
     list: streaming(handlers.list),
     watch: streaming(handlers.watch),
+    acquire: streaming(handlers.acquire),
+    renew: unary(handlers.renew),
+    release: unary(handlers.release),
   };
 }

@@ -23,7 +23,7 @@ const streamTypes: readonly PostType[] = ['application/connect+json', 'applicati
  */
 export function contractRoutes(components: ContractComponents): readonly Route[] {
   let methods: ReadonlyMap<string, ContractMethod> | undefined;
-  return ['KeyValueService', 'ClusterService'].map((service) => ({
+  return ['KeyValueService', 'LockService', 'ClusterService'].map((service) => ({
     method: 'POST',
     path: `/quorate.v1.${service}/{method}`,
     summary: 'the gRPC methods over Connect, in JSON or protobuf; see /openapi.json',
@@ -90,15 +90,14 @@ async function* envelopes(
   isJson: boolean,
   logger: Logger,
 ): AsyncIterable<Uint8Array> {
-  const deadline = new AbortController();
-  const { signal } = deadline;
+  const ending = new AbortController();
+  const { signal } = ending;
+  // Listen before the message is decoded, during which the client may disconnect.
+  context.onCancel?.(() => ending.abort(new QuorateError('CANCELLED')));
   onDeadline(() =>
-    deadline.abort(new QuorateError('READ_TIMEOUT', {}, 'connect-timeout-ms has passed')),
+    ending.abort(new QuorateError('READ_TIMEOUT', {}, 'connect-timeout-ms has passed')),
   );
-  const onCancel = (cancel: () => void): void => {
-    context.onCancel?.(cancel);
-    signal.addEventListener('abort', cancel);
-  };
+  const onCancel = (cancel: () => void): void => signal.addEventListener('abort', cancel);
   try {
     const request = method.decode(await messageIn(body, headers, requestBytesMax), isJson);
     signal.throwIfAborted();

@@ -1,12 +1,12 @@
-import { QuorateError } from '../../base/quorate-error.ts';
-import type { Clock } from '../../runtime/clock.ts';
+import { QuorateError } from '../base/quorate-error.ts';
+import type { Clock } from './clock.ts';
 
 /** Below the 10 s that Docker allows between SIGTERM and SIGKILL. */
-const gracePeriodMs = 5_000;
+const graceMsDefault = 5_000;
 
 /**
- * Tracks a client's running recipes. A closing client signals them to stop and stays open until
- * they have, so that they can finish cleanly and release their leases.
+ * Tracks running recipes or lock calls. A closing client or node signals them to stop and stays open
+ * until they have, so that they can finish cleanly and release their leases.
  */
 export class OpenWork {
   readonly #closing = new AbortController();
@@ -26,11 +26,11 @@ export class OpenWork {
   }
 
   /** Signals all work to stop. The wait is bounded, because the work may itself await `close`. */
-  end(clock: Clock): Promise<void> | undefined {
+  end(clock: Clock, graceMs = graceMsDefault): Promise<void> | undefined {
     this.#closing.abort(clientClosed());
     if (this.#open.size === 0) return undefined;
     return new Promise((resolve) => {
-      const timer = clock.schedule(gracePeriodMs, resolve);
+      const timer = clock.schedule(graceMs, resolve);
       void Promise.allSettled(this.#open).then(() => {
         timer.cancel();
         resolve();

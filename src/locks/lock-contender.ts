@@ -1,48 +1,65 @@
-import { QuorateError } from '../../base/quorate-error.ts';
-import { jitteredBackoffMs, pause } from '../routing/backoff.ts';
+import { QuorateError } from '../base/quorate-error.ts';
+import { reached } from '../base/rare-paths.ts';
+import { jitteredBackoffMs, pause } from '../runtime/backoff.ts';
 import type { RecipeContext } from './context.ts';
 import { create } from './create.ts';
-import { Lease } from './lease.ts';
-import { LockQueue, type TicketOwner } from './lock-queue.ts';
+import { type Holding, isInDoubt, writeAsHolder } from './grant.ts';
+import { LockQueue } from './lock-queue.ts';
+import { type LockWaiter, LockWaiters } from './lock-waiters.ts';
 import { ReleaseWatch } from './release-watch.ts';
-
-/** A local caller that waits for a lock. */
-export interface LockWaiter extends TicketOwner {
-  readonly ttlMs: number;
-  readonly arrivedAtMs: number;
-  /** How long to keep trying while the cluster does not respond. */
-  readonly patienceMs: number;
-  readonly resolve: (lease: Lease) => void;
-  readonly reject: (error: QuorateError) => void;
-}
 
 /** How often a held lock is read in case the watch has stalled. */
 const heldPollMs = 5_000;
 /** How often a free lock that is reserved for other waiters is read, per waiter ahead. */
 const reservedPollMs = 20;
 const reservedPollMsMax = 250;
+/** How long the ticket of a cancelled waiter with an ID is kept for its retry. */
+const retryMsMax = 1_000;
+/** Bounds the delay of new tickets, and of clients that ignore the queue. */
+const batchMsMax = 50;
 
-/** The running contenders of each client, by key. */
+/** The running contenders of each client or node, by key. */
 const running = new WeakMap<RecipeContext, Map<string, LockContender>>();
 
 /**
- * Competes for one lock on behalf of all waiters in a client, and serves them in arrival order.
- * The load on the cluster therefore grows with the number of clients, not of waiters.
+ * Competes for one lock on behalf of all waiters in a client or node, and serves them in arrival
+ * order. The load on the cluster therefore grows with the number of clients, not of waiters.
+ *
+ * Local waiters with consecutive tickets are served as a batch: each release replaces the holder in
+ * one write, and the queue is updated once at the end.
  */
 export class LockContender {
   readonly #context: RecipeContext;
   readonly #key: string;
   readonly #queue: LockQueue | undefined;
   readonly #release: ReleaseWatch;
-  readonly #waiters = new Set<LockWaiter>();
+  readonly #waiters = new LockWaiters();
   /** The holder's latest version, and when this client first read it. */
   #seen: { readonly version: string; readonly sinceMs: number } | undefined;
+  /** Set from the first grant until the queue is next updated. */
+  #batchEndMs: number | undefined;
   #respondedAtMs = 0;
   #failures = 0;
 
   /** @param isFair whether to queue behind the waiters of other clients. */
   static of(context: RecipeContext, key: string, isFair: boolean): LockContender {
     return running.get(context)?.get(key) ?? new LockContender(context, key, isFair);
+  }
+
+  /**
+   * Frees a key, or hands it to the next waiter of a batch.
+   *
+   * @returns false if the key had another holder or none.
+   * @throws QuorateError
+   */
+  static async release(context: RecipeContext, key: string, holding: Holding): Promise<boolean> {
+    const contender = running.get(context)?.get(key);
+    if (contender !== undefined) {
+      const next = contender.#nextInBatch;
+      if (next !== undefined) return contender.#handOver(holding, next);
+    }
+    const free = (ifVersion: string) => context.keys.delete(key, { ifVersion });
+    return (await writeAsHolder(holding, free)).applied;
   }
 
   private constructor(context: RecipeContext, key: string, isFair: boolean) {
@@ -55,14 +72,18 @@ export class LockContender {
   add(waiter: LockWaiter): void {
     this.#waiters.add(waiter);
     const contenders = running.get(this.#context) ?? new Map<string, LockContender>();
-    if (contenders.has(this.#key)) return this.#release.wake();
+    if (contenders.has(this.#key)) return this.#wakeUnlessBatching();
     running.set(this.#context, contenders.set(this.#key, this));
     void this.#context.openWork.add(this.#run());
   }
 
   remove(waiter: LockWaiter): void {
-    this.#waiters.delete(waiter);
-    this.#release.wake();
+    const drop = (): void => {
+      this.#waiters.delete(waiter);
+      this.#release.wake();
+    };
+    if (this.#waiters.suspend(waiter)) this.#context.clock.schedule(retryMsMax, drop);
+    else drop();
   }
 
   async #run(): Promise<void> {
@@ -89,11 +110,15 @@ export class LockContender {
     const held = isFirst ? undefined : await keys.getEntry(this.#key);
     const mayBeFree = held?.value === undefined;
     if (mayBeFree) await queue?.read();
-    const [first] = this.#waiters;
-    if (first === undefined) return;
+    const { first } = this.#waiters;
+    if (first === undefined) {
+      if (this.#waiters.size > 0) await this.#release.wait(retryMsMax);
+      return;
+    }
     const isReserved = mayBeFree && queue !== undefined && queue.reservedMs(first) > 0;
     if (mayBeFree ? !isReserved : this.#isUnrenewed(held.version, first))
       await this.#tryLock(first);
+    this.#waiters.rejectWith((waiter) => waiter.onBlocked?.());
     if (this.#waiters.size === 0) return;
     const recheckMs = await this.#publish();
     if (!isReserved) return this.#release.wait(recheckMs);
@@ -110,8 +135,11 @@ export class LockContender {
 
   /** @returns how long the next step may be delayed. */
   async #publish(): Promise<number> {
-    if ((await this.#queue?.publish(this.#waiters)) === false)
-      return jitteredBackoffMs(this.#context, this.#failures++);
+    if (this.#nextInBatch !== undefined) return this.#batchLeftMs;
+    this.#batchEndMs = undefined;
+    const isPublished = await this.#queue?.publish(this.#waiters.all);
+    this.#waiters.sort();
+    if (isPublished === false) return jitteredBackoffMs(this.#context, this.#failures++);
     this.#failures = 0;
     return heldPollMs;
   }
@@ -123,31 +151,54 @@ export class LockContender {
     queue.addStall(Math.min(this.#context.clock.monotonicMs() - sinceMs, 2 * reservedPollMsMax));
   }
 
-  async #tryLock(waiter: LockWaiter): Promise<void> {
-    const creation = await create(this.#context, this.#key, waiter.ttlMs, 0);
-    if (!creation.isCreated) return;
+  /** @returns whether the write was applied. */
+  async #tryLock(waiter: LockWaiter, replaced?: Holding): Promise<boolean> {
+    const { clock } = this.#context;
+    const { label, ttlMs } = waiter;
+    const grant = await create(this.#context, this.#key, { label, ttlMs, replaced });
+    if (!grant.isCreated) return false;
     this.#queue?.skipTo(waiter);
-    const lease = new Lease(this.#context, this.#key, waiter.ttlMs, creation);
+    if (replaced === undefined) this.#batchEndMs ??= clock.monotonicMs() + batchMsMax;
     // The response may have come after the lease expired or the waiter gave up.
-    if (!lease.signal.aborted && this.#waiters.delete(waiter)) waiter.resolve(lease);
-    else await lease.release();
+    if (isInDoubt(clock, grant.since, ttlMs) || !this.#waiters.grant(waiter, grant)) {
+      // Best effort: the TTL frees the key anyway.
+      await LockContender.release(this.#context, this.#key, grant).catch(() => undefined);
+    }
+    return true;
+  }
+
+  get #batchLeftMs(): number {
+    return (this.#batchEndMs ?? -Infinity) - this.#context.clock.monotonicMs();
+  }
+
+  get #nextInBatch(): LockWaiter | undefined {
+    const { first } = this.#waiters;
+    if (first?.ticket === undefined || this.#batchLeftMs <= 0) return undefined;
+    return this.#queue?.ticketsBefore(first).length === 0 ? first : undefined;
+  }
+
+  #handOver(holding: Holding, next: LockWaiter): Promise<boolean> {
+    reached('lock: handed to the next waiter');
+    return this.#tryLock(next, holding).finally(() => this.#wakeUnlessBatching());
+  }
+
+  #wakeUnlessBatching(): void {
+    if (this.#nextInBatch === undefined) this.#release.wake();
   }
 
   /** A ticket left behind would delay the next waiter by the grace period. */
   async #leaveQueueIfIdle(): Promise<void> {
     for (let attempt = 0; attempt < 3 && this.#waiters.size === 0; attempt++) {
-      if ((await this.#queue?.publish(this.#waiters)) !== false) return;
+      if ((await this.#queue?.publish([])) !== false) return;
       await pause(this.#context, jitteredBackoffMs(this.#context, attempt));
     }
   }
 
   #rejectOverdue(error: QuorateError): void {
     const nowMs = this.#context.clock.monotonicMs();
-    for (const waiter of this.#waiters) {
-      const silentMs = nowMs - Math.max(this.#respondedAtMs, waiter.arrivedAtMs);
-      if (error.retryable && silentMs < waiter.patienceMs) continue;
-      this.#waiters.delete(waiter);
-      waiter.reject(error);
-    }
+    this.#waiters.rejectWith(({ arrivedAtMs, patienceMs }) => {
+      const silentMs = nowMs - Math.max(this.#respondedAtMs, arrivedAtMs);
+      return error.retryable && silentMs < patienceMs ? undefined : error;
+    });
   }
 }

@@ -1,11 +1,12 @@
-import { QuorateError } from '../../base/quorate-error.ts';
-import { waitersSuffix } from '../../model/lease.ts';
-import type { KeyEntry, WriteOutcome } from '../transport/responses.ts';
-import type { RecipeContext } from './context.ts';
+import { QuorateError } from '../base/quorate-error.ts';
+import { reached } from '../base/rare-paths.ts';
+import { waitersSuffix } from '../model/lease.ts';
+import type { ConditionalOutcome, RecipeContext, StoredEntry } from './context.ts';
 
 interface Ticket {
   readonly client: string;
   readonly number: number;
+  readonly waiterId?: string;
 }
 
 /** The stored value. Its property names are shared with clients of other releases. */
@@ -18,6 +19,8 @@ interface QueueState {
 /** A local caller of `lock`. The queue assigns its ticket. */
 export interface TicketOwner {
   ticket?: Ticket | undefined;
+  /** Lets a retry of the call take over its ticket, even through another client or node. */
+  waiterId?: string | undefined;
 }
 
 const ttlMs = 15_000;
@@ -77,7 +80,8 @@ export class LockQueue {
     );
   }
 
-  ticketsBefore({ ticket }: TicketOwner): readonly Ticket[] {
+  ticketsBefore(owner: TicketOwner): readonly Ticket[] {
+    const ticket = this.#foreignTicketOf(owner) === undefined ? owner.ticket : undefined;
     return this.#foreignTickets.filter(
       (other) => ticket === undefined || compareTickets(other, ticket) < 0,
     );
@@ -98,7 +102,7 @@ export class LockQueue {
    *
    * @returns false if the caller should try again soon.
    */
-  async publish(waiters: ReadonlySet<TicketOwner>): Promise<boolean> {
+  async publish(waiters: Iterable<TicketOwner>): Promise<boolean> {
     try {
       for (let attempt = 0; attempt < writeAttemptsMax; attempt++) {
         if (await this.#publishOnce([...waiters].slice(0, ticketsPerClientMax))) return true;
@@ -118,6 +122,31 @@ export class LockQueue {
     );
   }
 
+  /** The ticket of another client that carries the owner's ID. */
+  #foreignTicketOf({ waiterId }: TicketOwner): Ticket | undefined {
+    if (waiterId === undefined) return undefined;
+    return this.#state.tickets.find(
+      (ticket) => ticket.waiterId === waiterId && ticket.client !== this.#client,
+    );
+  }
+
+  /** The ticket to store for an owner: its own, that of the call that it retries, or a new one. */
+  #ticketFor(owner: TicketOwner, nextNumber: () => number): Ticket {
+    if (owner.ticket !== undefined && this.#foreignTicketOf(owner) !== undefined) {
+      // A later call has taken the ticket. If both kept it, two callers could share a place forever.
+      owner.ticket = undefined;
+      owner.waiterId = undefined;
+    }
+    const proposed = this.#proposed.get(owner);
+    const known = owner.ticket ?? this.#state.tickets.find((each) => isSameTicket(each, proposed));
+    if (known !== undefined) return known;
+    const { waiterId } = owner;
+    const retried = this.#foreignTicketOf(owner);
+    if (retried !== undefined) reached('lock: retry takes over a ticket');
+    const ticket = { client: this.#client, number: retried?.number ?? nextNumber() };
+    return waiterId === undefined ? ticket : { ...ticket, waiterId };
+  }
+
   async #publishOnce(owners: readonly TicketOwner[]): Promise<boolean> {
     if (this.#isUncertain) this.#adopt(await this.#context.keys.getEntry(this.#key));
     this.#isUncertain = false;
@@ -127,12 +156,13 @@ export class LockQueue {
       ...owners.map(({ ticket }) => ticket?.number ?? 0),
     );
     const own = owners.map((owner) => {
-      const applied = stored.find((ticket) => isSameTicket(ticket, this.#proposed.get(owner)));
-      const ticket = owner.ticket ?? applied ?? { client: this.#client, number: ++last };
+      const ticket = this.#ticketFor(owner, () => ++last);
       this.#proposed.set(owner, ticket);
       return ticket;
     });
-    const tickets = [...this.#foreignTickets, ...own].sort(compareTickets);
+    const ownIds = new Set(own.flatMap(({ waiterId }) => waiterId ?? []));
+    const foreign = this.#foreignTickets.filter(({ waiterId = '' }) => !ownIds.has(waiterId));
+    const tickets = [...foreign, ...own].sort(compareTickets);
     const isSame =
       tickets.length === stored.length &&
       tickets.every((ticket, index) => isSameTicket(ticket, stored[index]));
@@ -149,7 +179,7 @@ export class LockQueue {
     return true;
   }
 
-  #write(value: QueueState | undefined): Promise<WriteOutcome<unknown>> {
+  #write(value: QueueState | undefined): Promise<ConditionalOutcome> {
     const { keys } = this.#context;
     const ifVersion = this.#version;
     if (ifVersion === undefined) return keys.put(this.#key, value, { ifAbsent: true, ttlMs });
@@ -157,7 +187,7 @@ export class LockQueue {
     return keys.put(this.#key, value, { ifVersion, ttlMs });
   }
 
-  #adopt({ value, version }: Pick<KeyEntry<unknown>, 'value' | 'version'>): void {
+  #adopt({ value, version }: StoredEntry): void {
     const { tickets, stalledMs } = isQueueState(value) ? value : empty;
     this.#state = { tickets, stalledMs: Math.max(stalledMs, this.#stallOf(tickets)) };
     if (version !== this.#version) this.#changedAtMs = this.#context.clock.monotonicMs();

@@ -1,6 +1,6 @@
-import type { Clock } from '../../runtime/clock.ts';
-import type { Random } from '../../runtime/random.ts';
-import { onAbort } from '../transport/on-abort.ts';
+import type { Clock } from './clock.ts';
+import { onAbort } from './on-abort.ts';
+import type { Random } from './random.ts';
 
 /** Resolves after `ms`, or as soon as the signal is aborted. */
 export function pause(

@@ -1,4 +1,4 @@
-import { jitteredBackoffMs, pause } from '../routing/backoff.ts';
+import { jitteredBackoffMs, pause } from '../runtime/backoff.ts';
 import type { RecipeContext } from './context.ts';
 
 /** Wakes the local waiters of a lock when its key becomes absent. They all share one watch. */

@@ -1,11 +1,12 @@
-import { QuorateError } from '../../base/quorate-error.ts';
-import { abortWith, onAbort } from '../transport/on-abort.ts';
+import { QuorateError } from '../base/quorate-error.ts';
+import { abortWith, onAbort } from '../runtime/on-abort.ts';
 import type { RecipeContext } from './context.ts';
-import type { Lease } from './lease.ts';
-import { LockContender, type LockWaiter } from './lock-contender.ts';
+import type { Grant } from './grant.ts';
+import { LockContender } from './lock-contender.ts';
+import type { WaitOptions } from './lock-waiters.ts';
 
 /** How to wait for a key that only one process may hold. */
-export interface AcquireOptions extends Pick<LockWaiter, 'ttlMs' | 'patienceMs'> {
+export interface AcquireOptions extends WaitOptions {
   /** Ends the wait with CANCELLED. */
   readonly signal: AbortSignal | undefined;
   /** Whether waiters of different clients are served in arrival order. */
@@ -13,22 +14,22 @@ export interface AcquireOptions extends Pick<LockWaiter, 'ttlMs' | 'patienceMs'>
 }
 
 /**
- * Waits until a key is free and takes a lease on it. Cancellation takes effect at once; a lease
- * that is granted afterwards is released in the background.
+ * Waits until a key is free and takes a lease on it, which the caller must renew. Cancellation takes
+ * effect at once; a lease that is granted afterwards is released in the background.
  *
  * @throws QuorateError CANCELLED, or the error of a cluster that does not respond.
  */
 export function acquire(
   context: RecipeContext,
   key: string,
-  { ttlMs, patienceMs, isFair, signal }: AcquireOptions,
-): Promise<Lease> {
+  options: AcquireOptions,
+): Promise<Grant> {
   const ending = new AbortController();
-  const stopListening = abortWith(ending, [context.openWork.signal, signal]);
-  return new Promise<Lease>((resolve, reject) => {
+  const stopListening = abortWith(ending, [context.openWork.signal, options.signal]);
+  return new Promise<Grant>((resolve, reject) => {
     if (ending.signal.aborted) throw cancelled(ending.signal);
-    const contender = LockContender.of(context, key, isFair);
-    const waiter = { ttlMs, patienceMs, arrivedAtMs: context.clock.monotonicMs(), resolve, reject };
+    const contender = LockContender.of(context, key, options.isFair);
+    const waiter = { arrivedAtMs: context.clock.monotonicMs(), resolve, reject, ...options };
     onAbort(ending.signal, () => {
       contender.remove(waiter);
       reject(cancelled(ending.signal));

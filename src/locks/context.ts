@@ -1,0 +1,51 @@
+import type { Clock } from '../runtime/clock.ts';
+import type { OpenWork } from '../runtime/open-work.ts';
+import type { Random } from '../runtime/random.ts';
+
+/**
+ * Dependencies of the lock protocol. A TypeScript client runs the protocol for its recipes, and a
+ * node runs it for the callers of LockService.
+ */
+export interface RecipeContext {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly keys: ConditionalKeys;
+  /** Running work, which the client or node stops when it closes. */
+  readonly openWork: OpenWork;
+  /** Identifies this process to operators, for example as `hostname:pid`. */
+  readonly process: string;
+}
+
+/** Linearizable access to keys with JSON values. */
+export interface ConditionalKeys {
+  getEntry(key: string): Promise<StoredEntry>;
+  put(
+    key: string,
+    value: unknown,
+    options: PutCondition & { readonly ttlMs: number; readonly timeoutMs?: number },
+  ): Promise<ConditionalOutcome>;
+  delete(key: string, options: { readonly ifVersion: string }): Promise<ConditionalOutcome>;
+  watch(
+    range: { readonly key: string; readonly includeCurrent: true },
+    options: { readonly signal: AbortSignal },
+  ): AsyncIterable<KeyEvent>;
+}
+
+export type PutCondition =
+  | { readonly ifAbsent: true; readonly ifVersion?: undefined }
+  | { readonly ifVersion: string; readonly ifAbsent?: undefined };
+
+export interface StoredEntry {
+  /** `undefined` if the key is absent. */
+  readonly value: unknown;
+  readonly version: string;
+}
+
+export type ConditionalOutcome =
+  | { readonly applied: true; readonly version: string }
+  | { readonly applied: false; readonly current: StoredEntry };
+
+/** A change of a watched key, or `current` once the watch has caught up. */
+export interface KeyEvent {
+  readonly type: 'put' | 'delete' | 'current' | 'restart';
+}

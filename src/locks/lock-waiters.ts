@@ -1,0 +1,89 @@
+import type { QuorateError } from '../base/quorate-error.ts';
+import type { Grant } from './grant.ts';
+import type { TicketOwner } from './lock-queue.ts';
+
+/** The settings of one wait for a lock. */
+export interface WaitOptions extends Pick<TicketOwner, 'waiterId'> {
+  readonly ttlMs: number;
+  /** How long to keep trying while the cluster does not respond. */
+  readonly patienceMs: number;
+  /** Replaces the name of this process in the holder ID. */
+  readonly label?: string | undefined;
+  /** Called whenever the caller has to wait. It may return an error that ends the wait. */
+  readonly onBlocked?: () => QuorateError | undefined;
+}
+
+/** A local caller that waits for a lock. */
+export interface LockWaiter extends WaitOptions, TicketOwner {
+  readonly arrivedAtMs: number;
+  readonly resolve: (grant: Grant) => void;
+  readonly reject: (error: QuorateError) => void;
+}
+
+/** The local waiters of one lock, in the order of their tickets and then of their arrival. */
+export class LockWaiters {
+  #all = new Set<LockWaiter>();
+  /** Cancelled waiters that only keep a ticket for their retry. */
+  readonly #suspended = new Set<LockWaiter>();
+
+  /** Includes suspended waiters. */
+  get size(): number {
+    return this.#all.size;
+  }
+
+  get all(): Iterable<LockWaiter> {
+    return { [Symbol.iterator]: () => this.#all.values() };
+  }
+
+  /** The next waiter to serve. */
+  get first(): LockWaiter | undefined {
+    for (const waiter of this.#all) if (!this.#suspended.has(waiter)) return waiter;
+    return undefined;
+  }
+
+  /** Adds a waiter, in place of a suspended one with the same ID if there is one. */
+  add(waiter: LockWaiter): void {
+    this.#all.add(waiter);
+    const earlier = [...this.#suspended].find(({ waiterId }) => waiterId === waiter.waiterId);
+    if (earlier === undefined) return;
+    waiter.ticket = earlier.ticket;
+    this.delete(earlier);
+    this.sort();
+  }
+
+  /** @returns false if the waiter has no ticket that a retry could take over. */
+  suspend(waiter: LockWaiter): boolean {
+    const { ticket, waiterId } = waiter;
+    const canResume = this.#all.has(waiter) && ticket !== undefined && waiterId !== undefined;
+    if (canResume) this.#suspended.add(waiter);
+    return canResume;
+  }
+
+  delete(waiter: LockWaiter): void {
+    this.#all.delete(waiter);
+    this.#suspended.delete(waiter);
+  }
+
+  /** @returns false if the waiter no longer wants the lock. */
+  grant(waiter: LockWaiter, grant: Grant): boolean {
+    if (this.#suspended.has(waiter) || !this.#all.delete(waiter)) return false;
+    waiter.resolve(grant);
+    return true;
+  }
+
+  /** Ends each wait for which `errorOf` returns an error. */
+  rejectWith(errorOf: (waiter: LockWaiter) => QuorateError | undefined): void {
+    for (const waiter of this.#all) {
+      const error = this.#suspended.has(waiter) ? undefined : errorOf(waiter);
+      if (error === undefined) continue;
+      this.delete(waiter);
+      waiter.reject(error);
+    }
+  }
+
+  /** Restores the order after tickets were assigned. */
+  sort(): void {
+    const numberOf = ({ ticket }: LockWaiter): number => ticket?.number ?? Number.MAX_SAFE_INTEGER;
+    this.#all = new Set([...this.#all].sort((left, right) => numberOf(left) - numberOf(right)));
+  }
+}

@@ -1,0 +1,108 @@
+import { assert } from '../../base/assert.ts';
+import { decodeText, encodeText } from '../../base/bytes.ts';
+import { timeoutMsDefault } from '../../base/limits.ts';
+import type {
+  ConditionalKeys,
+  ConditionalOutcome,
+  KeyEvent,
+  PutCondition,
+  StoredEntry,
+} from '../../locks/context.ts';
+import type { Condition } from '../../model/condition.ts';
+import { rangeOfKey } from '../../model/key-range.ts';
+import type { ReadResult } from '../../model/request.ts';
+import { formatVersion, parseVersion } from '../../model/version.ts';
+import type { Value } from '../../model/versioned-value.ts';
+import { onAbort } from '../../runtime/on-abort.ts';
+import type { Coordinator } from '../coordinator/coordinator.ts';
+import type { Watches } from '../watch/watches.ts';
+
+/** The parts of the engine that the lock protocol uses. */
+export interface KeyComponents {
+  readonly coordinator: Pick<Coordinator, 'get' | 'writeIf'>;
+  readonly watches: Pick<Watches, 'watch'>;
+}
+
+const quorum = { level: 'QUORUM', timeoutMs: timeoutMsDefault, isExplained: false } as const;
+
+/** Gives the lock protocol on a node the same view of keys as it has in a client. */
+export class CoordinatorKeys implements ConditionalKeys {
+  readonly #components: KeyComponents;
+
+  constructor(components: KeyComponents) {
+    this.#components = components;
+  }
+
+  async getEntry(key: string): Promise<StoredEntry> {
+    return entryOf(await this.#components.coordinator.get({ key: encodeText(key), ...quorum }));
+  }
+
+  put(
+    key: string,
+    value: unknown,
+    { ifVersion, ttlMs }: PutCondition & { readonly ttlMs: number },
+  ): Promise<ConditionalOutcome> {
+    const bytes = encodeText(JSON.stringify(value));
+    return this.#writeIf(key, ifVersion, { kind: 'json', bytes }, ttlMs);
+  }
+
+  delete(key: string, { ifVersion }: { readonly ifVersion: string }): Promise<ConditionalOutcome> {
+    return this.#writeIf(key, ifVersion, undefined, undefined);
+  }
+
+  async *watch(
+    { key }: { readonly key: string },
+    { signal }: { readonly signal: AbortSignal },
+  ): AsyncIterable<KeyEvent> {
+    const range = rangeOfKey(encodeText(key));
+    let stopListening: (() => void) | undefined;
+    const batches = this.#components.watches.watch(
+      { range, includesCurrent: true, position: undefined },
+      (cancel) => {
+        stopListening = onAbort(signal, cancel);
+      },
+    );
+    let wasCurrent = false;
+    try {
+      for await (const { changes, isCurrent, isRestart } of batches) {
+        if (isRestart) yield { type: 'restart' };
+        for (const { record } of changes) yield { type: record?.value ? 'put' : 'delete' };
+        if (isCurrent && !wasCurrent) yield { type: 'current' };
+        wasCurrent = isCurrent;
+      }
+    } finally {
+      stopListening?.();
+    }
+  }
+
+  async #writeIf(
+    key: string,
+    ifVersion: string | undefined,
+    value: Value | undefined,
+    ttlMs: number | undefined,
+  ): Promise<ConditionalOutcome> {
+    const change = { kind: 'write', condition: conditionOf(ifVersion), value, ttlMs } as const;
+    const request = { key: encodeText(key), change, ...quorum };
+    const result = await this.#components.coordinator.writeIf(request);
+    return result.isApplied
+      ? { applied: true, version: formatVersion(result.record.version) }
+      : { applied: false, current: entryOf(result.current) };
+  }
+}
+
+function conditionOf(ifVersion: string | undefined): Condition {
+  if (ifVersion === undefined) return { kind: 'absent' };
+  const version = parseVersion(ifVersion);
+  assert(version !== undefined, 'the lock protocol passes only versions that it has read');
+  return { kind: 'version', version };
+}
+
+/** A value that is not JSON was not written by the lock protocol, but still occupies the key. */
+function entryOf({ record }: ReadResult): StoredEntry {
+  const { value, version } = record ?? {};
+  const text = value?.kind === 'json' ? decodeText(value.bytes) : undefined;
+  return {
+    value: text === undefined ? value?.bytes : JSON.parse(text),
+    version: formatVersion(version),
+  };
+}
