@@ -1,6 +1,7 @@
 /** The command line of `npm run bench:workloads`; see {@link help}. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { QuorateError } from '../src/base/quorate-error.ts';
 import { readNumber, readWholeNumber } from '../src/cli/framework/readers.ts';
 import { say } from '../src/cli/framework/terminal.ts';
 import { parseFlags, readChoices, readNumbers } from './flags.ts';
@@ -9,7 +10,13 @@ import { withRunScope } from './run-scope.ts';
 import { drawChart } from './workloads/chart.ts';
 import { compareWorkloads } from './workloads/comparison.ts';
 import { formatWorkloads, type WorkloadSettings } from './workloads/report.ts';
-import { clientNames, keysMax, workloadNames } from './workloads/workload.ts';
+import {
+  clientNames,
+  keysMax,
+  keyWorkloadNames,
+  workloadNames,
+  workloads,
+} from './workloads/workload.ts';
 
 const help = `npm run bench:workloads -- [options]: compares Quorate with etcd on many keys
 
@@ -18,7 +25,9 @@ const help = `npm run bench:workloads -- [options]: compares Quorate with etcd o
   --rounds N         measurements per row; 5
   --seconds N        length of one measurement; 2
   --callers N,N      concurrent callers; 1,16,256
-  --workloads A,B    ${workloadNames.join(', ')}; all
+  --workloads A,B    ${keyWorkloadNames.join(', ')}; all of these
+                     With grpc-go also lock (each caller uses one node) and lock-any-node (every
+                     call goes to a random node): all callers acquire and release one lock
   --clients A,B      grpc-go, node (the typed client and the etcd3 package); both
   --variant="FLAGS"  also measure a Quorate cluster with these node flags, such as
                      --variant="--workers 2"; repeatable
@@ -37,7 +46,7 @@ await runMain(process.argv.includes('--help') ? help : undefined, async (signal)
       rounds: { type: 'string', default: '5' },
       seconds: { type: 'string', default: '2' },
       callers: { type: 'string', default: '1,16,256' },
-      workloads: { type: 'string', default: workloadNames.join(',') },
+      workloads: { type: 'string', default: keyWorkloadNames.join(',') },
       clients: { type: 'string', default: clientNames.join(',') },
       variant: { type: 'string', multiple: true },
       out: { type: 'string' },
@@ -54,6 +63,8 @@ await runMain(process.argv.includes('--help') ? help : undefined, async (signal)
     clients: readChoices(values.clients, clientNames, '--clients'),
     variants: values.variant ?? [],
   };
+  if (settings.clients.includes('node') && settings.workloads.some((name) => workloads[name].lock))
+    throw new QuorateError('CONFIGURATION', {}, 'the lock workloads need --clients grpc-go');
   const { out } = values;
   if (out !== undefined) mkdirSync(join(out, 'images'), { recursive: true });
   const results = await withRunScope(signal, (scope) => compareWorkloads(scope, settings));

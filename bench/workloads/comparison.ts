@@ -9,7 +9,14 @@ import type { RunScope } from '../run-scope.ts';
 import { goDriver } from './go-driver.ts';
 import { nodeDriver } from './node-driver.ts';
 import { type WorkloadResult, type WorkloadSettings, workloadResults } from './report.ts';
-import { type Contender, fill, scatteredKeys, workloads } from './workload.ts';
+import {
+  type Contender,
+  type Driver,
+  fill,
+  type Job,
+  scatteredKeys,
+  workloads,
+} from './workload.ts';
 
 /** Runs the comparison. @throws QuorateError */
 export async function compareWorkloads(
@@ -33,14 +40,13 @@ export async function compareWorkloads(
     zipf: scatteredKeys(random, 'zipf', keys),
   };
   say('bench: warming up');
-  const warmUp = {
-    workload: workloads['ycsb-a'],
-    callers: 64,
-    seconds: 3 * seconds,
-    nextKey: choosers.uniform,
-  };
+  const warmUps = (['ycsb-a', 'lock', 'lock-any-node'] as const)
+    .filter((name) => name === 'ycsb-a' || settings.workloads.includes(name))
+    // A contended lock makes too few calls to warm up the JIT.
+    .map((name) => ({ workload: workloads[name], callers: name === 'ycsb-a' ? 64 : 1 }))
+    .map((job) => ({ ...job, seconds: 3 * seconds, nextKey: choosers.uniform }));
   for (const { driver } of drivers) {
-    for (const contender of contenders) if (!signal.aborted) await driver.run(contender, warmUp);
+    for (const contender of contenders) await warmUp(driver, contender, warmUps, signal);
   }
   const phases = drivers.flatMap((driver) =>
     settings.workloads.flatMap((workload) =>
@@ -61,6 +67,15 @@ export async function compareWorkloads(
     },
   });
   return workloadResults(rows);
+}
+
+async function warmUp(
+  driver: Driver,
+  contender: Contender,
+  jobs: readonly Job[],
+  signal: AbortSignal,
+): Promise<void> {
+  for (const job of jobs) if (!signal.aborted) await driver.run(contender, job);
 }
 
 async function startContenders(

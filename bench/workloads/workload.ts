@@ -6,7 +6,8 @@ import type { Random } from '../../src/runtime/random.ts';
 import { chooseKeys, type Distribution } from '../key-choice.ts';
 import type { Figures } from '../measure.ts';
 
-export const workloadNames = ['put', 'get', 'ycsb-a', 'ycsb-b', 'ycsb-f'] as const;
+export const keyWorkloadNames = ['put', 'get', 'ycsb-a', 'ycsb-b', 'ycsb-f'] as const;
+export const workloadNames = [...keyWorkloadNames, 'lock', 'lock-any-node'] as const;
 export type WorkloadName = (typeof workloadNames)[number];
 
 export const clientNames = ['grpc-go', 'node'] as const;
@@ -17,7 +18,11 @@ export interface Workload {
   /** YCSB's read-modify-write: a get and an unconditional put, counted as one operation. */
   readonly readBeforeWrite: boolean;
   readonly distribution: Distribution;
+  /** Replaces reads and writes by acquisitions of one lock. Says where a caller sends its calls. */
+  readonly lock?: 'own-node' | 'any-node';
 }
+
+const locking = { readShare: 0, readBeforeWrite: false, distribution: 'uniform' } as const;
 
 export const workloads: Readonly<Record<WorkloadName, Workload>> = {
   put: { readShare: 0, readBeforeWrite: false, distribution: 'uniform' },
@@ -25,6 +30,8 @@ export const workloads: Readonly<Record<WorkloadName, Workload>> = {
   'ycsb-a': { readShare: 0.5, readBeforeWrite: false, distribution: 'zipf' },
   'ycsb-b': { readShare: 0.95, readBeforeWrite: false, distribution: 'zipf' },
   'ycsb-f': { readShare: 0.5, readBeforeWrite: true, distribution: 'zipf' },
+  lock: { ...locking, lock: 'own-node' },
+  'lock-any-node': { ...locking, lock: 'any-node' },
 };
 
 export const value: string = 'v'.repeat(100);
@@ -51,7 +58,7 @@ export interface Driver {
   run(contender: Contender, job: Job): Promise<Figures>;
 }
 
-interface Job {
+export interface Job {
   readonly workload: Workload;
   readonly callers: number;
   readonly seconds: number;

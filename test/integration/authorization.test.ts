@@ -22,6 +22,10 @@ import { clusterName, SecureCluster } from '../support/secure-cluster.ts';
 const users = `
 role reader  read        cart:
 role writer  write       cart:
+role locker  read,write  lock:own
+role blind   write       lock:
+user locker  locker      sha256:${hashOf('of locker')}
+user blind   blind       sha256:${hashOf('of blind')}
 user reader  reader      sha256:${hashOf('of reader')}
 user writer  writer
 user ops     admin       sha256:${hashOf('of ops')}
@@ -32,6 +36,8 @@ let cluster: SecureCluster;
 /** One node with a worker process and one without. */
 let targets: readonly string[];
 const dayMs = 86_400_000;
+/** A lease on a lock that only the admin may use. */
+let lease: string;
 
 before(async () => {
   cluster = await SecureCluster.start(
@@ -49,6 +55,7 @@ before(async () => {
   const ops = cluster.client(callers['an admin']?.() ?? {});
   const value = { kind: 'text', text: 'there' } as const;
   for (const key of ['cart:1', 'price:1']) await ops.put(key, value);
+  lease = await leaseOf('admin', callers['an admin']?.() ?? {});
 });
 after(() => cluster.stop());
 
@@ -85,7 +92,17 @@ const requests = (key: string): Readonly<Record<string, unknown>> => ({
   List: { prefix: key },
   Watch: { prefix: key, includeCurrent: true },
   LocateKey: { textKey: key },
+  Acquire: { name: key, noWait: true },
+  Renew: { lease },
+  Release: { lease },
 });
+
+async function leaseOf(name: string, credentials: Credentials): Promise<string> {
+  const options = { ...credentials, target: targets[0] ?? '', timeoutMs: 5_000 };
+  for await (const grant of callDynamically('quorate.v1.LockService/Acquire', { name }, options))
+    return (grant as { lease: string }).lease;
+  return assert.fail();
+}
 
 /** @returns why both nodes denied access; `undefined` if they did not, even if the call failed. */
 async function refusalOf(name: string, credentials: Credentials, key: string) {
@@ -127,7 +144,8 @@ describe('each method', () => {
           continue;
         }
         const isAllowed =
-          allowed[method.verb].includes(who) && !(name.endsWith('Increment') && who !== 'an admin');
+          allowed[method.verb].includes(who) &&
+          !(/Increment|LockService/.test(name) && who !== 'an admin');
         const refusal = await refusalOf(name, credentials(), 'cart:1');
         assert.equal(refusal, isAllowed ? undefined : expected, `${who}, ${name}`);
         // The role grants no access to other keys.
@@ -137,6 +155,18 @@ describe('each method', () => {
       }
     });
   }
+
+  it('of LockService needs read and write permission on the key of the lock', async () => {
+    const as = (user: string) => ({ certificate: cluster.authority, secret: `of ${user}` });
+    const refusal = (method: string, user: string) =>
+      refusalOf(`quorate.v1.LockService/${method}`, as(user), 'own');
+    assert.equal(await refusal('Release', 'locker'), 'PERMISSION_DENIED');
+    lease = await leaseOf('own', as('locker'));
+    for (const method of ['Acquire', 'Renew', 'Release']) {
+      assert.equal(await refusal(method, 'blind'), 'PERMISSION_DENIED');
+      assert.equal(await refusal(method, 'locker'), undefined);
+    }
+  });
 
   it('is authorized per call in a pipeline', async () => {
     const options = { ...callers['a reader of cart:']?.(), connectTimeoutMs: 5_000 };

@@ -60,4 +60,31 @@ export const workloadMutants: readonly Mutant[] = [
     ],
     profile: locking,
   },
+  {
+    name: 'derives the holder ID of a lock from the waiter ID',
+    edits: [
+      {
+        file: 'src/locks/lock-contender.js',
+        find: '{ label, ttlMs, replaced }',
+        replace: '{ label, ttlMs, replaced, id: waiter.waiterId }',
+      },
+      {
+        file: 'src/locks/create.js',
+        find: 'drawId(random)',
+        replace: 'options.id ?? drawId(random)',
+      },
+    ],
+    profile: locking,
+  },
+  {
+    name: 'has a caller of LockService that works on a late grant without renewing it',
+    edits: [
+      {
+        file: 'test/simulation/lock-service-caller.js',
+        find: 'const validUntilMs = sentMs + (durationToMs(response.validFor) ?? 0)',
+        replace: 'const validUntilMs = time.nowMs + 1_300',
+      },
+    ],
+    profile: locking,
+  },
 ];

@@ -1,17 +1,20 @@
 import { QuorateError } from '../../src/base/quorate-error.ts';
-import type { QuorateClient } from '../../src/client/quorate-client.ts';
+import { QuorateClient } from '../../src/client/quorate-client.ts';
 import type { HeldLock } from '../../src/client/recipes/lease.ts';
 import { connectClient } from '../support/simulated-client.ts';
 import type { SimulatedCluster } from '../support/simulated-cluster.ts';
 import { SeededRandom } from '../support/simulated-time.ts';
+import { LockServiceCaller } from './lock-service-caller.ts';
 
 export interface LockersOptions {
-  /** With 0, nothing runs. The check of the queue order needs 3. */
+  /** Every second one uses LockService. With 0, nothing runs. The check of the queue order needs 3. */
   readonly clients: number;
   readonly ttlMs: number;
   /** Adds a client that ignores the queue and tries to take the lock all the time. */
   readonly hasIntruder?: boolean;
 }
+
+type Locker = QuorateClient | LockServiceCaller;
 
 interface Holder {
   readonly name: string;
@@ -27,8 +30,9 @@ const boundMs = 120_000;
 const reservedMsMin = 1_000;
 
 /**
- * Typed clients that contend for one lock from construction until {@link stop}. No two may hold it
- * at once, and each fencing token must exceed the previous one. Requests may fail meanwhile.
+ * Typed clients and callers of LockService that contend for one lock from construction until
+ * {@link stop}. No two may hold it at once, and each fencing token must exceed the previous one.
+ * Requests may fail meanwhile.
  */
 export class Lockers {
   readonly #cluster: SimulatedCluster;
@@ -38,7 +42,7 @@ export class Lockers {
   readonly #holders = new Set<Holder>();
   readonly #stop = new AbortController();
   /** Each resolves with its client once that has stopped contending. */
-  readonly #runs: readonly Promise<QuorateClient>[];
+  readonly #runs: readonly Promise<Locker>[];
   #lastToken = '';
 
   constructor(cluster: SimulatedCluster, seed: number, options: LockersOptions) {
@@ -46,7 +50,7 @@ export class Lockers {
     this.#cluster = cluster;
     this.#random = new SeededRandom(seed * 2 + 12);
     this.#ttlMs = ttlMs;
-    const runs = Array.from({ length: clients }, (_, index) => this.#contend(`locker ${index}`));
+    const runs = Array.from({ length: clients }, (_, index) => this.#run(index));
     this.#runs = hasIntruder ? [...runs, this.#intrude()] : runs;
   }
 
@@ -72,17 +76,29 @@ export class Lockers {
       step = 'queue for a held lock';
       await time.settle(this.#checkQueue(clients), boundMs);
       step = 'close';
-      await time.settle(Promise.all(clients.map((client) => client.close())), boundMs);
+      await time.settle(
+        Promise.all(clients.map((client) => client instanceof QuorateClient && client.close())),
+        boundMs,
+      );
     } catch (error: unknown) {
       this.#problems.push(`the lock clients did not ${step}: ${error}`);
     }
     return this.#problems;
   }
 
-  async #contend(name: string): Promise<QuorateClient> {
+  /** Each locker has several concurrent calls, so that it serves some of them as a batch. */
+  async #run(index: number): Promise<Locker> {
+    const locker =
+      index % 2 === 0 ? await this.#connect() : new LockServiceCaller(this.#cluster, this.#random);
+    const calls = Array.from({ length: index === 1 ? 3 : 1 + this.#random.below(2) });
+    await Promise.all(calls.map((_, call) => this.#contend(locker, `locker ${index}.${call}`)));
+    if (locker instanceof LockServiceCaller) locker.isErratic = false;
+    return locker;
+  }
+
+  async #contend(client: Locker, name: string): Promise<void> {
     const { time } = this.#cluster;
     const { signal } = this.#stop;
-    const client = await this.#connect();
     while (!signal.aborted) {
       // The longest work outlasts the shortest TTL, so that it depends on renewals.
       const workMs = this.#random.below(this.#random.pick([20, 20, 200, 4_000]));
@@ -95,7 +111,6 @@ export class Lockers {
       }
       await time.sleep(1 + this.#random.below(200));
     }
-    return client;
   }
 
   async #intrude(): Promise<QuorateClient> {
@@ -138,13 +153,13 @@ export class Lockers {
     this.#holders.delete(holder);
   }
 
-  #takeTurn(client: QuorateClient, name: string): Promise<void> {
+  #takeTurn(client: Locker, name: string): Promise<void> {
     return client.lock(contendedLock, { ttlMs: 10_000 }, (lock) => this.#hold({ name, lock }, 10));
   }
 
   /** The first client holds a lock while the others take tickets, one after the other. */
-  async #checkQueue([holder, ...waiters]: readonly QuorateClient[]): Promise<void> {
-    if (holder === undefined) return;
+  async #checkQueue([holder, ...waiters]: readonly Locker[]): Promise<void> {
+    if (!(holder instanceof QuorateClient)) return;
     const { time } = this.#cluster;
     const waiting = new Set<number>();
     const turns: Promise<unknown>[] = [];
@@ -159,7 +174,7 @@ export class Lockers {
     await holder.lock(queuedLock, async () => {
       for (const [position, waiter] of waiters.entries()) {
         waiting.add(position);
-        const turn = waiter.lock(queuedLock, () => serve(position));
+        const turn = waiter.lock(queuedLock, { ttlMs: 30_000 }, () => serve(position));
         turns.push(turn.catch((error) => this.#problems.push(`waiter ${position}: ${error}`)));
         while ((await ticketCount(holder)) <= position) await time.sleep(20);
       }

@@ -5,13 +5,19 @@ import type {
   WatchRequest,
   WatchResponse,
 } from '../../generated/quorate/v1/key_value.ts';
+import {
+  AcquireRequest,
+  type AcquireResponse,
+  type ReleaseResponse,
+  type RenewResponse,
+} from '../../generated/quorate/v1/lock.ts';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import type { Connection } from '../../src/client/routing/call-attempt.ts';
 import type { PipelineEvents, PipelineStream } from '../../src/client/transport/pipeline-stream.ts';
 import type { ClusterAnswer } from '../../src/client/transport/responses.ts';
 import { silentLogger } from '../../src/runtime/logger.ts';
 import { PipelineSession } from '../../src/server/api/grpc/pipeline-session.ts';
-import type { Handlers, StreamHandler } from '../../src/server/api/request/engine.ts';
+import type { Handlers, StreamHandler, UnaryHandler } from '../../src/server/api/request/engine.ts';
 import { ResponseQuota } from '../../src/server/api/request/response-quota.ts';
 import { keyHandlers } from '../../src/server/handlers/key-handlers.ts';
 import { lockHandlers } from '../../src/server/handlers/lock-handlers.ts';
@@ -23,7 +29,7 @@ import { handlersOf } from './cluster-handlers.ts';
 import type { SimulatedCluster } from './simulated-cluster.ts';
 import type { SimulatedHost } from './simulated-time.ts';
 
-interface StreamMethod<Request, Query, Part, Response> extends Method<Request, Response> {
+interface ServedMethod<Request, Query, Part, Response> extends Method<Request, Response> {
   readonly requestDeserialize: (bytes: Buffer) => Query;
   readonly responseSerialize: (part: Part) => Buffer;
 }
@@ -107,6 +113,22 @@ export class SimulatedConnection implements Connection {
     return this.#stream(methods.watch, this.#handlers.watch, request, signal);
   }
 
+  /** Resolves with the only response of an Acquire. */
+  async acquire(request: Partial<AcquireRequest>, signal?: AbortSignal): Promise<AcquireResponse> {
+    const whole = AcquireRequest.fromPartial(request);
+    const responses = this.#stream(methods.acquire, this.#handlers.acquire, whole, signal);
+    for await (const response of responses) return response;
+    return assert.fail('Acquire ended without a response');
+  }
+
+  renew(lease: string, timeoutMs = 2_000): Promise<RenewResponse> {
+    return this.#unary(methods.renew, this.#handlers.renew, { lease }, timeoutMs);
+  }
+
+  release(lease: string, timeoutMs = 2_000): Promise<ReleaseResponse> {
+    return this.#unary(methods.release, this.#handlers.release, { lease }, timeoutMs);
+  }
+
   close(): void {
     this.#isClosed = true;
     for (const listener of [...this.#onClose]) listener();
@@ -128,8 +150,23 @@ export class SimulatedConnection implements Connection {
     if (!this.#isClosed) time.at(time.nowMs + keepaliveMs, () => this.#keepAlive());
   }
 
+  async #unary<Request, Query, Result, Response>(
+    method: ServedMethod<Request, Query, Result, Response>,
+    handler: UnaryHandler<Query, Result>,
+    request: Request,
+    timeoutMs: number,
+  ): Promise<Response> {
+    const query = method.requestDeserialize(method.requestSerialize(request));
+    const { time } = this.#cluster;
+    const deadline = new AbortController();
+    time.at(time.nowMs + timeoutMs + 50, () => deadline.abort());
+    const work = async () => handler(query, { timeoutMs });
+    const result = await this.#onServer(work, deadline.signal);
+    return method.responseDeserialize(method.responseSerialize(result));
+  }
+
   async *#stream<Request, Query, Part, Response>(
-    method: StreamMethod<Request, Query, Part, Response>,
+    method: ServedMethod<Request, Query, Part, Response>,
     handler: StreamHandler<Query, Part>,
     request: Request,
     signal: AbortSignal | undefined,

@@ -32,6 +32,7 @@ type job struct {
 	Value           string
 	ReadShare       float64
 	ReadBeforeWrite bool
+	Lock            string // If set, callers contend for one lock through their "own-node" or "any-node".
 }
 
 type result struct {
@@ -125,6 +126,13 @@ func (j *job) run() result {
 			total.Errors[status.Code(err).String()]++
 		}
 	}
+	operations := make([]func(key int) error, j.Callers)
+	for caller := range operations {
+		operations[caller] = func(key int) error { return j.operate(conns[rand.N(len(conns))], key) }
+		if j.Lock != "" {
+			operations[caller] = j.locker(conns, caller)
+		}
+	}
 	begin := time.Now()
 	isDone := func(index int64) bool {
 		if j.Seconds == 0 {
@@ -134,11 +142,11 @@ func (j *job) run() result {
 	}
 	var next atomic.Int64
 	var group sync.WaitGroup
-	for range j.Callers {
+	for _, operate := range operations {
 		group.Go(func() {
 			for index := next.Add(1) - 1; !isDone(index); index = next.Add(1) - 1 {
 				start := time.Now()
-				err := j.operate(conns[rand.N(len(conns))], j.Sequence[int(index)%len(j.Sequence)])
+				err := operate(j.Sequence[int(index)%len(j.Sequence)])
 				record(time.Since(start), err)
 			}
 		})

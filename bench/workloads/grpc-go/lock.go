@@ -1,0 +1,105 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"io"
+	"math/rand/v2"
+	"sync/atomic"
+
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/encoding/protowire"
+)
+
+const (
+	lockName         = "bench"
+	etcdLeaseSeconds = 600
+)
+
+// holders counts the callers between a grant and their release.
+var holders atomic.Int64
+
+// locker returns the operation of one caller: acquire the lock and release it at once.
+func (j *job) locker(conns []*grpc.ClientConn, caller int) func(int) error {
+	next := func() *grpc.ClientConn {
+		if j.Lock == "any-node" {
+			return conns[rand.N(len(conns))]
+		}
+		return conns[caller*connectionsPerNode%len(conns)]
+	}
+	acquire, release := acquireQuorate, "/quorate.v1.LockService/Release"
+	if j.Store == "etcd" {
+		acquire, release = etcdAcquirer(next()), "/v3lockpb.Lock/Unlock"
+	}
+	return func(int) error {
+		ctx, cancel := context.WithTimeout(context.Background(), operationTimeout)
+		defer cancel()
+		handle, err := acquire(ctx, next)
+		if err != nil {
+			return err
+		}
+		if holders.Add(1) > 1 {
+			err = errWrongValue
+		}
+		request := appendField(nil, 1, string(handle))
+		holders.Add(-1)
+		if failure := next().Invoke(ctx, release, request, new([]byte)); failure != nil {
+			return failure
+		}
+		return err
+	}
+}
+
+type acquirer func(ctx context.Context, next func() *grpc.ClientConn) (handle []byte, err error)
+
+func acquireQuorate(ctx context.Context, next func() *grpc.ClientConn) ([]byte, error) {
+	stream, err := next().NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, "/quorate.v1.LockService/Acquire")
+	if err != nil {
+		return nil, err
+	}
+	if err := stream.SendMsg(appendField(nil, 1, lockName)); err != nil && !errors.Is(err, io.EOF) {
+		return nil, err
+	}
+	var response []byte
+	if err := stream.RecvMsg(&response); err != nil {
+		return nil, err
+	}
+	lease := field(response, 2)
+	if hasValidity := field(response, 4) != nil; hasValidity {
+		return lease, nil
+	}
+	return lease, next().Invoke(ctx, "/quorate.v1.LockService/Renew", appendField(nil, 1, string(lease)), &response)
+}
+
+// etcdAcquirer grants one lease for all acquisitions of a caller, as an etcd session does.
+func etcdAcquirer(conn *grpc.ClientConn) acquirer {
+	ctx, cancel := context.WithTimeout(context.Background(), operationTimeout)
+	defer cancel()
+	lease := rand.Uint64() >> 1
+	grant := appendNumber(appendNumber(nil, 1, etcdLeaseSeconds), 2, lease)
+	must(conn.Invoke(ctx, "/etcdserverpb.Lease/LeaseGrant", grant, new([]byte)))
+	request := appendNumber(appendField(nil, 1, lockName), 2, lease)
+	return func(ctx context.Context, next func() *grpc.ClientConn) ([]byte, error) {
+		var response []byte
+		err := next().Invoke(ctx, "/v3lockpb.Lock/Lock", request, &response)
+		return field(response, 2), err
+	}
+}
+
+func appendNumber(to []byte, number protowire.Number, value uint64) []byte {
+	return protowire.AppendVarint(protowire.AppendTag(to, number, protowire.VarintType), value)
+}
+
+// field returns the content of a length-delimited field, or nil if the message has none.
+func field(message []byte, wanted protowire.Number) []byte {
+	for len(message) > 0 {
+		number, kind, length := protowire.ConsumeField(message)
+		must(protowire.ParseError(length))
+		if number == wanted && kind == protowire.BytesType {
+			content, _ := protowire.ConsumeBytes(message[protowire.SizeTag(number):])
+			return content
+		}
+		message = message[length:]
+	}
+	return nil
+}

@@ -1,0 +1,275 @@
+import assert from 'node:assert/strict';
+import { setMaxListeners } from 'node:events';
+import { describe, it } from 'node:test';
+import type { AcquireRequest } from '../../generated/quorate/v1/lock.ts';
+import { durationToMs, durationToWire } from '../../src/wire/version-proto.ts';
+import { connectClient } from '../support/simulated-client.ts';
+import { SimulatedCluster, type SimulatedClusterOptions } from '../support/simulated-cluster.ts';
+import { SimulatedConnection } from '../support/simulated-connection.ts';
+
+const queueKey = 'lock:a#quorate-waiters';
+
+async function start(options: SimulatedClusterOptions = {}) {
+  const cluster = await SimulatedCluster.start({ nodes: 3, isDurable: true, ...options });
+  const { time } = cluster;
+  const client = await time.settle(connectClient(cluster));
+  const at = (node: number) => {
+    const connection = new SimulatedConnection(cluster, `replica${node}`);
+    void connection.connect();
+    return connection;
+  };
+  const acquire = (node: number, request: Partial<AcquireRequest> = {}, signal?: AbortSignal) =>
+    at(node).acquire({ name: 'a', ...request }, signal);
+  const served: string[] = [];
+  /** Waits for the lock and releases it at once. Resolves with the error code, if any. */
+  const takeTurn = (node: number, label: string, waiterId = '', signal?: AbortSignal) =>
+    acquire(node, { label, waiterId }, signal).then(
+      async ({ lease }) => {
+        served.push(label);
+        await at(node).release(lease);
+      },
+      ({ code }) => code,
+    );
+  const get = <T>(key: string) => time.settle(client.get<T>(key));
+  return { cluster, time, client, at, acquire, takeTurn, served, get };
+}
+
+describe('a lease from LockService', () => {
+  it('is renewed and released by other nodes after its coordinator has died', async () => {
+    const { cluster, time, at, acquire, get } = await start();
+    const grant = await time.settle(acquire(0, { ttl: durationToWire(10_000), label: 'web-1' }));
+    assert.equal(durationToMs(grant.validFor), 8_500);
+    assert.match((await get<{ holder: string }>('lock:a'))?.holder ?? '', /^web-1:[0-9a-f]{32}$/);
+    cluster.kill('replica0');
+    for (let round = 0; round < 6; round++) {
+      await time.advance(5_000);
+      const { held, validFor } = await time.settle(at(1 + (round % 2)).renew(grant.lease));
+      assert.deepEqual([held, durationToMs(validFor)], [true, 8_500]);
+    }
+    assert.equal((await time.settle(acquire(1, { noWait: true }))).acquired, false);
+    assert.equal((await time.settle(at(2).release(grant.lease))).released, true);
+    const next = await time.settle(acquire(1, { noWait: true }));
+    assert.ok(next.acquired && next.token > grant.token);
+  });
+
+  it('expires unless its holder renews it, and then stays expired', async () => {
+    const { time, at, acquire, get } = await start();
+    const { lease } = await time.settle(acquire(0, { ttl: durationToWire(2_000) }));
+    await time.advance(2_100);
+    assert.deepEqual(await time.settle(at(0).renew(lease)), { held: false, validFor: undefined });
+    assert.equal(await get('lock:a'), undefined);
+  });
+
+  it('cannot renew or release the lock of its successor', async () => {
+    const { time, at, acquire } = await start();
+    const request = { ttl: durationToWire(2_000), label: 'same', waiterId: 'same' };
+    const first = await time.settle(acquire(0, request));
+    const second = await time.settle(acquire(0, request));
+    assert.equal(second.validFor, undefined, 'a grant after a long wait needs a renewal');
+    assert.equal((await time.settle(at(1).renew(first.lease))).held, false);
+    assert.equal((await time.settle(at(0).release(first.lease))).released, false);
+    assert.equal((await time.settle(at(2).renew(second.lease))).held, true);
+  });
+
+  it('excludes typed clients from a lock and from a leadership', async () => {
+    const { time, client, at, acquire } = await start();
+    const grants = await time.settle(Promise.all([acquire(0), acquire(0, { kind: 2 })]));
+    const tokens: string[] = [];
+    const typed = Promise.all([
+      client.lock('a', async ({ token }) => {
+        assert.equal((await acquire(1, { noWait: true })).acquired, false);
+        tokens[0] = token;
+      }),
+      client.lead('a', (_, token) => {
+        tokens[1] = token;
+      }),
+    ]);
+    await time.advance(5_000);
+    assert.deepEqual(tokens, []);
+    await time.settle(
+      Promise.all([typed, ...grants.map(({ lease }) => at(1).release(lease))]),
+      500,
+    );
+    for (const [index, { token }] of grants.entries()) assert.ok((tokens[index] ?? '') > token);
+  });
+
+  it('is not granted on a key that holds some other value', async () => {
+    const { time, client, acquire } = await start();
+    for (const value of ['text', new Uint8Array(), null, { holder: 7 }]) {
+      await time.settle(client.put('lock:a', value));
+      assert.equal((await time.settle(acquire(0, { noWait: true }))).acquired, false);
+    }
+  });
+
+  it('ends Renew and Release by their deadlines', async () => {
+    const { cluster, time, at, acquire } = await start();
+    const { lease } = await time.settle(acquire(0));
+    for (const node of ['replica1', 'replica2']) cluster.host(node).pause();
+    for (const call of ['renew', 'release'] as const) {
+      const failed = time.settle<unknown>(at(0)[call](lease, 100), 120);
+      await assert.rejects(failed, { code: 'WRITE_TIMEOUT', mayHaveApplied: true });
+    }
+  });
+});
+
+describe('the waiters of LockService', () => {
+  it('are served in arrival order, across nodes and typed clients', async () => {
+    const { cluster, time, client, at, acquire, takeTurn, served, get } = await start();
+    const { lease } = await time.settle(acquire(0));
+    const names = Array.from({ length: 24 }, (_, index) => `${index}`);
+    const turns = [];
+    for (const name of names) {
+      const node = cluster.random.below(4);
+      turns.push(node < 3 ? takeTurn(node, name) : client.lock('a', () => served.push(name)));
+      await time.advance(100);
+    }
+    await time.settle(Promise.all([at(1).release(lease), ...turns]), 1_500);
+    assert.deepEqual(served, names);
+    await time.advance(100);
+    assert.equal(await get(queueKey), undefined);
+  });
+
+  const interruptions = {
+    'a cancellation, at the same node': { retryAt: 0, code: 'CANCELLED' },
+    'a cancellation, at another node': { retryAt: 1, code: 'CANCELLED' },
+    'a crash': { retryAt: 1, code: 'CONNECTION_FAILED' },
+    'a shutdown': { retryAt: 2, code: 'NODE_NOT_READY' },
+  };
+  for (const [name, { retryAt, code }] of Object.entries(interruptions)) {
+    it(`keep their place with a waiter ID after ${name}`, async () => {
+      const { cluster, time, at, acquire, takeTurn, served } = await start();
+      const { lease } = await time.settle(acquire(1));
+      const cancel = new AbortController();
+      const interrupted = takeTurn(0, 'interrupted', 'id', cancel.signal);
+      await time.advance(100);
+      const later = [takeTurn(1, 'later'), takeTurn(2, 'later')];
+      await time.advance(100);
+      if (code === 'CANCELLED') cancel.abort();
+      else if (code === 'CONNECTION_FAILED') cluster.kill('replica0');
+      else void cluster.engine('replica0').locks.stop();
+      assert.equal(await time.settle(interrupted), code);
+      await time.advance(300);
+      const retry = takeTurn(retryAt, 'retry', 'id');
+      await time.advance(2_000);
+      await time.settle(Promise.all([at(1).release(lease), retry, ...later]), 500);
+      assert.deepEqual(served, ['retry', 'later', 'later']);
+    });
+  }
+
+  it('leave the queue after a cancellation without a retry', async () => {
+    const { time, acquire, takeTurn, get } = await start();
+    await time.settle(acquire(1));
+    const cancel = new AbortController();
+    const turns = ['', 'id'].map((id) => takeTurn(0, 'cancelled', id, cancel.signal));
+    await time.advance(100);
+    assert.equal((await get<{ tickets: unknown[] }>(queueKey))?.tickets.length, 2);
+    cancel.abort();
+    await time.settle(Promise.all([...turns, time.sleep(1_100)]));
+    assert.equal(await get(queueKey), undefined);
+  });
+
+  for (const [name, nodes, waiterId] of [
+    ['serve one node in batches', [0, 0, 0, 0, 0, 0], undefined],
+    ['share a waiter ID at one node', [0, 0, 0], 'same'],
+    ['share a waiter ID across nodes', [0, 1, 0, 1], 'same'],
+  ] as const) {
+    it(`do not starve others while they ${name}`, async () => {
+      const { time, client, at, acquire, takeTurn } = await start();
+      let isOver = false;
+      const loops = nodes.map(async (node) => {
+        while (!isOver) {
+          const { lease } = await acquire(node, { waiterId: waiterId ?? '' });
+          await time.sleep(waiterId === undefined ? 0 : 30);
+          await at(node).release(lease);
+        }
+      });
+      for (let round = 0; round < 5; round++) {
+        await time.advance(300);
+        await time.settle(takeTurn(2, 'other'), 1_000);
+        await time.settle(
+          client.lock('a', () => undefined),
+          1_000,
+        );
+      }
+      // A client of version 0.1.0 ignores the queue and needs to find the lock free.
+      const take = () => client.put('lock:a', 1, { ifAbsent: true, ttlMs: 100 });
+      const untilMs = time.nowMs + 5_000;
+      while (!(await time.settle(take())).applied) assert.ok(time.nowMs < untilMs);
+      isOver = true;
+      await time.settle(Promise.all(loops));
+    });
+  }
+
+  it('are not overtaken by a caller with no_wait', async () => {
+    const { cluster, time, at, acquire, takeTurn } = await start();
+    const { lease } = await time.settle(acquire(1));
+    const turn = takeTurn(0, 'paused');
+    await time.advance(100);
+    cluster.host('replica0').pause();
+    await time.settle(at(1).release(lease));
+    assert.equal((await time.settle(acquire(1, { noWait: true }))).acquired, false);
+    cluster.host('replica0').resume();
+    assert.equal(await time.settle(turn, 500), undefined);
+  });
+
+  it('do not block callers with no_wait for long after they have died', async () => {
+    const { cluster, time, at, acquire, takeTurn } = await start();
+    const { lease } = await time.settle(acquire(1));
+    void takeTurn(0, 'dead');
+    await time.advance(100);
+    cluster.kill('replica0');
+    await time.settle(at(1).release(lease));
+    const untilMs = time.nowMs + 16_000;
+    while (!(await time.settle(acquire(1, { noWait: true }))).acquired) {
+      assert.ok(time.nowMs < untilMs);
+      await time.advance(200);
+    }
+  });
+
+  it('get a retryable error from a node that has lost its quorum', async () => {
+    const { cluster, time, acquire } = await start();
+    await time.settle(acquire(1));
+    const waiting = acquire(0);
+    await time.advance(100);
+    for (const node of ['replica1', 'replica2']) cluster.kill(node);
+    await assert.rejects(time.settle(waiting, 10_000), { retryable: true });
+  });
+
+  it('never leave a lock held when they cancel at any moment before the grant', async () => {
+    const { cluster, time, acquire, at } = await start();
+    for (let afterMs = 0; afterMs < 8; afterMs++) {
+      const cancel = new AbortController();
+      const call = acquire(0, {}, cancel.signal).catch(() => undefined);
+      for (const node of ['replica1', 'replica2']) cluster.host(node).pause();
+      await time.advance(afterMs * 20);
+      cancel.abort();
+      await time.advance(5);
+      for (const node of ['replica1', 'replica2']) cluster.host(node).resume();
+      assert.equal(await call, undefined);
+      const { lease } = await time.settle(acquire(1), 500);
+      await time.settle(at(1).release(lease));
+    }
+  });
+
+  it('are limited per node, but free locks are not', async () => {
+    const { time, acquire } = await start({ nodes: 1, isDurable: false });
+    const names = Array.from({ length: 600 }, (_, index) => `${index}`);
+    await time.settle(Promise.all(names.map((name) => acquire(0, { name }))));
+    const cancel = new AbortController();
+    setMaxListeners(0, cancel.signal);
+    const errors: string[] = [];
+    const wait = (name: string) =>
+      void acquire(0, { name }, cancel.signal).catch(({ message }) => errors.push(message));
+    names.forEach(wait);
+    await time.advance(500);
+    assert.equal(errors.length, 100);
+    assert.match(errors[0] ?? '', /limit of 500 different locks/);
+    for (let count = 0; count < 3_600; count++) wait('0');
+    await time.advance(500);
+    assert.equal(errors.length, 104);
+    assert.match(errors.at(-1) ?? '', /limit of 4096 open Acquire calls/);
+    cancel.abort();
+    await time.advance(500);
+    assert.equal((await time.settle(acquire(0))).acquired, true);
+  });
+});
