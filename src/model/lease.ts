@@ -1,4 +1,5 @@
 import { asBuffer, startsWith } from '../base/bytes.ts';
+import { waitersSuffix } from './lock-listing.ts';
 import { clockToMs } from './version.ts';
 import type { VersionedValue } from './versioned-value.ts';
 
@@ -10,8 +11,7 @@ import type { VersionedValue } from './versioned-value.ts';
  * restart, an expired lease delays `if_absent` and garbage collection by up to one TTL.
  */
 
-/** Forms the key of a lock's wait queue. As a suffix, it is covered by any role that grants the lock. */
-export const waitersSuffix = '#quorate-waiters';
+export { waitersSuffix };
 
 const claimPrefix = Buffer.from('claim:');
 export const leasePrefixes: readonly Uint8Array[] = [

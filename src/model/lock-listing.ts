@@ -1,0 +1,148 @@
+/**
+ * Turns the keys under `lock:` or `lead:` into the rows of `quorate locks` and of the dashboard.
+ *
+ * The caller lists the keys and escapes names and holders for display. The dashboard bundles this
+ * module, so it must not use `Buffer`.
+ */
+import { encodeText } from '../base/bytes.ts';
+
+/** Forms the key of a lock's wait queue. As a suffix, it is covered by any role that grants the lock. */
+export const waitersSuffix = '#quorate-waiters';
+
+/** Bounds the stored queue. A client's further waiters get tickets as earlier ones leave. */
+export const ticketsPerClientMax = 64;
+
+/** One waiter's place in the queue of a lock. */
+export interface Ticket {
+  readonly client: string;
+  readonly number: number;
+}
+
+/** The stored queue. Its property names are shared with clients of other releases. */
+export interface QueueState {
+  readonly tickets: readonly Ticket[];
+  /** How long the lock has been seen free without the first ticket's owner taking it. */
+  readonly stalledMs: number;
+}
+
+/** Whether a JSON value is a queue. Unknown properties are allowed. */
+export function isQueueState(value: unknown): value is QueueState {
+  const { tickets, stalledMs }: Partial<QueueState> = Object(value);
+  const isTicket = (ticket: Partial<Ticket> | null): boolean =>
+    typeof ticket?.client === 'string' && typeof ticket.number === 'number';
+  return typeof stalledMs === 'number' && Array.isArray(tickets) && tickets.every(isTicket);
+}
+
+/** Each kind needs its own List call, and a role may grant only one of them. */
+export const lockKinds = ['lock', 'election'] as const;
+export type LockKind = (typeof lockKinds)[number];
+
+const keyPrefixes = { lock: 'lock:', election: 'lead:' } as const;
+
+/** One entry of a List response. */
+export interface ListedEntry {
+  readonly key: string | Uint8Array;
+  /** `undefined` if the value is text or bytes. */
+  readonly json: unknown;
+  readonly expireTimeMs: number | undefined;
+}
+
+/** One lock or election. */
+export interface LockRow {
+  readonly kind: LockKind;
+  readonly name: Uint8Array;
+  /** A `free` lock has only waiters. A `foreign` value names no holder, but blocks acquisition. */
+  readonly state: 'held' | 'free' | 'foreign';
+  /** `LABEL:ID`, as stored. */
+  readonly holder?: string | undefined;
+  readonly expireTimeMs?: number | undefined;
+  /** `undefined` if unknown: elections have no queue, and a truncated list may end before it. */
+  readonly waiters: number | undefined;
+  /** Set if a client has used all its tickets, so that `waiters` is a lower bound. */
+  readonly mayHaveMoreWaiters?: true | undefined;
+}
+
+/** The rows of one kind, ordered by name. */
+export interface LockRows {
+  readonly rows: readonly LockRow[];
+  readonly isTruncated: boolean;
+}
+
+/** Collects the entries of one List call, without retaining their values. */
+export class LockListing {
+  /** The prefix for the List call. */
+  readonly keyPrefix: Uint8Array;
+  /** The limit for the List call: two keys per row, and one more to detect truncation. */
+  readonly keysMax: number;
+  readonly #kind: LockKind;
+  readonly #rowsMax: number;
+  /** By key, with one character per byte so that strings compare in key order. */
+  readonly #rows = new Map<string, LockRow>();
+  #lastKey = '';
+  #keyCount = 0;
+
+  constructor(kind: LockKind, namePrefix: string | Uint8Array, rowsMax: number) {
+    this.keyPrefix = Uint8Array.of(...encodeText(keyPrefixes[kind]), ...bytesOf(namePrefix));
+    this.keysMax = 2 * rowsMax + 1;
+    this.#kind = kind;
+    this.#rowsMax = rowsMax;
+  }
+
+  /** Adds the next entry, in ascending key order. */
+  add({ key, json, expireTimeMs }: ListedEntry): void {
+    const kind = this.#kind;
+    const bytes = bytesOf(key);
+    const name = Uint8Array.from(bytes.subarray(keyPrefixes[kind].length));
+    this.#lastKey = String.fromCharCode(...bytes);
+    this.#keyCount++;
+    if (kind === 'lock' && this.#lastKey.endsWith(waitersSuffix) && isQueueState(json)) {
+      this.#addQueue(name.subarray(0, -waitersSuffix.length), json);
+      return;
+    }
+    const stored: unknown = Object(json).holder;
+    const holder = typeof stored === 'string' ? stored : undefined;
+    const state = holder === undefined ? 'foreign' : 'held';
+    this.#rows.set(this.#lastKey, { kind, name, state, holder, expireTimeMs, waiters: undefined });
+  }
+
+  /** @param isAbandoned whether the caller stopped reading before the List call ended. */
+  finish(isAbandoned = false): LockRows {
+    const hasMoreKeys = isAbandoned || this.#keyCount >= this.keysMax;
+    const rows = [...this.#rows]
+      .sort(([left], [right]) => (left < right ? -1 : 1))
+      .slice(0, this.#rowsMax)
+      .map(([key, row]) => {
+        const isQueueListed = !hasMoreKeys || key + waitersSuffix <= this.#lastKey;
+        return row.kind === 'lock' && isQueueListed ? { ...row, waiters: row.waiters ?? 0 } : row;
+      });
+    return { rows, isTruncated: hasMoreKeys || this.#rows.size > this.#rowsMax };
+  }
+
+  #addQueue(name: Uint8Array, { tickets }: QueueState): void {
+    const key = this.#lastKey.slice(0, -waitersSuffix.length);
+    // A prefix that extends into the suffix matches the queue, but not its lock.
+    if (tickets.length === 0 || key.length < this.keyPrefix.length) return;
+    const counts = new Map<string, number>();
+    for (const { client } of tickets) counts.set(client, (counts.get(client) ?? 0) + 1);
+    this.#rows.set(key, {
+      ...(this.#rows.get(key) ?? { kind: 'lock', name, state: 'free' }),
+      waiters: tickets.length,
+      mayHaveMoreWaiters: [...counts.values()].includes(ticketsPerClientMax) || undefined,
+    });
+  }
+}
+
+/** The label of a holder, without the random ID that follows it. */
+export function holderLabel(holder: string): string {
+  const end = holder.lastIndexOf(':');
+  return end > 0 ? holder.slice(0, end) : holder;
+}
+
+/** Formats the number of waiters, such as `3`, `64+` or `unknown`. */
+export function formatWaiters({ waiters, mayHaveMoreWaiters }: LockRow): string {
+  return `${waiters ?? 'unknown'}${mayHaveMoreWaiters ? '+' : ''}`;
+}
+
+function bytesOf(key: string | Uint8Array): Uint8Array {
+  return typeof key === 'string' ? encodeText(key) : key;
+}
