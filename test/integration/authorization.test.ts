@@ -8,6 +8,7 @@ import { request } from 'node:https';
 import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { QuorateError } from '../../src/base/quorate-error.ts';
+import { clientCommands } from '../../src/cli/commands/client-commands.ts';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
 import type { Credentials } from '../../src/client/transport/credentials.ts';
 import { callDynamically, dynamicMethods } from '../../src/client/transport/dynamic-call.ts';
@@ -17,6 +18,7 @@ import { httpRoutes } from '../../src/server/api/http/routes/routes.ts';
 import { hashOf } from '../../src/tls/secret.ts';
 import { methods, type Verb } from '../../src/wire/methods.ts';
 import { SingleReplicaEngine } from '../support/http-test-server.ts';
+import { runLine } from '../support/run-line.ts';
 import { clusterName, SecureCluster } from '../support/secure-cluster.ts';
 
 const users = `
@@ -26,6 +28,8 @@ user reader  reader      sha256:${hashOf('of reader')}
 user writer  writer
 user ops     admin       sha256:${hashOf('of ops')}
 user old     admin
+role jobs    read        lock:job
+user jobs    jobs        sha256:${hashOf('of jobs')}
 `;
 
 let cluster: SecureCluster;
@@ -213,6 +217,30 @@ describe('each HTTP route', () => {
       }
     });
   }
+});
+
+describe('quorate locks', () => {
+  const run = (secret: string) =>
+    runLine(clientCommands, 'locks -o raw', {
+      server: targets[0] ?? '',
+      certificate: cluster.authority,
+      secret,
+    });
+
+  it('lists the readable locks and names the kind that it omits', async () => {
+    const ops = cluster.client(callers['an admin']?.() ?? {});
+    for (const key of ['lock:job', 'lock:other', 'lead:job']) {
+      await ops.put(key, { kind: 'json', json: { holder: 'db1:id' } });
+    }
+    const { code, stdout, stderr } = await run('of jobs');
+    assert.deepEqual([code, stdout], [0, 'lock\tjob\tdb1\tnever\t0']);
+    assert.match(stderr, /elections are omitted/);
+  });
+
+  it('fails for a user who may read neither locks nor elections', async () => {
+    const message = /may not read any locks or elections/;
+    await assert.rejects(run('of reader'), { code: 'PERMISSION_DENIED', message });
+  });
 });
 
 describe('a users file that changes', () => {

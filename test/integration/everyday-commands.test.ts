@@ -6,8 +6,9 @@ import type { QuorateClient } from '../../src/client/quorate-client.ts';
 import { NodeClient } from '../../src/client/transport/node-client.ts';
 import { SystemClock } from '../../src/runtime/system-clock.ts';
 import { TestCluster } from '../../src/testing/index.ts';
-import { CliProcess } from '../support/processes.ts';
+import { CliProcess, until } from '../support/processes.ts';
 import { runLine } from '../support/run-line.ts';
+import { putSampleLocks } from '../support/sample-locks.ts';
 
 describe('everyday commands', () => {
   let cluster: TestCluster;
@@ -105,6 +106,38 @@ describe('everyday commands', () => {
     assert.equal((await waiter.exited).code, 42);
     assert.ok(waiter.stdout > earlier);
     assert.equal(await client.get('lock:job'), undefined);
+  });
+
+  it('lists the holder and the waiter of a lock', async () => {
+    const listed = async () => JSON.parse(await output('locks busy -o json')).locks;
+    let waiter: Promise<void> | undefined;
+    await client.lock('busy', { ttlMs: 60_000 }, async () => {
+      waiter = (await cluster.connect()).lock('busy', () => undefined);
+      await until('the waiter is listed', async () => (await listed())[0].waiters === 1);
+      const [{ holder, ttlMs, expireTime, ...rest }] = await listed();
+      assert.deepEqual(rest, { kind: 'lock', name: 'busy', state: 'held', waiters: 1 });
+      assert.deepEqual({ holder }, await client.get('lock:busy'));
+      assert.ok(ttlMs > 0 && Date.parse(expireTime) > Date.now());
+    });
+    await waiter;
+    await until('the lock is free', async () => (await listed()).length === 0);
+  });
+
+  it('lists free, foreign and unprintable locks, and reports truncation', async () => {
+    await putSampleLocks(client);
+    const lines = (await output('locks job -o raw')).replace(/\t[\d.]+m\t/g, '\t10m\t');
+    assert.deepEqual(lines.split('\n'), [
+      'lock\tjob-free\t(free)\t-\t1',
+      'lock\tjob-note\t(foreign)\tnever\t0',
+      'lock\tjob<b>\t<img src=x>\t10m\t1',
+      'lock\thex:6a6f62ff\thex:1b5b324ac29b\t10m\t0',
+      'election\tjob\tdb1:7\t10m\tunknown',
+    ]);
+    assert.doesNotMatch(await output('locks hex:6a6f62ff -o json'), /\p{Cc}|job/u);
+    const { stdout, stderr } = await run('locks job --limit 1 -o json');
+    const { locks, truncated } = JSON.parse(stdout);
+    assert.deepEqual([locks.length, truncated], [2, true]);
+    assert.match(stderr, /^.*the list of locks is truncated.*$/);
   });
 
   it('forwards SIGTERM and releases the lock', async () => {

@@ -10,6 +10,7 @@ import { importCommand } from './import-command.ts';
 import { incrementCommand } from './increment-command.ts';
 import { listCommand } from './list-command.ts';
 import { locateCommand } from './locate-command.ts';
+import { locksCommand } from './locks-command.ts';
 import { pingCommand } from './ping-command.ts';
 import { putCommand } from './put-command.ts';
 import { ringCommand } from './ring-command.ts';
@@ -30,6 +31,7 @@ export const clientCommands: readonly Command[] = [
   expireCommand,
   listCommand,
   watchCommand,
+  locksCommand,
   locateCommand,
   statusCommand,
   ringCommand,

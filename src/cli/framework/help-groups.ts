@@ -16,6 +16,7 @@ const commandGroups: Groups = {
     'list',
     'watch',
     'lock',
+    'locks',
   ],
   'Backup and migration:': ['snapshot', 'export', 'import', 'migrate'],
   'Tools:': ['console', 'rpc', 'bench', 'completion', 'version'],
