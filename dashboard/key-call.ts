@@ -2,7 +2,9 @@
  * Sends single-key requests to the JSON API and describes their outcomes. A write with an unknown
  * outcome is never shown as failed, because it may still take effect.
  */
+import { encodeText } from '../src/base/bytes.ts';
 import type { ConsistencyLevel } from '../src/model/consistency-level.ts';
+import { formatHexKey } from '../src/server/config/key-spelling.ts';
 
 export interface KeyRequest {
   readonly verb: Verb;
@@ -139,8 +141,8 @@ async function putVerbatim({
   return response.status === 412 ? conflict : ((await response.json()) as KeyError);
 }
 
-/** The Date header has whole seconds, so a small offset is only noise. */
-function clockOffsetOf({ headers }: Response): number {
+/** How far the node's clock is ahead. The Date header has whole seconds, so a small offset is noise. */
+export function clockOffsetOf({ headers }: Response): number {
   const offsetMs = Date.parse(headers.get('date') ?? '') - Date.now();
   return Math.abs(offsetMs) > 2_000 ? offsetMs : 0;
 }
@@ -161,18 +163,20 @@ function digitsOf(key: string): string | undefined {
   return /^hex:((?:[0-9a-f]{2})+)$/i.exec(key)?.[1];
 }
 
+/** The bytes of a key that is written as text or as `hex:00ff`. */
+export function keyBytes(key: string): Uint8Array {
+  const pairs = digitsOf(key)?.match(/../g);
+  return pairs ? Uint8Array.from(pairs, (pair) => Number.parseInt(pair, 16)) : encodeText(key);
+}
+
 function keyField(key: string): { readonly textKey: string } | { readonly rawKey: string } {
-  const digits = digitsOf(key);
-  if (digits === undefined) return { textKey: key };
-  const bytes = digits.match(/../g)?.map((pair) => Number.parseInt(pair, 16)) ?? [];
-  return { rawKey: btoa(String.fromCharCode(...bytes)) };
+  if (digitsOf(key) === undefined) return { textKey: key };
+  return { rawKey: btoa(String.fromCharCode(...keyBytes(key))) };
 }
 
 /** Puts the key in the query, because browsers and proxies rewrite `..` and `//` in paths. */
 function urlOf(key: string): string {
-  const bytes = [...new TextEncoder().encode(key)];
-  const digits = digitsOf(key) ?? bytes.map((byte) => byte.toString(16).padStart(2, '0')).join('');
-  return `./v1/keys/?key=hex:${digits}`;
+  return `./v1/keys/?key=${formatHexKey(keyBytes(key))}`;
 }
 
 /** The editor's initial text and kind, taken from the last read of `key`. */

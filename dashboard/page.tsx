@@ -4,12 +4,13 @@ import type { DashboardState } from '../src/server/api/http/routes/dashboard-sta
 import { ActivityChart } from './activity-chart.tsx';
 import { formatCount, formatMs, formatSpan } from './format.ts';
 import { KeyPanel } from './key-panel.tsx';
+import { LockPanel } from './lock-panel.tsx';
 import { NodeTable } from './node-table.tsx';
 import { Ring } from './ring.tsx';
 import { type PolledCluster, useCluster } from './use-cluster.ts';
 import type { FoundKey } from './use-outcome.ts';
 
-/** The dashboard's layout: health summary, ring, charts, key browser and node table. */
+/** The dashboard's layout: health summary, ring, charts, key browser, nodes and locks. */
 export function Page() {
   const cluster = useCluster();
   const [found, setFound] = useState<FoundKey>();
@@ -72,6 +73,7 @@ export function Page() {
         />
         <KeyPanel state={state} onFound={setFound} />
         <NodeTable state={state} />
+        <LockPanel />
       </main>
     </div>
   );

@@ -1,6 +1,7 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { ConsistencyLevel } from '../src/model/consistency-level.ts';
 import { type KeyResponse, withoutDetails } from './key-call.ts';
+import { usePoll } from './use-poll.ts';
 
 /** The latest result of listing a prefix. */
 export interface ListedKeys {
@@ -18,8 +19,6 @@ interface ListResponse {
   readonly message?: string;
 }
 
-const pollIntervalMs = 5_000;
-const debounceMs = 150;
 /** Throttles live updates to a readable rate. */
 const throttleMs = 200;
 const reconnectDelayMs = 3_000;
@@ -38,34 +37,13 @@ interface KeyQuery {
  */
 export function useKeys({ prefix, level, limit }: KeyQuery, written: unknown): ListedKeys {
   const [listed, setListed] = useState<ListedKeys>({ keys: undefined, hasMore: false });
-  useEffect(() => {
-    const controller = new AbortController();
-    let timer: ReturnType<typeof setTimeout>;
-    const poll = async () => {
-      if (!document.hidden) await list();
-      // Polls never overlap, because a browser allows only six connections per host.
-      if (!controller.signal.aborted) timer = setTimeout(poll, pollIntervalMs);
-    };
-    const list = async () => {
-      const query = new URLSearchParams({ prefix, consistency: level, limit: String(limit) });
-      try {
-        const response = await fetch(`./v1/keys?${query}`, { signal: controller.signal });
-        const { keys = [], next, message } = (await response.json()) as ListResponse;
-        setListed({
-          keys,
-          hasMore: next !== undefined,
-          problem: message && withoutDetails(message),
-        });
-      } catch {
-        // The health summary already reports an unreachable node.
-      }
-    };
-    timer = setTimeout(poll, debounceMs);
-    return () => {
-      controller.abort();
-      clearTimeout(timer);
-    };
-  }, [prefix, level, limit, written]);
+  const list = async (signal: AbortSignal) => {
+    const query = new URLSearchParams({ prefix, consistency: level, limit: String(limit) });
+    const response = await fetch(`./v1/keys?${query}`, { signal });
+    const { keys = [], next, message } = (await response.json()) as ListResponse;
+    setListed({ keys, hasMore: next !== undefined, problem: message && withoutDetails(message) });
+  };
+  usePoll(list, [prefix, level, limit, written]);
   return listed;
 }
 

@@ -1,13 +1,18 @@
-/** The part of the dashboard that shows keys, in a real browser over an engine in memory. */
+/** The part of the dashboard that shows keys and locks, in a real browser over an engine in memory. */
 
 import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { after, before, beforeEach, describe, it } from 'node:test';
 import type { Browser, Page, Route } from 'playwright-core';
 import { TestCluster } from '../../src/testing/index.ts';
+import { hashOf } from '../../src/tls/secret.ts';
 import { launchBrowser, skipWithoutBrowser } from '../support/browser.ts';
 import { invent } from '../support/dashboard-states.ts';
 import { HttpTestServer } from '../support/http-test-server.ts';
 import { until } from '../support/processes.ts';
+import { putSampleLocks } from '../support/sample-locks.ts';
+import { SecureCluster } from '../support/secure-cluster.ts';
 
 describe('keys on the dashboard', { skip: skipWithoutBrowser }, () => {
   const door = new HttpTestServer();
@@ -228,5 +233,74 @@ describe('keys on the dashboard', { skip: skipWithoutBrowser }, () => {
       async () => (await page.locator('.sentence').textContent()) !== before,
     );
     assert.equal(await page.evaluate('additions'), 0);
+  });
+
+  const lockPanel = () => page.getByRole('region', { name: 'Locks and elections' });
+  const lockNote = (text: string) => lockPanel().getByText(text).waitFor();
+  const lockRows = () => lockPanel().locator('tbody tr').allInnerTexts();
+
+  it("shows locks as text, timed by the node's clock", async (context) => {
+    const cluster = await TestCluster.start({ nodes: 1 });
+    context.after(() => cluster.stop());
+    await putSampleLocks(await cluster.connect());
+    await page.clock.setSystemTime(Date.now() - 3_600_000);
+    await page.goto(`http://${cluster.address('replica0')}`);
+    await lockNote('db1:7');
+    assert.deepEqual(await lockRows(), [
+      'job-free\tfree\t–\t1',
+      'job-note\tforeign value\tnever\t0',
+      'job<b>\t<img src=x>\t10 min\t1',
+      'hex:6a6f62ff\thex:1b5b324ac29b\t10 min\t0',
+      'job election\tdb1:7\t10 min\tunknown',
+    ]);
+  });
+
+  it('limits the rows and bytes of the lock list, and narrows it by prefix', async () => {
+    const value = JSON.stringify({ holder: 'x'.repeat(300) });
+    for (let index = 0; index < 51; index++) await put(`lock:${index}`, value, 'application/json');
+    await put('lead:large', 'x'.repeat(600_000));
+    await page.setViewportSize({ width: 360, height: 740 });
+    await page.goto(door.address);
+    await lockNote('The list of locks is truncated');
+    await lockNote('The list of elections is truncated');
+    assert.equal((await lockRows()).length, 51);
+    assert.equal(await page.evaluate('document.documentElement.scrollWidth - innerWidth'), 0);
+    await page.getByLabel('Name prefix').fill('5');
+    await lockNote('No elections with this prefix.');
+    assert.equal((await lockRows()).length, 2);
+  });
+
+  it('does not show a failed lock list as empty', async () => {
+    const json = { code: 'unavailable', message: 'the node is starting' };
+    await page.route('**/*KeyValueService/List', (route) => route.fulfill({ status: 503, json }));
+    await page.goto(door.address);
+    await lockNote('The locks cannot be listed: the node is starting');
+  });
+
+  it('lists only readable locks, and does not repeat a denied list', async (context) => {
+    const cluster = await SecureCluster.start(({ folder }) => {
+      const usersFile = join(folder.path, 'users.txt');
+      writeFileSync(usersFile, `role jobs read lock:job\nuser ada jobs sha256:${hashOf('token')}`);
+      return { usersFile, doors: 0 };
+    });
+    context.after(() => cluster.stop());
+    await page.close();
+    const extraHTTPHeaders = { authorization: 'Bearer token' };
+    page = await browser.newPage({ ignoreHTTPSErrors: true, extraHTTPHeaders });
+    await page.clock.install();
+    const prefixes: string[] = [];
+    page.on('request', (request) => {
+      const [, prefix] = /"rawPrefix":"(.*?)"/.exec(request.postData() ?? '') ?? [];
+      if (prefix !== undefined) prefixes.push(atob(prefix));
+    });
+    await page.goto(`https://127.0.0.1:${cluster.nodes[0]?.port}`);
+    await lockNote('Your roles do not allow reading elections.');
+    await lockNote('No locks.');
+    await page.clock.runFor(5_000);
+    await until('the next poll', () => prefixes.length > 2);
+    await page.getByLabel('Name prefix').fill('other');
+    await lockNote('Your roles do not allow reading locks with this prefix.');
+    assert.equal(prefixes.filter((prefix) => prefix === 'lead:').length, 1);
+    await page.getByRole('heading', { name: 'All is well' }).waitFor();
   });
 });

@@ -1,4 +1,4 @@
-import { decodeText, encodeText, formatHex, parseHex } from '../../base/bytes.ts';
+import { decodeText, encodeText, parseHex } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 
 /**
@@ -37,9 +37,10 @@ export function formatKey(key: KeySpelling): string {
 /** Characters that control a terminal, end a line or reverse the direction of text. */
 const unprintable = /[\p{Cc}\p{Cs}\p{Zl}\p{Zp}\u202a-\u202e\u2066-\u2069]/u;
 
-/** Formats any key as hexadecimal digits. */
+/** Formats any key as hexadecimal digits. Avoids `Buffer`, because the dashboard calls it too. */
 export function formatHexKey(key: KeySpelling): string {
-  return `${hexPrefix}${formatHex(typeof key === 'string' ? encodeText(key) : key)}`;
+  const bytes = typeof key === 'string' ? encodeText(key) : key;
+  return bytes.reduce((text, byte) => text + byte.toString(16).padStart(2, '0'), hexPrefix);
 }
 
 function invalidKey(message: string): QuorateError {

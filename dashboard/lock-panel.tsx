@@ -1,0 +1,112 @@
+import { useMemo, useState } from 'preact/hooks';
+import {
+  formatWaiters,
+  holderLabel,
+  type LockKind,
+  type LockRow,
+  lockKinds,
+} from '../src/model/lock-listing.ts';
+import { formatKey } from '../src/server/config/key-spelling.ts';
+import { formatSpan } from './format.ts';
+import { type ListedLocks, listLocks } from './list-locks.ts';
+import { usePoll } from './use-poll.ts';
+
+/** Lists the locks and elections that the user may read, with their holders and waiters. */
+export function LockPanel() {
+  const [prefix, setPrefix] = useState('');
+  const lists = useLocks(prefix);
+  return (
+    <section class="card locks" aria-label="Locks and elections">
+      <h2>Locks and elections</h2>
+      <input
+        aria-label="Name prefix"
+        placeholder="name prefix"
+        onInput={({ currentTarget }) => setPrefix(currentTarget.value)}
+        maxLength={1000}
+        autocapitalize="off"
+        spellcheck={false}
+      />
+      {lists.some(({ rows }) => rows.length > 0) && (
+        <table>
+          <thead>
+            <tr>
+              <th>Name</th>
+              <th>Holder</th>
+              <th class="number">Expires in</th>
+              <th class="number">Waiters</th>
+            </tr>
+          </thead>
+          <tbody>
+            {lists.flatMap(({ rows, listedAtMs }) =>
+              rows.map((row) => (
+                <Row key={`${row.kind}${row.name}`} row={row} nowMs={listedAtMs} />
+              )),
+            )}
+          </tbody>
+        </table>
+      )}
+      {notesOf(lists, prefix).map((note) => (
+        <p key={note} class="faint">
+          {note}
+        </p>
+      ))}
+    </section>
+  );
+}
+
+function useLocks(prefix: string): readonly ListedLocks[] {
+  const [lists, setLists] = useState<readonly ListedLocks[]>([]);
+  // A denied list is not repeated, because the node writes denials to its audit log.
+  const denied = useMemo(() => new Map<LockKind, ListedLocks>(), [prefix]);
+  const load = async (signal: AbortSignal) => {
+    const listed = await Promise.all(
+      lockKinds.map((kind) => denied.get(kind) ?? listLocks(kind, prefix, signal)),
+    );
+    for (const list of listed) if (list.isDenied) denied.set(list.kind, list);
+    if (!signal.aborted) setLists(listed);
+  };
+  usePoll(load, [prefix]);
+  return lists;
+}
+
+/** Explains an empty or incomplete table. */
+function notesOf(lists: readonly ListedLocks[], prefix: string): readonly string[] {
+  const scope = prefix === '' ? '' : ' with this prefix';
+  return lists.flatMap(({ kind, rows, isTruncated, isDenied, problem }) => {
+    if (isDenied) return `Your roles do not allow reading ${kind}s${scope}.`;
+    if (problem !== undefined) return `The ${kind}s cannot be listed: ${problem}`;
+    if (isTruncated) return `The list of ${kind}s is truncated: type a longer prefix.`;
+    return rows.length === 0 ? `No ${kind}s${scope}.` : [];
+  });
+}
+
+/** Labels can be as long as values. */
+const shorten = (label: string) => label.replace(/^(.{200}).+/su, '$1…');
+
+/** The remaining time does not count down between polls, because the holder may have renewed. */
+function Row({ row, nowMs }: { readonly row: LockRow; readonly nowMs: number }) {
+  const { kind, name, state, holder, expireTimeMs } = row;
+  const expiry = expireTimeMs === undefined ? 'never' : formatSpan(expireTimeMs - nowMs);
+  return (
+    <tr>
+      <th scope="row">
+        <bdi>{formatKey(name)}</bdi> {kind === 'election' && <span class="tag">election</span>}
+      </th>
+      <td class="holder">
+        {holder === undefined ? (
+          <span class={state === 'free' ? 'tag' : 'tag warning'}>
+            {state === 'free' ? 'free' : 'foreign value'}
+          </span>
+        ) : (
+          <bdi>{shorten(formatKey(holderLabel(holder)))}</bdi>
+        )}
+      </td>
+      <td class={state === 'free' ? 'number none' : 'number'} data-label="expires in">
+        {state === 'free' ? '–' : expiry}
+      </td>
+      <td class="number" data-label="waiters">
+        {formatWaiters(row)}
+      </td>
+    </tr>
+  );
+}
