@@ -87,6 +87,7 @@ const shorten = (label: string) => label.replace(/^(.{200}).+/su, '$1…');
 function Row({ row, nowMs }: { readonly row: LockRow; readonly nowMs: number }) {
   const { kind, name, state, holder, expireTimeMs } = row;
   const expiry = expireTimeMs === undefined ? 'never' : formatSpan(expireTimeMs - nowMs);
+  const expiryLabel = expireTimeMs === undefined ? 'expires' : 'expires in';
   return (
     <tr>
       <th scope="row">
@@ -101,7 +102,7 @@ function Row({ row, nowMs }: { readonly row: LockRow; readonly nowMs: number }) 
           <bdi>{shorten(formatKey(holderLabel(holder)))}</bdi>
         )}
       </td>
-      <td class={state === 'free' ? 'number none' : 'number'} data-label="expires in">
+      <td class={state === 'free' ? 'number none' : 'number'} data-label={expiryLabel}>
         {state === 'free' ? '–' : expiry}
       </td>
       <td class="number" data-label="waiters">
