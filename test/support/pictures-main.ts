@@ -41,6 +41,12 @@ async function makeCalls(client: QuorateClient, signal: AbortSignal): Promise<vo
   for (const name of ['ada', 'alan', 'barbara', 'edsger', 'grace', 'leslie', 'margaret']) {
     await client.put(`cart:${name}`, { ...cart, customer: name }, { ttlMs: 3_600_000 });
   }
+  // Plain puts, because a real lock would show this machine's hostname.
+  const lease = { ttlMs: busyMs + 45_000 };
+  const tickets = [1, 2].map((number) => ({ client: 'web3', number }));
+  await client.put('lock:import-prices', { holder: 'web1:4242:id' }, lease);
+  await client.put('lock:import-prices#quorate-waiters', { tickets, stalledMs: 0 }, lease);
+  await client.put('lead:scheduler', { holder: 'web2:977:id' }, lease);
   for (let step = 0; !signal.aborted; step++) {
     const wave = Math.sin((step * stepMs * 2 * Math.PI) / 70_000);
     const reads = Math.round(9 + 3 * wave + 3 * random.fraction());
@@ -61,8 +67,9 @@ async function takePictures(): Promise<void> {
     await page.getByLabel('Key', { exact: true }).fill('cart:');
     await page.getByRole('button', { name: 'cart:ada' }).click();
     await page.locator('.replicas').waitFor();
+    await page.locator('.locks table').waitFor();
     await page.evaluate('document.activeElement.blur()');
-    await page.screenshot({ path: join(folder, `dashboard-${colorScheme}.png`) });
+    await page.screenshot({ path: join(folder, `dashboard-${colorScheme}.png`), fullPage: true });
     await page.close();
   }
   await browser.close();
