@@ -270,13 +270,6 @@ describe('keys on the dashboard', { skip: skipWithoutBrowser }, () => {
     assert.equal((await lockRows()).length, 2);
   });
 
-  it('does not show a failed lock list as empty', async () => {
-    const json = { code: 'unavailable', message: 'the node is starting' };
-    await page.route('**/*KeyValueService/List', (route) => route.fulfill({ status: 503, json }));
-    await page.goto(door.address);
-    await lockNote('The locks cannot be listed: the node is starting');
-  });
-
   it('lists only readable locks, and does not repeat a denied list', async (context) => {
     const cluster = await SecureCluster.start(({ folder }) => {
       const usersFile = join(folder.path, 'users.txt');

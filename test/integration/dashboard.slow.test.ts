@@ -102,10 +102,12 @@ describe('the dashboard', { skip: skipWithoutBrowser }, () => {
       message: `${message} (required=2, alive=1, replicas=replica0=up replica1=down)`,
     };
     await page.route('**/v1/keys?*', (route) => route.fulfill({ status: 503, json }));
+    await page.route('**/*KeyValueService/List', (route) => route.fulfill({ status: 503, json }));
     await page.goto(door.address);
     const list = page.locator('.keys .list');
     await until('something is said', async () => (await list.textContent()) !== '');
     assert.equal(await list.textContent(), `The keys cannot be listed: ${message}`);
+    await page.getByText(`The locks cannot be listed: ${message}`).waitFor();
     await page.close();
     await door.stop();
   });
