@@ -1,20 +1,13 @@
 import { QuorateError } from '../base/quorate-error.ts';
 import { reached } from '../base/rare-paths.ts';
-import { waitersSuffix } from '../model/lease.ts';
+import {
+  isQueueState,
+  type QueueState,
+  type Ticket,
+  ticketsPerClientMax,
+  waitersSuffix,
+} from '../model/queue-state.ts';
 import type { ConditionalOutcome, RecipeContext, StoredEntry } from './context.ts';
-
-interface Ticket {
-  readonly client: string;
-  readonly number: number;
-  readonly waiterId?: string;
-}
-
-/** The stored value. Its property names are shared with clients of other releases. */
-interface QueueState {
-  readonly tickets: readonly Ticket[];
-  /** How long the lock has been seen free without the first ticket's owner taking it. */
-  readonly stalledMs: number;
-}
 
 /** A local caller of `lock`. The queue assigns its ticket. */
 export interface TicketOwner {
@@ -30,8 +23,6 @@ const graceMs = 1_500;
 /** Added to the grace period for each position, so that the first live waiter skips the dead. */
 const staggerMs = 100;
 const staggerMsMax = 1_000;
-/** Bounds the stored value. Further local waiters get tickets as earlier ones leave. */
-const ticketsPerClientMax = 64;
 const writeAttemptsMax = 4;
 const empty: QueueState = { tickets: [], stalledMs: 0 };
 
@@ -206,11 +197,4 @@ function compareTickets(left: Ticket, right: Ticket): number {
 
 function isSameTicket(left: Ticket | undefined, right: Ticket | undefined): boolean {
   return left?.client === right?.client && left?.number === right?.number;
-}
-
-function isQueueState(value: unknown): value is QueueState {
-  const { tickets, stalledMs }: Partial<QueueState> = Object(value);
-  const isTicket = (ticket: Partial<Ticket> | null): boolean =>
-    typeof ticket?.client === 'string' && typeof ticket.number === 'number';
-  return typeof stalledMs === 'number' && Array.isArray(tickets) && tickets.every(isTicket);
 }

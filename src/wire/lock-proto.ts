@@ -10,8 +10,9 @@ import {
 import { asBuffer, decodeText, encodeText } from '../base/bytes.ts';
 import { QuorateError } from '../base/quorate-error.ts';
 import { leaderTtlMsDefault, leaseMsMin, lockTtlMsDefault } from '../locks/grant.ts';
-import { isLeaseKey, leaseMsMax, waitersSuffix } from '../model/lease.ts';
+import { isLeaseKey, leaseMsMax } from '../model/lease.ts';
 import type { AcquireQuery, AcquireResult, LeaseHandle, Validity } from '../model/lock-request.ts';
+import { waitersSuffix } from '../model/queue-state.ts';
 import { parseVersion } from '../model/version.ts';
 import { isKeyLength } from './key-proto.ts';
 import { requestShapes } from './message-shapes.ts';

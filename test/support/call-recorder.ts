@@ -4,7 +4,12 @@ import { type Attempt, assumedAttempt, parseAttempt } from '../../src/model/atte
 import type { Condition } from '../../src/model/condition.ts';
 import type { ConsistencyLevel } from '../../src/model/consistency-level.ts';
 import type { ConditionalChange, ConditionalRequest } from '../../src/model/request.ts';
-import { formatVersion, parseExpectedVersion, parseVersion } from '../../src/model/version.ts';
+import {
+  formatVersion,
+  parseExpectedVersion,
+  parseVersion,
+  thresholdVersion,
+} from '../../src/model/version.ts';
 import { callsByKey, problemsOf } from '../checkers/check-history.ts';
 import type { Call } from '../checkers/history.ts';
 import { type HeldCopy, lossesIn, type SurvivalOptions } from '../checkers/survival.ts';
@@ -116,10 +121,13 @@ export class CallRecorder {
 
   #copiesOf(key: Uint8Array): HeldCopy[] {
     return this.#cluster.replicasOf(key).map((node) => {
-      const record = this.#cluster.engine(node).storage.get(key);
+      const { storage, floors, ring } = this.#cluster.engine(node);
+      const record = storage.get(key);
+      const threshold = floors.gcThresholdOf(ring.current.partitioner.tokenOf(key));
+      const version = formatVersion(record?.version ?? thresholdVersion(threshold));
       const text = record?.value && textOf(record.value);
       const expiry = expiryOf(record?.value?.expireTimeMs);
-      return { node, version: formatVersion(record?.version), text, ...expiry };
+      return { node, version, text, ...expiry };
     });
   }
 
