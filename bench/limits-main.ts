@@ -7,6 +7,7 @@ import { readWholeNumber } from '../src/cli/framework/readers.ts';
 import { parseFlags, readChoice } from './flags.ts';
 import { dataProbes } from './limits/data-probes.ts';
 import { loadDataset, sliceCount } from './limits/dataset.ts';
+import { lockProbes } from './limits/lock-probes.ts';
 import { ObservedCluster } from './limits/observed-cluster.ts';
 import { type Probe, runProbe } from './limits/probe.ts';
 import { requestProbes } from './limits/request-probes.ts';
@@ -14,7 +15,7 @@ import { watchProbes } from './limits/watch-probes.ts';
 import { runMain } from './main.ts';
 import { type RunScope, withRunScope } from './run-scope.ts';
 
-const probes: readonly Probe[] = [...requestProbes, ...dataProbes, ...watchProbes];
+const probes: readonly Probe[] = [...requestProbes, ...dataProbes, ...watchProbes, ...lockProbes];
 
 const help = `npm run bench:limits -- [options]: drives three durable nodes to the limits in docs/reference/limits.md
 

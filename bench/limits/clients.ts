@@ -148,7 +148,8 @@ export async function stall(
   assert.ok(isHeld || isCutOff, 'the requests left no unread responses on the node');
 }
 
-async function openSessions(
+/** Opens enough connections for a number of streams. @returns the connection of each stream. */
+export async function openSessions(
   scope: ProbeScope,
   streams: number,
 ): Promise<(stream: number) => ClientHttp2Session> {

@@ -3541,9 +3541,9 @@ export const KeyValueServiceService = {
    *
    * The node stops reading while too many calls are pending or too many responses are unread, so
    * the client must read while it writes. When the client half-closes or the node shuts down, the
-   * node responds to the calls it has accepted and ends the stream. If the stream ends with OK,
-   * calls without a response were never executed and are safe to resend. After any other status,
-   * the outcome of writes without a response is unknown.
+   * node responds to the calls it has accepted, possibly with NODE_NOT_READY, and ends the stream.
+   * If the stream ends with OK, calls without a response were never executed and are safe to resend.
+   * After any other status, the outcome of writes without a response is unknown.
    */
   pipeline: {
     path: "/quorate.v1.KeyValueService/Pipeline" as const,
@@ -3598,9 +3598,9 @@ export interface KeyValueServiceServer extends UntypedServiceImplementation {
    *
    * The node stops reading while too many calls are pending or too many responses are unread, so
    * the client must read while it writes. When the client half-closes or the node shuts down, the
-   * node responds to the calls it has accepted and ends the stream. If the stream ends with OK,
-   * calls without a response were never executed and are safe to resend. After any other status,
-   * the outcome of writes without a response is unknown.
+   * node responds to the calls it has accepted, possibly with NODE_NOT_READY, and ends the stream.
+   * If the stream ends with OK, calls without a response were never executed and are safe to resend.
+   * After any other status, the outcome of writes without a response is unknown.
    */
   pipeline: handleBidiStreamingCall<PipelineRequest, PipelineResponse>;
 }
@@ -3703,9 +3703,9 @@ export interface KeyValueServiceClient extends Client {
    *
    * The node stops reading while too many calls are pending or too many responses are unread, so
    * the client must read while it writes. When the client half-closes or the node shuts down, the
-   * node responds to the calls it has accepted and ends the stream. If the stream ends with OK,
-   * calls without a response were never executed and are safe to resend. After any other status,
-   * the outcome of writes without a response is unknown.
+   * node responds to the calls it has accepted, possibly with NODE_NOT_READY, and ends the stream.
+   * If the stream ends with OK, calls without a response were never executed and are safe to resend.
+   * After any other status, the outcome of writes without a response is unknown.
    */
   pipeline(): ClientDuplexStream<PipelineRequest, PipelineResponse>;
   pipeline(options: Partial<CallOptions>): ClientDuplexStream<PipelineRequest, PipelineResponse>;

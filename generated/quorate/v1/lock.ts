@@ -85,15 +85,15 @@ export interface AcquireResponse {
   /** Opaque handle for Renew and Release. */
   lease: string;
   /**
-   * Fencing token: compares greater, as a string, than the token of every earlier holder. Send it
-   * with each write, and have the protected resource reject tokens lower than the highest it has
-   * seen.
+   * Fencing token: compares greater, byte by byte, than the token of every earlier holder of this
+   * lock. Send it with each write, and have the protected resource reject tokens lower than the
+   * highest it has seen.
    */
   token: string;
   /**
-   * How long the caller may work, counted from when it sent this request. Unset after a wait of
-   * more than half a second, because the lease may expire before the caller reads this response:
-   * then call Renew before starting to work.
+   * How long the caller may work, counted from when it sent this request. Unset if the call
+   * took more than half a second, because the lease may expire before the caller reads this
+   * response: then call Renew before starting to work.
    */
   validFor: Duration | undefined;
 }

@@ -72,7 +72,11 @@ export class Locks {
     } catch (error: unknown) {
       if (error === busy) return { grant: undefined, validForMs: undefined };
       if (!openWork.signal.aborted) throw error;
-      throw new QuorateError('NODE_NOT_READY', { node, mayHaveApplied: false });
+      throw new QuorateError(
+        'NODE_NOT_READY',
+        { node, mayHaveApplied: false },
+        `${node} is stopping: use another node`,
+      );
     } finally {
       slot.release();
     }
