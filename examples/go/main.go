@@ -17,47 +17,14 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/backoff"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials/insecure"
-	_ "google.golang.org/grpc/health" // Enables the service config's health checks.
-	"google.golang.org/grpc/keepalive"
-	"google.golang.org/grpc/resolver"
-	"google.golang.org/grpc/resolver/manual"
-	"google.golang.org/grpc/status"
-
+	"quorate-example/cluster"
 	kv "quorate-example/gen/quorate/v1"
 )
 
 const (
-	serviceConfigPath = "../../deploy/grpc/service-config.json"
-	jobsKey           = "example/jobs"
-	countKey          = "example/count"
+	jobsKey  = "example/jobs"
+	countKey = "example/count"
 )
-
-// connect balances over a fixed list. If one DNS name covers all nodes, use dns:///NAME:PORT.
-func connect(addresses []string) (*grpc.ClientConn, error) {
-	config, err := os.ReadFile(serviceConfigPath)
-	if err != nil {
-		return nil, err
-	}
-	var state resolver.State
-	for _, address := range addresses {
-		state.Addresses = append(state.Addresses, resolver.Address{Addr: address, ServerName: address})
-	}
-	nodes := manual.NewBuilderWithScheme("quorate")
-	nodes.InitialState(state)
-	reconnect := backoff.DefaultConfig
-	reconnect.MaxDelay = 2 * time.Second
-	return grpc.NewClient("quorate:///cluster",
-		grpc.WithResolvers(nodes),
-		grpc.WithDefaultServiceConfig(string(config)),
-		grpc.WithConnectParams(grpc.ConnectParams{Backoff: reconnect, MinConnectTimeout: 5 * time.Second}),
-		// Without keepalive, a watch on a frozen or unplugged node waits forever.
-		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
-		grpc.WithTransportCredentials(insecure.NewCredentials()))
-}
 
 // appendOnce appends with CAS. After a lost response, the next read shows whether the put was applied.
 func appendOnce(ctx context.Context, store kv.KeyValueServiceClient, job string) error {
@@ -65,7 +32,7 @@ func appendOnce(ctx context.Context, store kv.KeyValueServiceClient, job string)
 	defer cancel()
 	for ctx.Err() == nil {
 		done, err := tryAppend(ctx, store, job)
-		if isTransient(err) {
+		if cluster.IsTransient(err) {
 			fmt.Printf("retry %s: %v\n", job, err)
 		} else if done || err != nil {
 			return err
@@ -102,7 +69,7 @@ func count(ctx context.Context, store kv.KeyValueServiceClient) error {
 	switch {
 	case err == nil:
 		fmt.Println("count", sum.GetValue())
-	case isTransient(err):
+	case cluster.IsTransient(err):
 		fmt.Println("count unknown")
 	default:
 		return err
@@ -135,17 +102,12 @@ func watch(ctx context.Context, store kv.KeyValueServiceClient) error {
 				position = response.Position
 			}
 		}
-		if err != io.EOF && !isTransient(err) {
+		if err != io.EOF && !cluster.IsTransient(err) {
 			return err
 		}
 		time.Sleep(rand.N(200 * time.Millisecond))
 	}
 	return ctx.Err()
-}
-
-func isTransient(err error) bool {
-	code := status.Code(err)
-	return code == codes.Unavailable || code == codes.DeadlineExceeded || code == codes.ResourceExhausted
 }
 
 func exitOn(err error) {
@@ -158,7 +120,7 @@ func main() {
 	if len(os.Args) < 2 {
 		log.Fatal("usage: go run . HOST:PORT...")
 	}
-	connection, err := connect(os.Args[1:])
+	connection, err := cluster.Connect(os.Args[1:])
 	exitOn(err)
 	ctx, store := context.Background(), kv.NewKeyValueServiceClient(connection)
 	go func() { exitOn(watch(ctx, store)) }()

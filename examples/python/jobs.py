@@ -4,40 +4,17 @@ Usage: python jobs.py HOST:PORT...
 """
 
 import random
-import socket
 import sys
 import threading
 import time
-from pathlib import Path
 
 import grpc
+from cluster import TRANSIENT, connect
 from quorate.v1 import key_value_pb2 as kv
 from quorate.v1.key_value_pb2_grpc import KeyValueServiceStub
 
-SERVICE_CONFIG = Path(__file__).resolve().parents[2] / "deploy/grpc/service-config.json"
 JOBS_KEY = "example/jobs"
 COUNT_KEY = "example/count"
-TRANSIENT = {
-    grpc.StatusCode.UNAVAILABLE,
-    grpc.StatusCode.DEADLINE_EXCEEDED,
-    grpc.StatusCode.RESOURCE_EXHAUSTED,
-}
-
-
-def connect(addresses: list[str]) -> KeyValueServiceStub:
-    """Balances over a fixed list. If one DNS name covers all nodes, use dns:///NAME:PORT."""
-    pairs = (address.rsplit(":", 1) for address in addresses)
-    target = "ipv4:" + ",".join(f"{socket.gethostbyname(host)}:{port}" for host, port in pairs)
-    options = [
-        ("grpc.service_config", SERVICE_CONFIG.read_text()),
-        ("grpc.max_reconnect_backoff_ms", 2_000),
-        # Without keepalive, a watch on a frozen or unplugged node waits forever.
-        ("grpc.keepalive_time_ms", 10_000),
-        ("grpc.keepalive_timeout_ms", 5_000),
-        ("grpc.http2.ping_timeout_ms", 5_000),
-        ("grpc.http2.max_pings_without_data", 0),
-    ]
-    return KeyValueServiceStub(grpc.insecure_channel(target, options))
 
 
 def append_once(store: KeyValueServiceStub, job: str) -> None:
@@ -99,7 +76,7 @@ def report(line: str) -> None:
 def main(addresses: list[str]) -> None:
     if not addresses or not all(":" in address for address in addresses):
         sys.exit("usage: python jobs.py HOST:PORT...")
-    store = connect(addresses)
+    store = KeyValueServiceStub(connect(addresses))
     threading.Thread(target=watch, args=[store], daemon=True).start()
     for line in sys.stdin:
         for job in line.split():
