@@ -1,6 +1,7 @@
 version: v2
 inputs:
   - proto_file: ../../proto/quorate/v1/key_value.proto
+  - proto_file: ../../proto/quorate/v1/lock.proto
 plugins:
   - local: [go, tool, protoc-gen-go]
     out: gen

@@ -1,0 +1,141 @@
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"quorate-example/cluster"
+	kv "quorate-example/gen/quorate/v1"
+)
+
+const (
+	// Short, so that a renewal that reaches a frozen node leaves time to try another.
+	callTimeout = time.Second
+	retryDelay  = 100 * time.Millisecond
+)
+
+// ErrLockLost means that the lease ran out, so another process may hold the lock.
+var ErrLockLost = errors.New("lock lost")
+
+// WithLock waits for a lock and renews it while work runs. Work must stop when its context is
+// cancelled, and should send the fencing token with every write that the lock protects.
+// The error matches ErrLockLost if the lease ran out before work returned.
+func WithLock(ctx context.Context, locks kv.LockServiceClient, name string, ttl time.Duration,
+	work func(ctx context.Context, token string) error) error {
+	held, err := acquire(ctx, locks, name, ttl)
+	if err != nil {
+		return err
+	}
+	defer held.release(ctx)
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	go func() {
+		for sleep(ctx, held.remaining()/3) && held.renew(ctx, held.remaining()) {
+		}
+		cancel(ErrLockLost)
+	}()
+	check := func() {
+		if held.remaining() <= 0 {
+			cancel(ErrLockLost)
+		}
+	}
+	err = work(checkedContext{ctx, check}, held.token)
+	if check(); context.Cause(ctx) == ErrLockLost {
+		return errors.Join(ErrLockLost, err)
+	}
+	return err
+}
+
+// checkedContext reads the clock on every use. After a freeze, the work may run before any timer.
+type checkedContext struct {
+	context.Context
+	check func()
+}
+
+func (c checkedContext) Done() <-chan struct{} { c.check(); return c.Context.Done() }
+func (c checkedContext) Err() error            { c.check(); return c.Context.Err() }
+
+type lease struct {
+	locks      kv.LockServiceClient
+	id, token  string
+	validUntil atomic.Pointer[time.Time]
+}
+
+func acquire(ctx context.Context, locks kv.LockServiceClient, name string, ttl time.Duration) (*lease, error) {
+	// Retries send the same WaiterId, which keeps their place in the queue.
+	request := &kv.AcquireRequest{Name: name, Ttl: durationpb.New(ttl), WaiterId: rand.Text()}
+	for {
+		sent := time.Now()
+		grant, err := receiveGrant(ctx, locks, request)
+		if err == nil {
+			held := &lease{locks: locks, id: grant.Lease, token: grant.Token}
+			held.extend(sent, grant.ValidFor)
+			// After a wait, the grant has no ValidFor, and only a renewal shows that it still holds.
+			if held.remaining() > 0 || held.renew(ctx, ttl) {
+				return held, nil
+			}
+			held.release(ctx)
+		} else if ctx.Err() == nil && !cluster.IsTransient(err) {
+			return nil, err
+		}
+		if !sleep(ctx, retryDelay) {
+			return nil, ctx.Err()
+		}
+	}
+}
+
+func receiveGrant(ctx context.Context, locks kv.LockServiceClient, request *kv.AcquireRequest) (*kv.AcquireResponse, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // Frees the stream.
+	stream, err := locks.Acquire(ctx, request)
+	if err != nil {
+		return nil, err
+	}
+	return stream.Recv()
+}
+
+// extend counts from before the request was sent, on the monotonic clock. An unset validFor is 0.
+func (l *lease) extend(sent time.Time, validFor *durationpb.Duration) {
+	l.validUntil.Store(new(sent.Add(validFor.AsDuration())))
+}
+
+func (l *lease) remaining() time.Duration { return time.Until(*l.validUntil.Load()) }
+
+// renew retries until a node responds or the timeout passes. Each try goes to the next node.
+func (l *lease) renew(ctx context.Context, timeout time.Duration) bool {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	for {
+		sent := time.Now()
+		try, cancelTry := context.WithTimeout(ctx, callTimeout)
+		response, err := l.locks.Renew(try, &kv.RenewRequest{Lease: l.id})
+		cancelTry()
+		if err == nil {
+			l.extend(sent, response.ValidFor)
+			return response.GetHeld()
+		}
+		if !sleep(ctx, retryDelay) {
+			return false
+		}
+	}
+}
+
+func (l *lease) release(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
+	defer cancel()
+	_, _ = l.locks.Release(ctx, &kv.ReleaseRequest{Lease: l.id}) // The TTL frees the lock anyway.
+}
+
+// sleep reports whether ctx is still active afterwards.
+func sleep(ctx context.Context, duration time.Duration) bool {
+	select {
+	case <-ctx.Done():
+	case <-time.After(duration):
+	}
+	return ctx.Err() == nil
+}
