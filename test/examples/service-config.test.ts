@@ -14,11 +14,11 @@ import { checkout } from '../support/installation.ts';
 const config = readFileSync(join(checkout, 'deploy/grpc/service-config.json'), 'utf8');
 
 describe('the gRPC service config', () => {
-  it('retries read-only methods and no others', () => {
+  it('retries read-only methods, lock calls and no others', () => {
     const retried = (JSON.parse(config) as ServiceConfig).methodConfig
       .filter(({ retryPolicy, hedgingPolicy }) => retryPolicy ?? hedgingPolicy)
       .flatMap(({ name }) => name.map(({ method }) => method));
-    assert.deepEqual(retried, ['Get', 'List', 'Watch']);
+    assert.deepEqual(retried, ['Get', 'Renew', 'Release', 'List', 'Watch', 'Acquire']);
   });
 
   it('balances reads and retries those that reach a partitioned node', async (context) => {
