@@ -10,6 +10,7 @@ import (
 	"log"
 	"os"
 	"strings"
+	"time"
 
 	"google.golang.org/grpc/status"
 
@@ -34,12 +35,14 @@ func main() {
 		request := &kv.IncrementRequest{KeyForm: &kv.IncrementRequest_TextKey{TextKey: "example/words/" + word}}
 		calls = append(calls, &kv.PipelineCall{Request: &kv.PipelineCall_Increment{Increment: request}, TimeoutMs: 30_000})
 	}
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
+	defer cancel()
 	failures := 0
-	err = RunPipeline(context.Background(), kv.NewKeyValueServiceClient(connection), calls,
+	err = RunPipeline(ctx, kv.NewKeyValueServiceClient(connection), calls,
 		func(call *kv.PipelineCall, answer *kv.PipelineAnswer) {
 			key := call.GetIncrement().GetTextKey()
 			if err := status.ErrorProto(answer.GetError()); err != nil {
-				failures++ // Not resent, because a failed increment may have been applied.
+				failures++
 				fmt.Println(key, "failed:", err)
 			} else {
 				fmt.Println(key, answer.GetIncrement().GetValue())

@@ -7,6 +7,10 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/genproto/googleapis/rpc/errdetails"
+	"google.golang.org/grpc/status"
+
+	"quorate-example/cluster"
 	kv "quorate-example/gen/quorate/v1"
 )
 
@@ -14,7 +18,8 @@ import (
 const callsPerMessage = 100
 
 // RunPipeline executes each call at most once, in any order, and sets its ID to its index.
-// It passes each response to onAnswer, which must check GetError: calls fail independently.
+// It resends calls that a node did not execute until ctx ends, and passes every other response
+// to onAnswer, which must check GetError: calls fail independently.
 // If RunPipeline returns an error, writes without a response may have been applied.
 func RunPipeline(ctx context.Context, store kv.KeyValueServiceClient, calls []*kv.PipelineCall,
 	onAnswer func(*kv.PipelineCall, *kv.PipelineAnswer)) error {
@@ -24,8 +29,10 @@ func RunPipeline(ctx context.Context, store kv.KeyValueServiceClient, calls []*k
 	answered := make([]bool, len(calls))
 	for pending := calls; ; time.Sleep(100 * time.Millisecond) {
 		err := runStream(ctx, store, pending, func(answer *kv.PipelineAnswer) {
-			answered[answer.Id] = true
-			onAnswer(calls[answer.Id], answer)
+			if !isSafeToResend(answer) {
+				answered[answer.Id] = true
+				onAnswer(calls[answer.Id], answer)
+			}
 		})
 		pending = slices.DeleteFunc(slices.Clone(pending), func(call *kv.PipelineCall) bool { return answered[call.Id] })
 		if len(pending) == 0 {
@@ -36,6 +43,20 @@ func RunPipeline(ctx context.Context, store kv.KeyValueServiceClient, calls []*k
 		}
 		// A node that shuts down ends the stream with OK, and has not executed the remaining calls.
 	}
+}
+
+// isSafeToResend reports whether a node rejected the call for a transient reason, without applying it.
+func isSafeToResend(answer *kv.PipelineAnswer) bool {
+	if answer.GetError() == nil {
+		return false
+	}
+	failure := status.FromProto(answer.GetError())
+	for _, detail := range failure.Details() {
+		if info, ok := detail.(*errdetails.ErrorInfo); ok {
+			return info.Metadata["mayHaveApplied"] == "false" && cluster.IsTransient(failure.Err())
+		}
+	}
+	return false
 }
 
 // runStream returns nil if the stream ends with OK.
