@@ -3,14 +3,26 @@ import assert from 'node:assert/strict';
 import { cpSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, it } from 'node:test';
+import { pathToFileURL } from 'node:url';
 import { checkout, outputOf } from '../support/installation.ts';
 import { temporaryFolder } from '../support/processes.ts';
+import { releaseProgram } from '../upgrade/release-build.ts';
 import { checkFailover } from './failover.ts';
+import type { ProgramCommand } from './jobs-program.ts';
+import { checkContention } from './lock-contention.ts';
+import { checkFreezes } from './lock-freezes.ts';
+import { checkPipeline } from './pipeline.ts';
 
 const folder = temporaryFolder();
 after(() => folder.remove());
 
-it('Python survives killed nodes without applying a write twice', async (context) => {
+/** Runs `prepare` for the first test that needs its result. */
+function lazily<T>(prepare: () => Promise<T>): () => Promise<T> {
+  let result: Promise<T> | undefined;
+  return () => (result ??= prepare());
+}
+
+const python = lazily(async () => {
   const cwd = join(checkout, 'examples/python');
   const environment = join(folder.path, 'venv');
   const program = join(environment, 'bin/python');
@@ -18,17 +30,48 @@ it('Python survives killed nodes without applying a write twice', async (context
   await outputOf(cwd, ['python3', '-m', 'venv', environment]);
   await outputOf(cwd, [program, '-m', 'pip', 'install', '--no-compile', '-r', 'requirements.txt']);
   const flags = ['-I../../proto', '-I../../third_party', '--python_out=.', '--grpc_python_out=.'];
-  await outputOf(cwd, [program, '-m', 'grpc_tools.protoc', ...flags, 'quorate/v1/key_value.proto']);
-  await checkFailover(context, { program, args: ['jobs.py'], cwd });
+  const files = ['quorate/v1/key_value.proto', 'quorate/v1/lock.proto'];
+  await outputOf(cwd, [program, '-m', 'grpc_tools.protoc', ...flags, ...files]);
+  const command = (script: string) => ({ program, args: [script], cwd });
+  return { jobs: command('jobs.py'), lock: command('hold.py') };
 });
 
-it('Go survives killed nodes without applying a write twice', async (context) => {
+const go = lazily(async () => {
   const cwd = join(checkout, 'examples/go');
-  const program = join(folder.path, 'jobs');
-  process.stderr.write('Building the Go example; the first build can take minutes...\n');
+  process.stderr.write('Building the Go examples; the first build can take minutes...\n');
   await outputOf(cwd, ['go', 'generate']);
-  await outputOf(cwd, ['go', 'build', '-o', program]);
-  await checkFailover(context, { program, args: [], cwd });
+  await outputOf(cwd, ['go', 'build', '-o', folder.path, './...']);
+  const command = (name: string) => ({ program: join(folder.path, name), args: [], cwd });
+  return { jobs: command('quorate-example'), lock: command('lock'), pipeline: command('pipeline') };
+});
+
+function typescriptLock(client: URL): ProgramCommand {
+  const args = [join(import.meta.dirname, 'hold-main.js'), client.href];
+  return { program: process.execPath, args, cwd: checkout };
+}
+
+for (const [language, examples] of Object.entries({ Python: python, Go: go })) {
+  it(`${language} survives killed nodes without applying a write twice`, async (context) =>
+    checkFailover(context, (await examples()).jobs));
+
+  it(`${language} keeps a lock while a node is frozen, and loses it while frozen itself`, async (context) =>
+    checkFreezes(context, (await examples()).lock));
+}
+
+it('Go resends the pipelined calls that a stopping node did not execute', async (context) =>
+  checkPipeline(context, (await go()).pipeline, 'SIGTERM'));
+
+it('Go reports the pipelined calls that a killed node left unanswered', async (context) =>
+  checkPipeline(context, (await go()).pipeline, 'SIGKILL'));
+
+it('Python, Go and two TypeScript releases contend for one lock while nodes are killed', async (context) => {
+  const oldProgram = pathToFileURL(releaseProgram('fbc268d'));
+  await checkContention(context, {
+    Python: (await python()).lock,
+    Go: (await go()).lock,
+    TypeScript: typescriptLock(new URL('../../src/client/index.js', import.meta.url)),
+    fbc268d: typescriptLock(new URL('../client/index.js', oldProgram)),
+  });
 });
 
 it('OpenTelemetry records client calls as spans', async () => {
