@@ -31,6 +31,7 @@ const help = `npm run bench:workloads -- [options]: compares Quorate with etcd o
   --clients A,B      grpc-go, node (the typed client and the etcd3 package); both
   --variant="FLAGS"  also measure a Quorate cluster with these node flags, such as
                      --variant="--workers 2"; repeatable
+  --baseline DIR     also measure the built checkout in DIR; repeatable
   --out DIR          write DIR/benchmark.md and DIR/images/benchmark.svg
   --json             print the result as JSON
 
@@ -49,6 +50,7 @@ await runMain(process.argv.includes('--help') ? help : undefined, async (signal)
       workloads: { type: 'string', default: keyWorkloadNames.join(',') },
       clients: { type: 'string', default: clientNames.join(',') },
       variant: { type: 'string', multiple: true },
+      baseline: { type: 'string', multiple: true },
       out: { type: 'string' },
       json: { type: 'boolean' },
     },
@@ -62,6 +64,7 @@ await runMain(process.argv.includes('--help') ? help : undefined, async (signal)
     workloads: readChoices(values.workloads, workloadNames, '--workloads'),
     clients: readChoices(values.clients, clientNames, '--clients'),
     variants: values.variant ?? [],
+    baselines: values.baseline ?? [],
   };
   if (settings.clients.includes('node') && settings.workloads.some((name) => workloads[name].lock))
     throw new QuorateError('CONFIGURATION', {}, 'the lock workloads need --clients grpc-go');

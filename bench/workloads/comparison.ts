@@ -1,4 +1,5 @@
 /** Starts equally sized Quorate and etcd clusters, loads the same keys, and measures them in turns. */
+import { basename } from 'node:path';
 import { Etcd3 } from 'etcd3';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import { say } from '../../src/cli/framework/terminal.ts';
@@ -80,7 +81,7 @@ async function warmUp(
 
 async function startContenders(
   scope: RunScope,
-  { nodes, variants }: WorkloadSettings,
+  { nodes, variants, baselines }: WorkloadSettings,
 ): Promise<readonly Contender[]> {
   const etcd = await startEtcd(scope.clock, scope.folder, nodes);
   if (typeof etcd === 'string') throw new QuorateError('CONFIGURATION', {}, etcd);
@@ -91,6 +92,10 @@ async function startContenders(
   for (const flags of new Set(['', ...variants])) {
     const cluster = await startBuild(scope, { directory: thisBuild, nodes, flags });
     contenders.push({ ...cluster, name: `Quorate ${flags}`.trim(), store: 'quorate' });
+  }
+  for (const directory of baselines) {
+    const cluster = await startBuild(scope, { directory, nodes, flags: '' });
+    contenders.push({ ...cluster, name: `Quorate ${basename(directory)}`, store: 'quorate' });
   }
   const client = {
     get: (key: string) => etcd3.get(key).string(),

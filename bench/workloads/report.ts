@@ -16,6 +16,8 @@ export interface WorkloadSettings {
   readonly workloads: readonly WorkloadName[];
   /** Node flags of additional Quorate clusters. */
   readonly variants: readonly string[];
+  /** Directories of other builds. */
+  readonly baselines: readonly string[];
 }
 
 interface Scenario {
@@ -58,6 +60,7 @@ const columns: readonly Column<WorkloadResult>[] = [
   { head: 'callers', cell: ({ callers }) => callers },
   { head: 'cluster', cell: ({ cluster }) => cluster, isText: true },
   { head: '× etcd', cell: ({ ratio }) => ratio, digits: 2 },
+  { head: 'CPU µs/op', cell: ({ nodeCpuMicros }) => nodeCpuMicros },
   ...summaryColumns,
 ];
 
@@ -79,6 +82,7 @@ export function formatWorkloads(
 - Flags and consistency levels are the defaults unless shown. etcd has a larger storage quota and logs only errors.
 - put and get use uniformly random keys. The YCSB mixes use Zipfian keys (exponent 0.99): A has 50% reads and 50% writes, B 95% reads and 5% writes, and F 50% reads and 50% read-modify-writes (a get, then an unconditional put).
 - Each caller waits for its response, and every value read is checked.
+- CPU is the time of all server processes per successful operation.
 - Each row is measured for ${rounds} × ${seconds} s. Clusters take turns, in reverse order every second round.
 ${summaryNotes()}`;
 }
