@@ -8,6 +8,10 @@ export const keyBytesMax = 1_024;
 export const valueBytesMax = mebibyte;
 /** Ten years of 365 days. */
 export const ttlMsMax = 3_650 * 86_400_000;
+/** The year 2000. An earlier expiry time is a mistake, such as seconds given as milliseconds. */
+export const expireTimeMsMin = 946_684_800_000;
+/** Protobuf JSON timestamps end with the year 9999. A later one would fail every JSON watch. */
+export const expireTimeMsMax = 253_402_300_799_999;
 
 /** The timeout of a request that does not specify one. */
 export const timeoutMsDefault = 2_000;

@@ -11,6 +11,7 @@ export const rarePaths = [
   'cas: outcome of an attempt is forgotten',
   'cas: chain starts at the baseline',
   'cas: lease outlasts its expiry time',
+  'expire: key changes between read and write',
   'founding: baseline follows a rollback',
   'founding: node needs a seed',
   'gc: full replica skips a record',

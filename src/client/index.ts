@@ -11,12 +11,16 @@ export type {
   CallOptions,
   ConnectOptions,
   DeleteCondition,
+  ExpiringKeyView,
   ExplainOptions,
+  GetManyOptions,
   Key,
   KeyView,
   PutCondition,
   PutOptions,
+  UpdateOptions,
   ViewOptions,
+  WriteOptions,
 } from './keys/key-view.ts';
 export type { Mirror, MirrorChange } from './keys/mirror.ts';
 export type {

@@ -20,13 +20,17 @@ import type {
   CallOptions,
   ConnectOptions,
   DeleteCondition,
+  ExpiringKeyView,
   ExplainOptions,
+  GetManyOptions,
   Key,
   KeyView,
   NoCondition,
   PutCondition,
   PutOptions,
+  UpdateOptions,
   ViewOptions,
+  WriteOptions,
 } from './keys/key-view.ts';
 import type { Mirror } from './keys/mirror.ts';
 import type {
@@ -140,7 +144,7 @@ export class QuorateClient implements AsyncDisposable {
    *     const users = client.view(json<User>(), { prefix: 'user:' });
    *     await users.put('42', { name: 'Ada' });   // the key "user:42"
    */
-  view<T>(codec: Codec<T>, options: ViewOptions = {}): KeyView<T> {
+  view<T>(codec: Codec<T>, options: ViewOptions = {}): ExpiringKeyView<T> {
     checkCodec(codec);
     const checked = checkOptions(options, viewOptions);
     warnOfIgnoredTtl('view', options);
@@ -183,14 +187,39 @@ export class QuorateClient implements AsyncDisposable {
 
   /**
    * Returns the values of `keys` in the same order, with `undefined` for absent keys. Each key is
-   * read independently.
+   * read independently, unless `consistent` is set.
    *
    *     const [name, age] = await client.getMany(['name', 'age']);
    *
    * @throws QuorateError
    */
-  getMany<T = unknown>(keys: readonly Key[], options?: CallOptions): Promise<(T | undefined)[]> {
+  getMany<T = unknown>(keys: readonly Key[], options?: GetManyOptions): Promise<(T | undefined)[]> {
     return this.#values.getMany(keys, options) as Promise<(T | undefined)[]>;
+  }
+
+  /** Returns whether a key has a value. @throws QuorateError */
+  exists(key: Key, options?: CallOptions): Promise<boolean> {
+    return this.#values.exists(key, options);
+  }
+
+  /**
+   * Returns a key's remaining lifetime in milliseconds by this machine's clock: `Infinity` if it
+   * never expires, and `undefined` if it is absent.
+   *
+   * @throws QuorateError
+   */
+  ttl(key: Key, options?: CallOptions): Promise<number | undefined> {
+    return this.#values.ttl(key, options);
+  }
+
+  /**
+   * Atomically sets a key's TTL, or removes it if `ttlMs` is `Infinity`. The value is unchanged.
+   *
+   * @returns false if the key is absent or has expired.
+   * @throws QuorateError with `mayHaveApplied` set if the outcome is unknown.
+   */
+  expire(key: Key, ttlMs: number, options?: CallOptions): Promise<boolean> {
+    return this.#values.expire(key, ttlMs, options);
   }
 
   /**
@@ -266,7 +295,7 @@ export class QuorateClient implements AsyncDisposable {
   put(
     key: Key,
     value: AnyValue,
-    options: PutOptions & PutCondition,
+    options: WriteOptions & PutCondition,
   ): Promise<WriteOutcome<UntypedValue>>;
   /**
    * Stores a string, `Uint8Array` or JSON value. Rejects values that would not survive a JSON round
@@ -274,8 +303,8 @@ export class QuorateClient implements AsyncDisposable {
    *
    * @throws QuorateError with `mayHaveApplied` set if the outcome is unknown.
    */
-  put(key: Key, value: AnyValue, options?: PutOptions & NoCondition): Promise<Written>;
-  put(key: Key, value: AnyValue, options?: PutOptions): Promise<Written | WriteOutcome<unknown>> {
+  put(key: Key, value: AnyValue, options?: WriteOptions & NoCondition): Promise<Written>;
+  put(key: Key, value: AnyValue, options?: WriteOptions): Promise<Written | WriteOutcome<unknown>> {
     return this.#values.put(key, value, options);
   }
 
@@ -308,13 +337,13 @@ export class QuorateClient implements AsyncDisposable {
    *
    * @param change receives `undefined` if the key is absent, and may be called several times. If it
    * throws, the update rejects with that error and stores nothing.
-   * @param options as for a put. Without `ttlMs`, the new value never expires.
+   * @param options without `keepTtl`, `ttlMs` or `expireTimeMs`, the new value never expires.
    * @throws QuorateError with `mayHaveApplied` set if the outcome is unknown.
    */
   update<T extends AnyValue>(
     key: Key,
     change: (value: T | undefined) => T | Promise<T>,
-    options?: PutOptions,
+    options?: UpdateOptions,
   ): Promise<Written & { readonly value: T }> {
     const view = this.#values as KeyView<T>;
     return view.update(key, change, options);

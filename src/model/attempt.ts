@@ -1,3 +1,4 @@
+import { expireTimeMsMax } from '../base/limits.ts';
 import {
   batchSizeMax,
   formatVersion,
@@ -86,9 +87,6 @@ function parseWithoutShare(text: string): Attempt | undefined {
     sum: number ? { kind: kind as ValueKind, number: BigInt(number) } : undefined,
   };
 }
-
-/** Protobuf JSON timestamps end with the year 9999. A later one would fail every JSON watch. */
-const expireTimeMsMax = 253_402_300_799_999;
 
 /** No key is written that often. */
 const numberMax = 2 ** 48;

@@ -42,7 +42,7 @@ export interface ReadRequest extends RequestBase {
 /** A put, or a delete if `value` is `undefined`. */
 export interface WriteRequest extends RequestBase {
   readonly value: Value | undefined;
-  /** How long the value lives, in whole milliseconds over 0; without it, the value never expires. */
+  /** How long the value lives, in whole milliseconds over 0. Overrides the value's own expiry time. */
   readonly ttlMs?: number | undefined;
   /**
    * The original version of a restored record, which also keeps its expiry time. Replicas keep any
@@ -64,6 +64,12 @@ export interface ConditionalRequest extends RequestBase {
   readonly isInsisting?: boolean | undefined;
 }
 
+/** A change of a key's TTL. Requires QUORUM or ALL. */
+export interface ExpireRequest extends RequestBase {
+  /** `undefined` removes the TTL. */
+  readonly ttlMs: number | undefined;
+}
+
 /** What a conditional write does. */
 export type ConditionalChange =
   | {
@@ -72,6 +78,8 @@ export type ConditionalChange =
       /** The new value; `undefined` deletes the key. */
       readonly value: Value | undefined;
       readonly ttlMs?: number | undefined;
+      /** Also requires that the replaced value has not expired when the write is proposed. */
+      readonly requiresLiveValue?: boolean;
     }
   | {
       readonly kind: 'add';
@@ -85,6 +93,7 @@ export type ConditionalChange =
 /** A request as a client sends it, by the name of its method; the context comes with the call. */
 export type KeyRequest =
   | ({ readonly kind: 'get' } & Omit<ReadRequest, keyof CallContext>)
+  | ({ readonly kind: 'expire' } & Omit<ExpireRequest, keyof CallContext>)
   | ({ readonly kind: 'put' | 'delete' } & Omit<WriteRequest, keyof CallContext>)
   | ({ readonly kind: 'put' | 'delete' | 'increment' } & Omit<
       ConditionalRequest,

@@ -10,6 +10,15 @@ export function parseTime(text: string): number | undefined {
   return formatTime(realtimeMs) === text ? realtimeMs : undefined;
 }
 
+/** Parses an ISO 8601 time with a zone, such as `2030-01-31T12:00:00Z`; `undefined` if invalid. */
+export function parseZonedTime(text: string): number | undefined {
+  const [, day] = /^(\d{4}-\d\d-\d\d)[T ][\d:.]+(Z|[+-]\d\d:?\d\d)$/.exec(text) ?? [];
+  // `Date.parse` alone would accept February 30 as a day in March.
+  if (parseTime(`${day}T00:00:00.000Z`) === undefined) return undefined;
+  const realtimeMs = Date.parse(text);
+  return Number.isNaN(realtimeMs) ? undefined : realtimeMs;
+}
+
 /** Parses a certificate time such as `Dec 17 15:37:09 2027 GMT`. */
 export function parseCertificateTime(text: string): number {
   return Date.parse(text);

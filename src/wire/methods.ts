@@ -6,7 +6,7 @@ import { encodeRequest } from './outgoing-request.ts';
 import { decodeStrictly, type StrictDecoder } from './protobuf.ts';
 import { decodeList, decodeWatch, encodeWatchEvents } from './range-proto.ts';
 import { decodeRequest, type KeyRequestKind } from './request-codec.ts';
-import { encodeResult, encodeSum } from './result-codec.ts';
+import { encodeExpiry, encodeResult, encodeSum } from './result-codec.ts';
 
 /**
  * An entry in the method table, the single definition of each public method: its generated path and
@@ -49,6 +49,7 @@ export const methods = {
     responseSerialize: encodeSum,
     ...write,
   },
+  expire: { ...keyValue.expire, ...keyCodec('expire'), responseSerialize: encodeExpiry, ...write },
   list: {
     ...keyValue.list,
     requestDeserialize: decodeList,

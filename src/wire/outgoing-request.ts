@@ -4,6 +4,8 @@
  */
 import type { BinaryWriter } from '@bufbuild/protobuf/wire';
 import { Duration } from '../../generated/google/protobuf/duration.ts';
+import { Timestamp } from '../../generated/google/protobuf/timestamp.ts';
+import { ttlMsMax } from '../base/limits.ts';
 import type { ConsistencyLevel } from '../model/consistency-level.ts';
 import type { KeyRequest } from '../model/request.ts';
 import { outgoingKey, type PlainKey, type WireKeySpelling } from './key-proto.ts';
@@ -11,14 +13,17 @@ import { levelToWire } from './level-proto.ts';
 import { bytes, encodeMessage, varint } from './protobuf.ts';
 import { wholeTtl } from './ttl-proto.ts';
 import type { OutgoingValue } from './value-proto.ts';
-import { durationToWire } from './version-proto.ts';
+import { durationToWire, timestampToWire } from './version-proto.ts';
 
 export interface OutgoingRequest {
   readonly kind: KeyRequest['kind'];
   readonly key: PlainKey;
   /** Set only for a put. */
   readonly value: OutgoingValue | undefined;
+  /** For an expire, `undefined` removes the TTL. */
   readonly ttlMs: number | undefined;
+  /** Set only for a put, which must also have `ttlMs` for nodes that ignore this field. */
+  readonly expireTimeMs?: number;
   readonly level: ConsistencyLevel;
   readonly isExplained: boolean;
   /** Set for a conditional write or an increment. */
@@ -71,20 +76,28 @@ export function outgoingRequest(
   };
 }
 
+/** Gives a put an absolute expiry time. Nodes up to 0.2.0 ignore it and use the accompanying TTL. */
+export function expiringAt(put: OutgoingRequest, timeMs: number, nowMs: number): OutgoingRequest {
+  const expireTimeMs = Math.ceil(timeMs);
+  const ttlMs = Math.min(Math.max(1, Math.ceil(expireTimeMs - nowMs)), ttlMsMax);
+  return { ...put, ttlMs, expireTimeMs };
+}
+
 /** Encodes a request for a unary call. */
 export function encodeRequest(request: OutgoingRequest): Buffer {
   return encodeMessage((writer) => writeRequest(writer, request));
 }
 
 /**
- * Field numbers by request kind; 0 if the kind has no such field. `state` is `if_absent` or
- * `if_present`.
+ * Field numbers by request kind; 0 if the kind has no such field. `state` is `if_absent`,
+ * `if_present` or `persist`.
  */
 const fields = {
   get: { level: 4, explain: 5, ttl: 0, state: 0, version: 0, requestId: 0, attempt: 0 },
   put: { level: 7, explain: 10, ttl: 8, state: 11, version: 12, requestId: 9, attempt: 13 },
   delete: { level: 4, explain: 6, ttl: 0, state: 7, version: 8, requestId: 5, attempt: 9 },
   increment: { level: 5, explain: 9, ttl: 6, state: 0, version: 0, requestId: 7, attempt: 8 },
+  expire: { level: 6, explain: 7, ttl: 4, state: 5, version: 0, requestId: 0, attempt: 0 },
 } as const;
 
 /** Writes the fields of a request, without a tag or length prefix. */
@@ -100,6 +113,9 @@ export function writeRequest(writer: BinaryWriter, request: OutgoingRequest): vo
   writer.uint32(varint(numbers.level)).uint32(levelToWire(level));
   if (ttlMs !== undefined) {
     Duration.encode(durationToWire(ttlMs), writer.uint32(bytes(numbers.ttl)).fork()).join();
+  } else if (kind === 'expire') writer.uint32(varint(numbers.state)).bool(true);
+  if (request.expireTimeMs !== undefined) {
+    Timestamp.encode(timestampToWire(request.expireTimeMs), writer.uint32(bytes(14)).fork()).join();
   }
   if (request.isExplained) writer.uint32(varint(numbers.explain)).bool(true);
   if (request.conditional !== undefined) writeConditional(writer, kind, request.conditional);

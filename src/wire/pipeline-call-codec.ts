@@ -8,8 +8,23 @@ import { bytes, strictReader, varint } from './protobuf.ts';
 import { decodeRequest, decodeRequestIn, type KeyRequestKind } from './request-codec.ts';
 
 const callTag = bytes(1);
-const kinds = [undefined, undefined, 'get', 'put', 'delete', undefined, 'increment'] as const;
-const kindTags = { get: bytes(2), put: bytes(3), delete: bytes(4), increment: bytes(6) } as const;
+const kinds = [
+  undefined,
+  undefined,
+  'get',
+  'put',
+  'delete',
+  undefined,
+  'increment',
+  'expire',
+] as const;
+const kindTags = {
+  get: bytes(2),
+  put: bytes(3),
+  delete: bytes(4),
+  increment: bytes(6),
+  expire: bytes(7),
+} as const;
 
 /** A received call whose request is not yet decoded. */
 export interface PipelineCall {
@@ -81,7 +96,7 @@ export class PipelineCallReader {
     earlier: readonly Buffer[] | undefined,
   ): KeyRequest {
     if (kind === undefined) {
-      const message = 'no request: set one of get, put, delete and increment';
+      const message = 'no request: set one of get, put, delete, increment and expire';
       throw QuorateError.invalid('request', message);
     }
     if (earlier !== undefined) {

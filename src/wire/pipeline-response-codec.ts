@@ -4,6 +4,7 @@
  */
 import { BinaryReader, type BinaryWriter } from '@bufbuild/protobuf/wire';
 import {
+  ExpireResponse,
   GetResponse,
   IncrementResponse,
   PutResponse,
@@ -13,7 +14,7 @@ import type { QuorateError } from '../base/quorate-error.ts';
 import { errorFromStatus, errorToWire } from './error-status.ts';
 import { bytes, encodeMessage, varint } from './protobuf.ts';
 import type { KeyRequestKind } from './request-codec.ts';
-import { type KeyResult, writeResult, writeSum } from './result-codec.ts';
+import { type KeyResult, writeExpiry, writeResult, writeSum } from './result-codec.ts';
 import { type PlainValue, plainFromResponse } from './value-proto.ts';
 
 const responseTag = bytes(1);
@@ -24,6 +25,7 @@ const tags = {
   delete: bytes(4),
   error: bytes(5),
   increment: bytes(6),
+  expire: bytes(7),
 } as const;
 
 /** The result or error of one call. */
@@ -58,17 +60,20 @@ function writeResponse(writer: BinaryWriter, response: PipelineAnswer): void {
   if (response.kind === 'error') writer.raw(errorToWire(response.error).details);
   else if (response.kind === 'increment' && 'isApplied' in response.result) {
     writeSum(writer, response.result);
+  } else if (response.kind === 'expire' && 'isApplied' in response.result) {
+    writeExpiry(writer, response.result);
   } else writeResult(writer, response.result);
   writer.join().join();
 }
 
-type ResponseKind = 'read' | 'written' | 'sum' | 'error';
+type ResponseKind = 'read' | 'written' | 'sum' | 'expiry' | 'error';
 
 const kindsByTag: Readonly<Record<number, ResponseKind>> = {
   [tags.get]: 'read',
   [tags.put]: 'written',
   [tags.delete]: 'written',
   [tags.increment]: 'sum',
+  [tags.expire]: 'expiry',
   [tags.error]: 'error',
 };
 
@@ -140,6 +145,11 @@ export class PipelineResponseReader {
   /** Decodes an increment response. */
   sum(): IncrementResponse {
     return IncrementResponse.decode(this.#body());
+  }
+
+  /** Decodes an expire response. */
+  expiry(): ExpireResponse {
+    return ExpireResponse.decode(this.#body());
   }
 
   /** Decodes an error. @param isWrite the default for `mayHaveApplied`. */

@@ -1,5 +1,5 @@
 /**
- * Decodes Get, Put, Delete and Increment requests. A plain request has only a key, a level and a
+ * Decodes the requests for a single key. A plain request has only a key, a level and a
  * text or binary value; a fast path decodes it as views into the message. The generated decoder
  * handles everything else, including all invalid requests. A test checks that both paths agree.
  */
@@ -8,6 +8,7 @@ import { isUtf8 } from 'node:buffer';
 import type { BinaryReader } from '@bufbuild/protobuf/wire';
 import {
   DeleteRequest,
+  ExpireRequest,
   GetRequest,
   IncrementRequest,
   PutRequest,
@@ -16,7 +17,7 @@ import { encodeText } from '../base/bytes.ts';
 import { valueBytesMax } from '../base/limits.ts';
 import { QuorateError } from '../base/quorate-error.ts';
 import type { KeyRequest, WriteRequest } from '../model/request.ts';
-import type { Value } from '../model/versioned-value.ts';
+import { expiringValue, type Value } from '../model/versioned-value.ts';
 import {
   checkLevel,
   checkUnconditional,
@@ -27,12 +28,12 @@ import { isKeyLength, keyFromWire } from './key-proto.ts';
 import { levelFromWire } from './level-proto.ts';
 import { requestShapes } from './message-shapes.ts';
 import { bytes, decodeStrictly, strictReader, varint } from './protobuf.ts';
-import { ttlFromWire } from './ttl-proto.ts';
+import { expireTimeFromWire, ttlFromWire } from './ttl-proto.ts';
 import { valueFromWire } from './value-proto.ts';
 
 export type KeyRequestKind = KeyRequest['kind'];
 /** The request kinds that have a fast path. */
-type PlainKind = Exclude<KeyRequestKind, 'increment'>;
+type PlainKind = Exclude<KeyRequestKind, 'increment' | 'expire'>;
 
 /** Field number of `consistency` by request kind. */
 const levelFields = { get: 4, put: 7, delete: 4 } as const;
@@ -56,7 +57,8 @@ export function decodeRequestIn(
 ): KeyRequest {
   const next = reader.pos;
   reader.pos = part.start;
-  const plain = kind === 'increment' ? undefined : readPlain(kind, reader, part.stop);
+  const plain =
+    kind === 'increment' || kind === 'expire' ? undefined : readPlain(kind, reader, part.stop);
   reader.pos = next;
   return plain ?? decodeWithGeneratedCode(kind, message.subarray(part.start, part.stop));
 }
@@ -65,12 +67,17 @@ export function decodeRequestIn(
 export function decodeWithGeneratedCode(kind: KeyRequestKind, body: Buffer): KeyRequest {
   if (kind === 'get') return { kind, ...baseOf(decodeStrictly(GetRequest.decode, body)) };
   if (kind === 'increment') return decodeIncrement(body);
+  if (kind === 'expire') return decodeExpire(body);
   if (kind === 'delete') {
     return writeOf(kind, decodeStrictly(DeleteRequest.decode, body), { value: undefined });
   }
   const request = decodeStrictly(PutRequest.decode, body, requestShapes.put);
   const value = valueFromWire(request.valueForm);
-  return writeOf(kind, request, { value, ttlMs: ttlFromWire(request.ttl) });
+  const ttlMs = ttlFromWire(request.ttl);
+  const expireTimeMs = expireTimeFromWire(request.expireTime);
+  if (expireTimeMs === undefined) return writeOf(kind, request, { value, ttlMs });
+  // A `ttl` beside `expire_time` is meant for older nodes.
+  return writeOf(kind, request, { value: expiringValue(value, expireTimeMs) });
 }
 
 function writeOf(
@@ -105,7 +112,17 @@ function decodeIncrement(body: Buffer): KeyRequest {
   return { kind: 'increment', ...base, change, ...identity };
 }
 
-function baseOf(request: GetRequest | PutRequest | DeleteRequest | IncrementRequest) {
+function decodeExpire(body: Buffer): KeyRequest {
+  const request = decodeStrictly(ExpireRequest.decode, body, requestShapes.expire);
+  const base = baseOf(request);
+  checkLevel(base.level);
+  if (request.persist === (request.ttl !== undefined)) {
+    throw QuorateError.invalid('ttl', 'set exactly one of ttl and persist', 'INVALID_TTL');
+  }
+  return { kind: 'expire', ...base, ttlMs: ttlFromWire(request.ttl) };
+}
+
+function baseOf(request: GetRequest) {
   return {
     key: keyFromWire(request.keyForm),
     level: levelFromWire(request.consistency),

@@ -5,6 +5,7 @@
  */
 import type { BinaryWriter } from '@bufbuild/protobuf/wire';
 import {
+  ExpireResponse,
   GetResponse,
   IncrementResponse,
   PutResponse,
@@ -48,6 +49,22 @@ export function writeSum(writer: BinaryWriter, result: ConditionalResult): void 
     explanation: explanationToWire(explanation),
   };
   IncrementResponse.encode(sum, writer);
+}
+
+/** Encodes an ExpireResponse. */
+export function encodeExpiry(result: ConditionalResult): Buffer {
+  return encodeMessage((writer) => writeExpiry(writer, result));
+}
+
+export function writeExpiry(writer: BinaryWriter, result: ConditionalResult): void {
+  const record = result.isApplied ? result.record : undefined;
+  const response = {
+    found: result.isApplied,
+    version: formatVersion(record?.version),
+    expireTime: timestampToWire(record?.value?.expireTimeMs),
+    explanation: explanationToWire((result.isApplied ? result : result.current).explanation),
+  };
+  ExpireResponse.encode(response, writer);
 }
 
 function writeRead(writer: BinaryWriter, result: ReadResult): void {

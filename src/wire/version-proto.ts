@@ -9,6 +9,8 @@ export function writeTimeToWire(record: VersionedValue | undefined): Timestamp |
 }
 
 /** Converts Unix milliseconds to a Timestamp. */
+export function timestampToWire(ms: number): Timestamp;
+export function timestampToWire(ms: number | undefined): Timestamp | undefined;
 export function timestampToWire(ms: number | undefined): Timestamp | undefined {
   return ms === undefined ? undefined : splitMs(ms);
 }

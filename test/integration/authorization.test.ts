@@ -82,6 +82,8 @@ const requests = (key: string): Readonly<Record<string, unknown>> => ({
   Delete: { textKey: key },
   // Increment returns the sum, so it needs both read and write permission.
   Increment: { textKey: `${key}:count` },
+  // Expire reveals whether the key exists, so it needs both too.
+  Expire: { textKey: key, persist: true },
   List: { prefix: key },
   Watch: { prefix: key, includeCurrent: true },
   LocateKey: { textKey: key },
@@ -127,7 +129,8 @@ describe('each method', () => {
           continue;
         }
         const isAllowed =
-          allowed[method.verb].includes(who) && !(name.endsWith('Increment') && who !== 'an admin');
+          allowed[method.verb].includes(who) &&
+          !(/(Increment|Expire)$/.test(name) && who !== 'an admin');
         const refusal = await refusalOf(name, credentials(), 'cart:1');
         assert.equal(refusal, isAllowed ? undefined : expected, `${who}, ${name}`);
         // The role grants no access to other keys.

@@ -1,10 +1,8 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { clientCommands } from '../../src/cli/commands/client-commands.ts';
-import { rewriteWithTtl } from '../../src/cli/commands/rewrite-with-ttl.ts';
 import type { QuorateClient } from '../../src/client/quorate-client.ts';
 import { NodeClient } from '../../src/client/transport/node-client.ts';
-import { SystemClock } from '../../src/runtime/system-clock.ts';
 import { TestCluster } from '../../src/testing/index.ts';
 import { CliProcess } from '../support/processes.ts';
 import { runLine } from '../support/run-line.ts';
@@ -42,21 +40,6 @@ describe('everyday commands', () => {
       assert.equal(await output(`ttl ${type}`), 'never expires');
     });
   }
-
-  it('does not overwrite a concurrent write when changing a TTL', async (context) => {
-    const node = new NodeClient(server, { timeoutMs: 30_000 });
-    context.after(() => node.close());
-    for (const value of [
-      { kind: 'text', text: 'old' },
-      { kind: 'json', json: [1] },
-    ] as const) {
-      const { version } = await node.put('raced', value);
-      await client.put('raced', 'new');
-      const rewrite = { key: 'raced', value, version, ttlMs: 60_000, timeoutMs: 30_000 };
-      assert.equal(await rewriteWithTtl(new SystemClock(), node, rewrite), undefined);
-      assert.equal(await client.get('raced'), 'new');
-    }
-  });
 
   it('exits with 1 for the TTL of an absent key', async () => {
     for (const line of ['expire absent 1m', 'ttl absent']) assert.equal((await run(line)).code, 1);

@@ -89,6 +89,7 @@ export class SingleReplicaEngine implements EngineService {
     if (request.kind === 'get') {
       return { record: this.records.get(at), expireTimeMs: undefined, explanation };
     }
+    if (request.kind === 'expire') throw new Error('this engine has no TTLs');
     const version = { clock: ++this.#writes, node: this.node };
     if (!('change' in request)) {
       this.records.set(at, { version, value: request.value });

@@ -1,12 +1,14 @@
-/** Leases across clock steps on real nodes, with the client and the nodes of release fbc268d. */
+/** Leases across clock steps and TTL changes on real nodes, with the client and the nodes of release fbc268d. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
+import { clientCommands } from '../../src/cli/commands/client-commands.ts';
 import { QuorateClient } from '../../src/client/index.ts';
 import type { HeldLock } from '../../src/client/recipes/lease.ts';
 import { freePorts, ProcessCluster, until } from '../support/processes.ts';
+import { runLine } from '../support/run-line.ts';
 import { releaseProgram } from './release-build.ts';
 
 const oldProgram = releaseProgram('fbc268d');
@@ -80,5 +82,45 @@ describe('a lock of the 0.2.0 client', () => {
       for (const each of cluster.names) assert.equal(await take(each, 'lock:report'), false, each);
     }
     assert.equal(lock.signal.aborted, false);
+  });
+
+  // These use the nodes that the previous test rolled back.
+  describe('beside current programs on a 0.2.0 node', () => {
+    const options = { coordinator: 'replica0', timeoutMs: 20_000 };
+
+    for (const type of ['text/plain', 'application/json', 'application/octet-stream']) {
+      it(`the client and the CLI change the TTL of ${type}`, async (context) => {
+        const server = cluster.address('replica0');
+        const current = await QuorateClient.connect(targetOf(['replica0']), options);
+        context.after(() => current.close());
+        const expire = (ttl: string) =>
+          runLine(clientCommands, `expire ${type} ${ttl}`, { server, timeout: '20s' });
+        assert.equal(await current.expire(type, 600_000), false);
+        assert.equal((await expire('1h')).code, 1);
+        const body = '{"id": 12345678901234567890, "price": 1.10}';
+        const url = `http://${server}/v1/keys/${type}`;
+        await fetch(url, { method: 'PUT', headers: { 'content-type': type }, body });
+        for (const [change, expires] of [
+          [() => current.expire(type, 600_000), true],
+          [() => expire('never'), false],
+          [() => expire('1h'), true],
+          [() => current.expire(type, Infinity), false],
+        ] as const) {
+          await change();
+          const stored = await fetch(url);
+          assert.equal(await stored.text(), body);
+          assert.ok(stored.headers.get('content-type')?.startsWith(type));
+          assert.equal(stored.headers.has('quorate-expire-time'), expires);
+        }
+      });
+    }
+
+    it('an expiry time becomes a TTL', async (context) => {
+      const current = await QuorateClient.connect(targetOf(['replica0']), options);
+      context.after(() => current.close());
+      await current.put('absolute', 'x', { expireTimeMs: Date.now() + 600_000 });
+      const { writeTimeMs = 0, expireTimeMs = 0 } = await current.getEntry('absolute');
+      assert.ok(Math.abs(expireTimeMs - writeTimeMs - 600_000) < 5_000);
+    });
   });
 });

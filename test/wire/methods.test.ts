@@ -15,6 +15,7 @@ const writes = [
   'ChangeRing',
   'Delete',
   'DropHints',
+  'Expire',
   'ImportEntries',
   'Increment',
   'Pipeline',

@@ -5,6 +5,7 @@ import { BinaryWriter } from '@bufbuild/protobuf/wire';
 import fc from 'fast-check';
 import {
   DeleteRequest,
+  ExpireRequest,
   GetRequest,
   IncrementRequest,
   PipelineRequest,
@@ -40,7 +41,7 @@ const valueForm: fc.Arbitrary<ValueForm | undefined> = fc.oneof(
   fc.record({ $case: fc.constant('json' as const), value: fc.constantFrom(null, 1, [{ a: 'b' }]) }),
   fc.constant(undefined),
 );
-const kinds = ['get', 'put', 'delete', 'increment'] as const;
+const kinds = ['get', 'put', 'delete', 'increment', 'expire'] as const;
 const consistency = fc.nat(7) as fc.Arbitrary<0 | 1 | 2 | 3 | 4 | 5>;
 const explain = fc.boolean();
 const ttl = fc.option(fc.record({ seconds: fc.bigInt(-1n, 9n), nanos: fc.nat(2_000) }), {
@@ -75,6 +76,9 @@ const body = fc.oneof(
   fc
     .record({ keyForm, consistency, explain, ttl, by: fc.bigInt(-9n, 9n), ...identity })
     .map((sum) => ({ kind: 'increment' as const, encoded: IncrementRequest.encode(sum).finish() })),
+  fc
+    .record({ keyForm, consistency, explain, ttl, persist: fc.boolean() })
+    .map((ttl) => ({ kind: 'expire' as const, encoded: ExpireRequest.encode(ttl).finish() })),
   fc.record({ kind: fc.constantFrom(...kinds), encoded: fc.uint8Array() }),
 );
 
@@ -100,7 +104,7 @@ function plain(value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).map(([name, part]) => [name, plain(part)]));
 }
 
-const kindFields = { get: 2, put: 3, delete: 4, increment: 6 } as const;
+const kindFields = { get: 2, put: 3, delete: 4, increment: 6, expire: 7 } as const;
 
 describe('the calls of a pipeline', () => {
   it('decode or fail like the equivalent unary calls', () => {

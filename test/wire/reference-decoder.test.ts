@@ -59,9 +59,12 @@ const fragments = {
     { value: 'é' },
     { rawValue: 'AA==' },
     { ifAbsent: true },
+    { expireTime: '2030-01-31T12:00:00Z' },
+    { expireTime: '1970-01-01T00:00:00.5Z' },
   ],
   delete: [...keys, { ifPresent: true }, { ifVersion: '0000000000000001-a' }],
   increment: [...keys, ...ttls, { by: '-9007199254740993' }],
+  expire: [...keys, ...ttls, { persist: true }],
   list: [{ prefix: 'p' }, { range: { start: 'a' } }, { range: { end: 'z' } }, { limit: 3 }],
   watch: [{ prefix: 'p' }, { key: 7 }, { textKey: 'k' }, { includeCurrent: true }],
 } as const;

@@ -161,8 +161,8 @@ export interface PutRequest {
   consistency: Consistency_Level;
   /**
    * Time to live: positive, at most 3,650 days, rounded up to whole milliseconds. An expired key
-   * reads as absent at every level; reads within 500 ms of the expiry time may disagree. If unset,
-   * the value never expires, even if it replaces a value with a TTL.
+   * reads as absent at every level; reads within 500 ms of the expiry time may disagree. Without
+   * `ttl` or `expire_time`, the value never expires, even if it replaces a value with a TTL.
    */
   ttl:
     | Duration
@@ -199,6 +199,12 @@ export interface PutRequest {
    * outcome, and the write takes effect at most once.
    */
   attempt: string;
+  /**
+   * Absolute expiry time, in the years 2000 to 9999, rounded up to whole milliseconds. With a time
+   * in the past, the write succeeds and leaves the key absent. It takes precedence over `ttl`. Nodes
+   * up to 0.2.0 ignore it, so also send the remaining time as `ttl` until all nodes are upgraded.
+   */
+  expireTime?: Timestamp | undefined;
 }
 
 /** Reports that the required replicas stored the value, or that the condition failed. */
@@ -347,6 +353,48 @@ export interface IncrementResponse {
   /** Version of the new value. Versions are opaque strings, and a newer one compares greater. */
   version: string;
   /** Expiry time; unset if the counter has no TTL. */
+  expireTime:
+    | Timestamp
+    | undefined;
+  /** How each replica responded. Set if the request had `explain`. */
+  explanation: Explanation | undefined;
+}
+
+/** Sets or removes the TTL of one key. */
+export interface ExpireRequest {
+  /** The key. Forms that encode to the same bytes identify the same key. */
+  keyForm:
+    | //
+    /** A number, treated as its decimal text: 7 is the key "7". */
+    { $case: "key"; value: number }
+    | //
+    /** A text key, 1 to 1,024 bytes in UTF-8. */
+    { $case: "textKey"; value: string }
+    | //
+    /** A binary key, 1 to 1,024 bytes. */
+    { $case: "rawKey"; value: Buffer }
+    | undefined;
+  /** The new time to live, from now: positive, at most 3,650 days. Set either this or `persist`. */
+  ttl:
+    | Duration
+    | undefined;
+  /** Removes the TTL, so that the value never expires. */
+  persist: boolean;
+  /** How many replicas must acknowledge the write: QUORUM (the default) or ALL. */
+  consistency: Consistency_Level;
+  /** Requests a report of how each replica responded. */
+  explain: boolean;
+}
+
+/** Reports the new expiry time, or that the key is absent. */
+export interface ExpireResponse {
+  /** Whether the key had a value, whose TTL is now changed. Always set. */
+  found?:
+    | boolean
+    | undefined;
+  /** New version of the value; empty if the key was not found. */
+  version: string;
+  /** New expiry time; unset if the TTL was removed or the key was not found. */
   expireTime:
     | Timestamp
     | undefined;
@@ -543,6 +591,9 @@ export interface PipelineCall {
     | //
     /** Adds to a counter. */
     { $case: "increment"; value: IncrementRequest }
+    | //
+    /** Sets or removes a TTL. Nodes up to 0.2.0 respond with INVALID_ARGUMENT. */
+    { $case: "expire"; value: ExpireRequest }
     | undefined;
   /**
    * Timeout in milliseconds from the call's arrival, in place of a gRPC deadline. The default is
@@ -578,6 +629,9 @@ export interface PipelineAnswer {
     | //
     /** Result of an increment. */
     { $case: "increment"; value: IncrementResponse }
+    | //
+    /** Result of an expire. */
+    { $case: "expire"; value: ExpireResponse }
     | undefined;
 }
 
@@ -1015,6 +1069,7 @@ function createBasePutRequest(): PutRequest {
     explain: false,
     condition: undefined,
     attempt: "",
+    expireTime: undefined,
   };
 }
 
@@ -1064,6 +1119,9 @@ export const PutRequest: MessageFns<PutRequest> = {
     }
     if (message.attempt !== "") {
       writer.uint32(106).string(message.attempt);
+    }
+    if (message.expireTime !== undefined) {
+      Timestamp.encode(message.expireTime, writer.uint32(114).fork()).join();
     }
     return writer;
   },
@@ -1185,6 +1243,14 @@ export const PutRequest: MessageFns<PutRequest> = {
             message.attempt = reader.string();
             continue;
           }
+          case 14: {
+            if (tag !== 114) {
+              break;
+            }
+
+            message.expireTime = Timestamp.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1261,6 +1327,9 @@ export const PutRequest: MessageFns<PutRequest> = {
       }
     }
     message.attempt = object.attempt ?? "";
+    message.expireTime = (object.expireTime !== undefined && object.expireTime !== null)
+      ? Timestamp.fromPartial(object.expireTime)
+      : undefined;
     return message;
   },
 };
@@ -1935,6 +2004,247 @@ export const IncrementResponse: MessageFns<IncrementResponse> = {
   fromPartial(object: DeepPartial<IncrementResponse>): IncrementResponse {
     const message = createBaseIncrementResponse();
     message.value = (object.value !== undefined && object.value !== null) ? BigInt(object.value) : undefined;
+    message.version = object.version ?? "";
+    message.expireTime = (object.expireTime !== undefined && object.expireTime !== null)
+      ? Timestamp.fromPartial(object.expireTime)
+      : undefined;
+    message.explanation = (object.explanation !== undefined && object.explanation !== null)
+      ? Explanation.fromPartial(object.explanation)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseExpireRequest(): ExpireRequest {
+  return { keyForm: undefined, ttl: undefined, persist: false, consistency: 0, explain: false };
+}
+
+export const ExpireRequest: MessageFns<ExpireRequest> = {
+  encode(message: ExpireRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    switch (message.keyForm?.$case) {
+      case "key":
+        writer.uint32(8).uint32(message.keyForm.value);
+        break;
+      case "textKey":
+        writer.uint32(18).string(message.keyForm.value);
+        break;
+      case "rawKey":
+        writer.uint32(26).bytes(message.keyForm.value);
+        break;
+    }
+    if (message.ttl !== undefined) {
+      Duration.encode(message.ttl, writer.uint32(34).fork()).join();
+    }
+    if (message.persist !== false) {
+      writer.uint32(40).bool(message.persist);
+    }
+    if (message.consistency !== 0) {
+      writer.uint32(48).int32(message.consistency);
+    }
+    if (message.explain !== false) {
+      writer.uint32(56).bool(message.explain);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ExpireRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseExpireRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.keyForm = { $case: "key", value: reader.uint32() };
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.keyForm = { $case: "textKey", value: reader.string() };
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.keyForm = { $case: "rawKey", value: Buffer.from(reader.bytes()) };
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.ttl = Duration.decode(reader, reader.uint32());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.persist = reader.bool();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.consistency = reader.int32() as any;
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.explain = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ExpireRequest>): ExpireRequest {
+    return ExpireRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ExpireRequest>): ExpireRequest {
+    const message = createBaseExpireRequest();
+    switch (object.keyForm?.$case) {
+      case "key": {
+        if (object.keyForm?.value !== undefined && object.keyForm?.value !== null) {
+          message.keyForm = { $case: "key", value: object.keyForm.value };
+        }
+        break;
+      }
+      case "textKey": {
+        if (object.keyForm?.value !== undefined && object.keyForm?.value !== null) {
+          message.keyForm = { $case: "textKey", value: object.keyForm.value };
+        }
+        break;
+      }
+      case "rawKey": {
+        if (object.keyForm?.value !== undefined && object.keyForm?.value !== null) {
+          message.keyForm = { $case: "rawKey", value: object.keyForm.value };
+        }
+        break;
+      }
+    }
+    message.ttl = (object.ttl !== undefined && object.ttl !== null) ? Duration.fromPartial(object.ttl) : undefined;
+    message.persist = object.persist ?? false;
+    message.consistency = object.consistency ?? 0;
+    message.explain = object.explain ?? false;
+    return message;
+  },
+};
+
+function createBaseExpireResponse(): ExpireResponse {
+  return { found: undefined, version: "", expireTime: undefined, explanation: undefined };
+}
+
+export const ExpireResponse: MessageFns<ExpireResponse> = {
+  encode(message: ExpireResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.found !== undefined) {
+      writer.uint32(8).bool(message.found);
+    }
+    if (message.version !== "") {
+      writer.uint32(18).string(message.version);
+    }
+    if (message.expireTime !== undefined) {
+      Timestamp.encode(message.expireTime, writer.uint32(26).fork()).join();
+    }
+    if (message.explanation !== undefined) {
+      Explanation.encode(message.explanation, writer.uint32(34).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ExpireResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseExpireResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.found = reader.bool();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.version = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.expireTime = Timestamp.decode(reader, reader.uint32());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.explanation = Explanation.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ExpireResponse>): ExpireResponse {
+    return ExpireResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ExpireResponse>): ExpireResponse {
+    const message = createBaseExpireResponse();
+    message.found = object.found ?? undefined;
     message.version = object.version ?? "";
     message.expireTime = (object.expireTime !== undefined && object.expireTime !== null)
       ? Timestamp.fromPartial(object.expireTime)
@@ -2836,6 +3146,9 @@ export const PipelineCall: MessageFns<PipelineCall> = {
       case "increment":
         IncrementRequest.encode(message.request.value, writer.uint32(50).fork()).join();
         break;
+      case "expire":
+        ExpireRequest.encode(message.request.value, writer.uint32(58).fork()).join();
+        break;
     }
     if (message.timeoutMs !== 0) {
       writer.uint32(40).uint32(message.timeoutMs);
@@ -2896,6 +3209,14 @@ export const PipelineCall: MessageFns<PipelineCall> = {
             message.request = { $case: "increment", value: IncrementRequest.decode(reader, reader.uint32()) };
             continue;
           }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.request = { $case: "expire", value: ExpireRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
           case 5: {
             if (tag !== 40) {
               break;
@@ -2944,6 +3265,12 @@ export const PipelineCall: MessageFns<PipelineCall> = {
       case "increment": {
         if (object.request?.value !== undefined && object.request?.value !== null) {
           message.request = { $case: "increment", value: IncrementRequest.fromPartial(object.request.value) };
+        }
+        break;
+      }
+      case "expire": {
+        if (object.request?.value !== undefined && object.request?.value !== null) {
+          message.request = { $case: "expire", value: ExpireRequest.fromPartial(object.request.value) };
         }
         break;
       }
@@ -3033,6 +3360,9 @@ export const PipelineAnswer: MessageFns<PipelineAnswer> = {
       case "increment":
         IncrementResponse.encode(message.answer.value, writer.uint32(50).fork()).join();
         break;
+      case "expire":
+        ExpireResponse.encode(message.answer.value, writer.uint32(58).fork()).join();
+        break;
     }
     return writer;
   },
@@ -3098,6 +3428,14 @@ export const PipelineAnswer: MessageFns<PipelineAnswer> = {
             message.answer = { $case: "increment", value: IncrementResponse.decode(reader, reader.uint32()) };
             continue;
           }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.answer = { $case: "expire", value: ExpireResponse.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3144,6 +3482,12 @@ export const PipelineAnswer: MessageFns<PipelineAnswer> = {
       case "increment": {
         if (object.answer?.value !== undefined && object.answer?.value !== null) {
           message.answer = { $case: "increment", value: IncrementResponse.fromPartial(object.answer.value) };
+        }
+        break;
+      }
+      case "expire": {
+        if (object.answer?.value !== undefined && object.answer?.value !== null) {
+          message.answer = { $case: "expire", value: ExpireResponse.fromPartial(object.answer.value) };
         }
         break;
       }
@@ -3502,6 +3846,21 @@ export const KeyValueServiceService = {
     responseDeserialize: (value: Buffer): IncrementResponse => IncrementResponse.decode(value),
   },
   /**
+   * Atomically sets or removes the TTL of a key. The value keeps its exact bytes and gets a new
+   * version, and no concurrent write is lost. An absent or expired key stays absent: the response
+   * has `found: false`. A call that fails with mayHaveApplied=true may take effect later, and a
+   * retry is a second write. Nodes up to 0.2.0 respond with UNIMPLEMENTED.
+   */
+  expire: {
+    path: "/quorate.v1.KeyValueService/Expire" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ExpireRequest): Buffer => Buffer.from(ExpireRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ExpireRequest => ExpireRequest.decode(value),
+    responseSerialize: (value: ExpireResponse): Buffer => Buffer.from(ExpireResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ExpireResponse => ExpireResponse.decode(value),
+  },
+  /**
    * Streams the entries under a prefix or in a range, in byte order of their keys. The list is not
    * a point-in-time snapshot: each entry is what a Get at the same level would have returned at
    * some time during the call. A key that exists throughout the call appears exactly once.
@@ -3574,6 +3933,13 @@ export interface KeyValueServiceServer extends UntypedServiceImplementation {
    * NOT_A_NUMBER if the stored value is not an integer.
    */
   increment: handleUnaryCall<IncrementRequest, IncrementResponse>;
+  /**
+   * Atomically sets or removes the TTL of a key. The value keeps its exact bytes and gets a new
+   * version, and no concurrent write is lost. An absent or expired key stays absent: the response
+   * has `found: false`. A call that fails with mayHaveApplied=true may take effect later, and a
+   * retry is a second write. Nodes up to 0.2.0 respond with UNIMPLEMENTED.
+   */
+  expire: handleUnaryCall<ExpireRequest, ExpireResponse>;
   /**
    * Streams the entries under a prefix or in a range, in byte order of their keys. The list is not
    * a point-in-time snapshot: each entry is what a Get at the same level would have returned at
@@ -3672,6 +4038,27 @@ export interface KeyValueServiceClient extends Client {
     metadata: Metadata,
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: IncrementResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * Atomically sets or removes the TTL of a key. The value keeps its exact bytes and gets a new
+   * version, and no concurrent write is lost. An absent or expired key stays absent: the response
+   * has `found: false`. A call that fails with mayHaveApplied=true may take effect later, and a
+   * retry is a second write. Nodes up to 0.2.0 respond with UNIMPLEMENTED.
+   */
+  expire(
+    request: ExpireRequest,
+    callback: (error: ServiceError | null, response: ExpireResponse) => void,
+  ): ClientUnaryCall;
+  expire(
+    request: ExpireRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: ExpireResponse) => void,
+  ): ClientUnaryCall;
+  expire(
+    request: ExpireRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: ExpireResponse) => void,
   ): ClientUnaryCall;
   /**
    * Streams the entries under a prefix or in a range, in byte order of their keys. The list is not

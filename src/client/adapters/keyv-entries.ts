@@ -4,12 +4,11 @@ import { mapInBatches } from '../keys/many-keys.ts';
 import type { QuorateClient } from '../quorate-client.ts';
 import { KeyvNamespaces, keyvLayout } from './keyv-namespaces.ts';
 import { ttlOf } from './lifetime.ts';
+import type { WithView } from './prefix-view.ts';
 
 /** The client methods that a Keyv store calls. */
-export type KeyvClient = Pick<
-  QuorateClient,
-  'get' | 'getMany' | 'put' | 'delete' | 'list' | 'view'
->;
+export type KeyvClient = Pick<QuorateClient, 'get' | 'getMany' | 'put' | 'delete' | 'list'> &
+  WithView;
 
 /**
  * The entries of a Keyv store. Earlier releases stored a key that lacks its namespace as it is.

@@ -1,10 +1,14 @@
 import { QuorateError } from '../../base/quorate-error.ts';
-import { text } from '../keys/codec.ts';
-import type { KeyView } from '../keys/key-view.ts';
-import type { QuorateClient } from '../quorate-client.ts';
+import { type Codec, text } from '../keys/codec.ts';
+import type { KeyView, ViewOptions } from '../keys/key-view.ts';
+
+/** `QuorateClient.view` as adapters need it. The views of a fake client need no TTL methods. */
+export interface WithView {
+  view<T>(codec: Codec<T>, options?: ViewOptions): KeyView<T>;
+}
 
 /** `view` is optional because released adapters accepted wrappers and fakes without it. */
-export type OptionalView = Partial<Pick<QuorateClient, 'view'>>;
+export type OptionalView = Partial<WithView>;
 
 /** The text values under a prefix. @throws QuorateError if the client has no `view`. */
 export function prefixView(client: OptionalView, prefix: string): KeyView<string> {

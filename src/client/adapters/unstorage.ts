@@ -3,6 +3,7 @@ import { dateAt } from '../../runtime/format-time.ts';
 import { type AnyValue, text } from '../keys/codec.ts';
 import type { QuorateClient } from '../quorate-client.ts';
 import { ttlOf } from './lifetime.ts';
+import type { WithView } from './prefix-view.ts';
 import { type OnChange, watchStorage } from './unstorage-watch.ts';
 
 /** Entry point of `quorate/unstorage`: a driver for unstorage, as used by Nitro and Nuxt. */
@@ -21,7 +22,8 @@ interface WriteOptions {
  * @param prefix prepended to every key. Give each independent storage its own prefix.
  */
 export function unstorageDriver(
-  client: Pick<QuorateClient, 'get' | 'getEntry' | 'getMany' | 'put' | 'delete' | 'view' | 'watch'>,
+  client: Pick<QuorateClient, 'get' | 'getEntry' | 'getMany' | 'put' | 'delete' | 'watch'> &
+    WithView,
   prefix = 'storage:',
 ) {
   const get = async (key: string) => (await client.get<string>(prefix + key)) ?? null;

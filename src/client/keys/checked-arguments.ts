@@ -4,7 +4,13 @@
  */
 
 import { inspect, types } from 'node:util';
-import { timeoutMsMax, timerMsMax, ttlMsMax } from '../../base/limits.ts';
+import {
+  expireTimeMsMax,
+  expireTimeMsMin,
+  timeoutMsMax,
+  timerMsMax,
+  ttlMsMax,
+} from '../../base/limits.ts';
 import { QuorateError, type QuorateErrorCode } from '../../base/quorate-error.ts';
 import { mayContainSecret } from '../../base/redact.ts';
 import { consistencyLevels, parseConsistencyLevel } from '../../model/consistency-level.ts';
@@ -16,10 +22,13 @@ import type {
   ConnectOptions,
   DeleteCondition,
   ExplainOptions,
+  GetManyOptions,
   Key,
   PutCondition,
   PutOptions,
+  UpdateOptions,
   ViewOptions,
+  WriteOptions,
 } from './key-view.ts';
 import type { ListRange, WatchOptions, WatchRange } from './range-options.ts';
 
@@ -78,9 +87,26 @@ function withSharedOptions<Options>(rules: Rules<Options>): OptionRules {
 
 const explainOptions: Rules<ExplainOptions> = { consistency, timeoutMs, signal, explain: flag };
 export const getOptions: OptionRules = withSharedOptions<ExplainOptions>(explainOptions);
+export const getManyOptions: OptionRules = withSharedOptions<GetManyOptions>({
+  ...explainOptions,
+  consistent: flag,
+});
 export const incrementOptions: Rules<PutOptions> = { ...explainOptions, ttlMs };
-export const putOptions: OptionRules = withSharedOptions<PutOptions & PutCondition>({
+const writeOptions: Rules<WriteOptions> = {
   ...incrementOptions,
+  expireTimeMs: {
+    holds: (value) =>
+      typeof value === 'number' && value >= expireTimeMsMin && value <= expireTimeMsMax,
+    form: 'Unix milliseconds in the years 2000 to 9999, such as date.getTime()',
+    code: 'INVALID_TTL',
+  },
+};
+export const updateOptions: OptionRules = withSharedOptions<UpdateOptions>({
+  ...writeOptions,
+  keepTtl: flag,
+});
+export const putOptions: OptionRules = withSharedOptions<WriteOptions & PutCondition>({
+  ...writeOptions,
   ifAbsent: onlyTrue,
   ifVersion: version,
 });
@@ -177,6 +203,20 @@ function ruleFor(name: string, rules: OptionRules): Rule | 'ignored' {
   if (rule !== undefined) return rule;
   const known = Object.keys(rules).filter((other) => rules[other] !== 'ignored');
   throw QuorateError.invalid(name, `there is no option "${name}": use ${known.join(', ')}`);
+}
+
+/** @throws QuorateError INVALID_TTL if both a TTL and an expiry time are given. */
+export function checkOneExpiry({ ttlMs, expireTimeMs }: WriteOptions): void {
+  if (ttlMs === undefined || expireTimeMs === undefined) return;
+  const message = 'give either ttlMs or expireTimeMs, not both';
+  throw QuorateError.invalid('expireTimeMs', message, 'INVALID_TTL');
+}
+
+/** Validates the argument of `expire`; `undefined` for no TTL. @throws QuorateError INVALID_TTL */
+export function checkNewTtl(value: number): number | undefined {
+  if (value === Number.POSITIVE_INFINITY) return undefined;
+  if (ttlMs.holds(value)) return value;
+  throw invalid('ttlMs', value, { ...ttlMs, form: `${ttlMs.form}, or Infinity to remove the TTL` });
 }
 
 /** @throws QuorateError as {@link checkOptions} */

@@ -1,33 +1,40 @@
 import { encodeText } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
-import type { ConsistencyLevel } from '../../model/consistency-level.ts';
+import { type ConsistencyLevel, isLinearizable } from '../../model/consistency-level.ts';
 import { plainKey } from '../../wire/key-proto.ts';
-import { outgoingRequest } from '../../wire/outgoing-request.ts';
+import { expiringAt, outgoingRequest } from '../../wire/outgoing-request.ts';
 import { type OutgoingValue, outgoingValue, type PlainValue } from '../../wire/value-proto.ts';
 import type { CallResponse } from '../routing/call-attempt.ts';
 import type { Calls } from '../routing/calls.ts';
 import type { GetResult, KeyEntry, WriteOutcome, Written } from '../transport/responses.ts';
 import {
   checkKey,
+  checkNewTtl,
+  checkOneExpiry,
   checkOptions,
   deleteOptions,
+  getManyOptions,
   getOptions,
+  listOptions,
   type OptionRules,
   putOptions,
+  updateOptions,
 } from './checked-arguments.ts';
 import type { Codec } from './codec.ts';
 import { type DeprecatedConnectOptions, encodeNumberKey } from './deprecated.ts';
 import type {
   CallOptions,
   DeleteCondition,
+  ExpiringKeyView,
   ExplainOptions,
+  GetManyOptions,
   Key,
-  KeyView,
   NoCondition,
   PutCondition,
-  PutOptions,
+  UpdateOptions,
+  WriteOptions,
 } from './key-view.ts';
-import { clear, getMany } from './many-keys.ts';
+import { clear, getConsistent, mapInBatches } from './many-keys.ts';
 import { Mirror } from './mirror.ts';
 import type { Change, ListRange, TextOrBytes, WatchOptions, WatchRange } from './range-options.ts';
 import { list, type RangeView, watch } from './ranges.ts';
@@ -50,7 +57,7 @@ interface Conditions {
 }
 
 /** The `KeyView` implementation. Validates and encodes arguments before anything is sent. */
-export class ClientKeyView<T> implements KeyView<T> {
+export class ClientKeyView<T> implements ExpiringKeyView<T> {
   readonly #calls: ViewCalls;
   readonly #init: ClientKeyViewInit<T>;
 
@@ -67,12 +74,12 @@ export class ClientKeyView<T> implements KeyView<T> {
     return this.#call('get', key, options, getOptions, this.#readEntry);
   }
 
-  put(key: Key, value: T, options: PutOptions & PutCondition): Promise<WriteOutcome<T>>;
-  put(key: Key, value: T, options?: PutOptions & NoCondition): Promise<Written>;
+  put(key: Key, value: T, options: WriteOptions & PutCondition): Promise<WriteOutcome<T>>;
+  put(key: Key, value: T, options?: WriteOptions & NoCondition): Promise<Written>;
   put(
     key: Key,
     value: T,
-    options: PutOptions & Conditions = {},
+    options: WriteOptions & Conditions = {},
   ): Promise<Written | WriteOutcome<T>> {
     try {
       return this.#call(
@@ -94,17 +101,40 @@ export class ClientKeyView<T> implements KeyView<T> {
     return this.#call('delete', key, options, deleteOptions, this.#readerFor(options));
   }
 
-  update(
+  async update(
     key: Key,
     change: (value: T | undefined) => T | Promise<T>,
-    options: PutOptions = {},
+    given: UpdateOptions = {},
   ): Promise<Written & { readonly value: T }> {
+    const options = checkOptions(given, updateOptions);
+    checkOneExpiry(options);
     const { timeoutMs = this.#init.timeoutMs } = options;
     return update(this.#calls, this, key, change, { ...options, timeoutMs });
   }
 
-  getMany(keys: readonly Key[], options?: CallOptions): Promise<(T | undefined)[]> {
-    return getMany(this, keys, options);
+  async getMany(keys: readonly Key[], given: GetManyOptions = {}): Promise<(T | undefined)[]> {
+    const { consistent, ...options } = checkOptions(given, getManyOptions);
+    if (!consistent) return mapInBatches(keys, (key) => this.get(key, options));
+    const level = isLinearizable(this.#init.consistency) ? this.#init.consistency : 'QUORUM';
+    const { consistency = level, timeoutMs = this.#init.timeoutMs } = options;
+    return getConsistent(this.#calls.clock, this, keys, { ...options, consistency, timeoutMs });
+  }
+
+  exists(key: Key, options: CallOptions = {}): Promise<boolean> {
+    return this.#call('get', key, options, getOptions, (read) => read.value() !== undefined);
+  }
+
+  ttl(key: Key, options: CallOptions = {}): Promise<number | undefined> {
+    return this.#call('get', key, options, getOptions, (read) => {
+      const { value, expireTimeMs = Number.POSITIVE_INFINITY } = read.entry();
+      return value && Math.max(0, Math.round(expireTimeMs - this.#calls.clock.realtimeMs()));
+    });
+  }
+
+  async expire(key: Key, ttlMs: number, given: CallOptions = {}): Promise<boolean> {
+    const options = { ...checkOptions(given, listOptions), ttlMs: checkNewTtl(ttlMs) };
+    const { version } = await this.#call('expire', key, options, putOptions, readWritten);
+    return version !== '';
   }
 
   // The `KeyView` overloads determine the key type and whether entries have values.
@@ -140,9 +170,9 @@ export class ClientKeyView<T> implements KeyView<T> {
   }
 
   #call<Result>(
-    kind: 'get' | 'put' | 'delete',
+    kind: 'get' | 'put' | 'delete' | 'expire',
     key: Key,
-    given: PutOptions & Conditions,
+    given: WriteOptions & Conditions,
     rules: OptionRules,
     readResult: (response: CallResponse) => Result,
     value?: OutgoingValue,
@@ -154,7 +184,8 @@ export class ClientKeyView<T> implements KeyView<T> {
       const conditional = isConditional(options) ? { version: options.ifVersion } : undefined;
       // Treating `ifVersion: undefined` as unconditional would silently overwrite the value.
       if (conditional === undefined && 'ifVersion' in options) throw noVersion();
-      const outgoing = outgoingRequest(
+      checkOneExpiry(options);
+      let outgoing = outgoingRequest(
         kind,
         this.#fullKey(encodeNumberKey(key, this.#init)),
         value,
@@ -162,6 +193,9 @@ export class ClientKeyView<T> implements KeyView<T> {
         options,
         conditional,
       );
+      if (options.expireTimeMs !== undefined) {
+        outgoing = expiringAt(outgoing, options.expireTimeMs, this.#calls.clock.realtimeMs());
+      }
       return this.#calls.make(outgoing, options.timeoutMs ?? timeoutMs, options.signal, readResult);
     } catch (error: unknown) {
       return Promise.reject(error);

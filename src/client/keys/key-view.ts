@@ -25,7 +25,7 @@ export interface BasicKeyView<T> {
   /** Returns a key's value, version, write time and expiry time. @throws QuorateError */
   getEntry(key: Key, options?: ExplainOptions): Promise<KeyEntry<T>>;
   /** Stores a value. @throws QuorateError with `mayHaveApplied` set if the outcome is unknown. */
-  put(key: Key, value: T, options?: PutOptions): Promise<Written>;
+  put(key: Key, value: T, options?: WriteOptions): Promise<Written>;
   /** Deletes a key. @throws QuorateError with `mayHaveApplied` set if the outcome is unknown. */
   delete(key: Key, options?: ExplainOptions): Promise<Written>;
 }
@@ -33,15 +33,15 @@ export interface BasicKeyView<T> {
 /** Typed access to the keys under a prefix, which may be empty. See `QuorateClient.view`. */
 export interface KeyView<T> extends BasicKeyView<T> {
   /** Returns the values of `keys` in order, `undefined` for absent keys. @throws QuorateError */
-  getMany(keys: readonly Key[], options?: CallOptions): Promise<(T | undefined)[]>;
+  getMany(keys: readonly Key[], options?: GetManyOptions): Promise<(T | undefined)[]>;
   /**
    * Atomically stores a value if a condition holds (compare-and-set).
    *
    * @throws QuorateError with `mayHaveApplied` set if the outcome is unknown.
    */
-  put(key: Key, value: T, options: PutOptions & PutCondition): Promise<WriteOutcome<T>>;
+  put(key: Key, value: T, options: WriteOptions & PutCondition): Promise<WriteOutcome<T>>;
   /** Stores a value. @throws QuorateError with `mayHaveApplied` set if the outcome is unknown. */
-  put(key: Key, value: T, options?: PutOptions & NoCondition): Promise<Written>;
+  put(key: Key, value: T, options?: WriteOptions & NoCondition): Promise<Written>;
   /**
    * Atomically deletes a key if a condition holds.
    *
@@ -62,7 +62,7 @@ export interface KeyView<T> extends BasicKeyView<T> {
   update(
     key: Key,
     change: (value: T | undefined) => T | Promise<T>,
-    options?: PutOptions,
+    options?: UpdateOptions,
   ): Promise<Written & { readonly value: T }>;
   /**
    * Lists entries in byte order of their keys. The list is not a snapshot: each entry is what a get
@@ -103,6 +103,27 @@ export interface KeyView<T> extends BasicKeyView<T> {
   clear(options?: CallOptions): Promise<number>;
 }
 
+/** A `KeyView` with TTL methods. It is a separate type, so that fakes of `KeyView` need not have them. */
+export interface ExpiringKeyView<T> extends KeyView<T> {
+  /** Returns whether a key has a value, without decoding it. @throws QuorateError */
+  exists(key: Key, options?: CallOptions): Promise<boolean>;
+  /**
+   * Returns a key's remaining lifetime in milliseconds by this machine's clock: `Infinity` if it
+   * never expires, and `undefined` if it is absent.
+   *
+   * @throws QuorateError
+   */
+  ttl(key: Key, options?: CallOptions): Promise<number | undefined>;
+  /**
+   * Atomically sets a key's TTL, or removes it if `ttlMs` is `Infinity`. The value is unchanged and
+   * gets a new version.
+   *
+   * @returns false if the key is absent or has expired.
+   * @throws QuorateError with `mayHaveApplied` set if the outcome is unknown.
+   */
+  expire(key: Key, ttlMs: number, options?: CallOptions): Promise<boolean>;
+}
+
 /** Precondition of a put: the key is absent, or still has the given version. */
 export type PutCondition =
   | { readonly ifAbsent: true; readonly ifVersion?: undefined }
@@ -134,8 +155,35 @@ export interface CallOptions extends Pick<RequestOptions, 'consistency'> {
 /** Options of a call that can report how each replica responded. */
 export interface ExplainOptions extends CallOptions, Pick<RequestOptions, 'explain'> {}
 
-/** Options of a put, update or increment. */
+/** Options that put, update and increment share. */
 export interface PutOptions extends CallOptions, RequestOptions {}
+
+/** Options of a put. */
+export interface WriteOptions extends PutOptions {
+  /**
+   * Absolute expiry time in Unix milliseconds, in place of `ttlMs`. With a time in the past, the
+   * write succeeds and leaves the key absent.
+   */
+  readonly expireTimeMs?: number | undefined;
+}
+
+/** Options of an update. */
+export interface UpdateOptions extends WriteOptions {
+  /**
+   * Keeps the expiry time of an existing value. `ttlMs` or `expireTimeMs` then applies only if the
+   * update creates the key.
+   */
+  readonly keepTtl?: boolean | undefined;
+}
+
+/** Options of `getMany`. */
+export interface GetManyOptions extends CallOptions {
+  /**
+   * Returns values that all held at one instant, by reading at QUORUM or ALL until two rounds agree.
+   * `timeoutMs` then covers all rounds, and the call fails with READ_TIMEOUT if the keys keep changing.
+   */
+  readonly consistent?: boolean | undefined;
+}
 
 /** Options of `QuorateClient.view`. */
 export interface ViewOptions {

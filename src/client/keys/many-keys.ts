@@ -1,15 +1,52 @@
+import { QuorateError } from '../../base/quorate-error.ts';
+import { type ConsistencyLevel, isLinearizable } from '../../model/consistency-level.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import type { KeyEntry } from '../transport/responses.ts';
 import type { CallOptions, Key, KeyView } from './key-view.ts';
 
 /** Maximum number of concurrent gets or deletes. */
 const batchSize = 1_000;
 
-/** Implements `KeyView.getMany`. */
-export async function getMany<T>(
-  view: Pick<KeyView<T>, 'get'>,
+/**
+ * Implements `getMany` with `consistent`: reads all keys until two consecutive rounds agree. Every
+ * key then had its value at the instant between those rounds.
+ *
+ * Versions are compared for absent keys too, because a key may be created and deleted between two
+ * reads. Tombstone GC cannot hide that: it only raises the version, which costs one more round.
+ */
+export async function getConsistent<T>(
+  clock: Clock,
+  view: Pick<KeyView<T>, 'getEntry'>,
   keys: readonly Key[],
-  options: CallOptions | undefined,
+  options: CallOptions & { readonly consistency: ConsistencyLevel; readonly timeoutMs: number },
 ): Promise<(T | undefined)[]> {
-  return mapInBatches(keys, (key) => view.get(key, options));
+  if (!isLinearizable(options.consistency)) {
+    const message = `a consistent read needs QUORUM or ALL, not ${options.consistency}`;
+    throw QuorateError.invalid('consistency', message, 'INVALID_CONSISTENCY');
+  }
+  const deadlineMs = clock.monotonicMs() + options.timeoutMs;
+  const read = async (key: Key) => {
+    const timeoutMs = Math.min(options.timeoutMs, deadlineMs - clock.monotonicMs());
+    if (timeoutMs <= 0) throw new QuorateError('READ_TIMEOUT');
+    return view.getEntry(key, { ...options, timeoutMs });
+  };
+  let entries = await mapInBatches(keys, read);
+  for (let tries = 0; keys.length > 1; tries++) {
+    const earlier = entries;
+    entries = await mapInBatches(keys, read).catch((cause: unknown) => {
+      if (tries === 0 || QuorateError.from(cause).code !== 'READ_TIMEOUT') throw cause;
+      const message = `the consistent read timed out: the keys changed during each of ${tries} tries`;
+      throw new QuorateError('READ_TIMEOUT', { tries }, message, { cause });
+    });
+    if (entries.every((entry, index) => isUnchanged(entry, earlier[index]))) break;
+  }
+  return entries.map(({ value }) => value);
+}
+
+/** A value that expires keeps its version. */
+function isUnchanged<T>(entry: KeyEntry<T>, earlier: KeyEntry<T> | undefined): boolean {
+  const isAbsent = entry.value === undefined;
+  return entry.version === earlier?.version && isAbsent === (earlier.value === undefined);
 }
 
 /** Makes one call for each key, with a bounded number in flight. */

@@ -3,7 +3,7 @@ import type { Clock } from '../../runtime/clock.ts';
 import type { Random } from '../../runtime/random.ts';
 import { pause } from '../routing/backoff.ts';
 import type { KeyEntry, Written } from '../transport/responses.ts';
-import type { Key, KeyView, PutOptions } from './key-view.ts';
+import type { Key, KeyView, UpdateOptions } from './key-view.ts';
 
 /**
  * Implements `KeyView.update` as a compare-and-set loop.
@@ -15,12 +15,12 @@ export async function update<T>(
   view: Pick<KeyView<T>, 'getEntry' | 'put'>,
   key: Key,
   change: (value: T | undefined) => T | Promise<T>,
-  options: PutOptions & { readonly timeoutMs: number },
+  options: UpdateOptions & { readonly timeoutMs: number },
 ): Promise<Written & { readonly value: T }> {
   const { clock } = machine;
-  const { ttlMs: _, ...readOptions } = options;
+  const { keepTtl, ttlMs, expireTimeMs, ...callOptions } = options;
   const deadlineMs = clock.monotonicMs() + options.timeoutMs;
-  let current: KeyEntry<T> = await view.getEntry(key, readOptions);
+  let current: KeyEntry<T> = await view.getEntry(key, callOptions);
   for (let tries = 0; ; tries++) {
     const value = await change(current.value);
     const timeoutMs = deadlineMs - clock.monotonicMs();
@@ -28,7 +28,11 @@ export async function update<T>(
     // The version of an absent key may change without a write.
     const condition =
       current.value === undefined ? ({ ifAbsent: true } as const) : { ifVersion: current.version };
-    const outcome = await view.put(key, value, { ...options, timeoutMs, ...condition });
+    // If the key expires meanwhile, its absolute expiry time leaves the new value expired too.
+    const isKept = keepTtl && current.value !== undefined;
+    const expiry = isKept ? { expireTimeMs: current.expireTimeMs } : { ttlMs, expireTimeMs };
+    const putOptions = { ...callOptions, ...expiry, timeoutMs, ...condition };
+    const outcome = await view.put(key, value, putOptions);
     if (outcome.applied) return { ...outcome, value };
     current = outcome.current;
     // One concurrent writer wins each round. The others back off with jitter.

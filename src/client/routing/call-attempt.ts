@@ -54,7 +54,7 @@ export interface CallResponse {
   value(): PlainValue | undefined;
   /** For a get or increment: the value and its metadata. */
   entry(): GetResult;
-  /** For a put or delete. */
+  /** For a put, delete or expire. */
   written(): Written;
   /** For a put or delete with a condition. */
   outcome(): WriteOutcome<PlainValue>;

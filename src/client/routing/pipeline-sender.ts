@@ -6,6 +6,7 @@ import type { PlainValue } from '../../wire/value-proto.ts';
 import type { PipelineStream } from '../transport/pipeline-stream.ts';
 import type { GetResult, WriteOutcome, Written } from '../transport/responses.ts';
 import {
+  toExpireResult,
   toGetResult,
   toIncrementResult,
   toWriteOutcome,
@@ -13,6 +14,7 @@ import {
 } from '../transport/responses.ts';
 import type { CallAttempt, CallResponse, Sender, SenderInit } from './call-attempt.ts';
 import { InFlightWindow } from './in-flight-window.ts';
+import { UnarySender } from './unary-sender.ts';
 
 /** The queue is compacted once it retains more than this many sent calls. */
 const trimmedAfter = 4_096;
@@ -29,6 +31,8 @@ const messageBytes = 256 * 1024;
 export class PipelineSender implements Sender {
   readonly #init: SenderInit;
   readonly #stream: PipelineStream;
+  /** Takes over the expire calls that an older node rejects, because `NodeClient` has a fallback. */
+  readonly #fallback: UnarySender;
   readonly #writer = new PipelineMessageWriter();
   readonly #window = new InFlightWindow();
   /** Calls to send; those before `#next` were sent already. */
@@ -45,6 +49,7 @@ export class PipelineSender implements Sender {
 
   constructor(init: SenderInit) {
     this.#init = init;
+    this.#fallback = new UnarySender(init);
     this.#stream = init.connection.openPipeline({
       onMessage: (message) => this.#onMessage(message),
       onDrain: () => {
@@ -56,11 +61,11 @@ export class PipelineSender implements Sender {
   }
 
   get pending(): number {
-    return this.#open.size + this.#queue.length - this.#next;
+    return this.#open.size + this.#queue.length - this.#next + this.#fallback.pending;
   }
 
   get givenUp(): number {
-    return this.#abandoned;
+    return this.#abandoned + this.#fallback.givenUp;
   }
 
   get unanswered(): Iterable<CallAttempt> {
@@ -81,6 +86,7 @@ export class PipelineSender implements Sender {
   forget(attempt: CallAttempt): void {
     // An abandoned call counts against the window until the node responds.
     if (attempt.state === 'sent' && this.#open.delete(attempt.id)) this.#abandoned++;
+    this.#fallback.forget(attempt);
     attempt.state = 'over';
   }
 
@@ -92,6 +98,7 @@ export class PipelineSender implements Sender {
 
   flush(): void {
     if (this.#init.mayTransmit()) this.#writeQueued();
+    if (this.#fallback.pending > 0) this.#fallback.flush();
   }
 
   #writeQueued(): void {
@@ -161,16 +168,20 @@ export class PipelineSender implements Sender {
           this.#onLatency(response.atMs - attempt.sentAtMs, response.atMs);
         }
         if (reader.kind !== 'error') attempt.onResponse(response);
-        else {
-          const error = reader.error(attempt.outgoing.kind !== 'get');
-          attempt.onFailure({ fate: 'refused', error });
-        }
+        else this.#onRefused(attempt, reader.error(attempt.outgoing.kind !== 'get'));
       }
     } catch (error: unknown) {
       this.close(QuorateError.from(error));
     }
     this.#init.onResponses(count, waitedMs);
     this.#flushQueued();
+  }
+
+  #onRefused(attempt: CallAttempt, error: QuorateError): void {
+    const isUnknown = attempt.outgoing.kind === 'expire' && error.details['field'] === 'request';
+    if (!isUnknown) return attempt.onFailure({ fate: 'refused', error });
+    attempt.state = 'queued';
+    this.#fallback.send(attempt);
   }
 
   #onLatency(ms: number, nowMs: number): void {
@@ -200,6 +211,7 @@ export class PipelineSender implements Sender {
     this.#queue = [];
     this.#next = 0;
     this.#init.onEnd(cause);
+    this.#fallback.close();
     for (const attempt of sent) {
       attempt.state = 'over';
       const mayHaveApplied = fateOfSent === 'lost' && attempt.outgoing.kind !== 'get';
@@ -237,7 +249,8 @@ class PipelinedResponse implements CallResponse {
   }
 
   written(): Written {
-    return toWritten(this.#reader.written());
+    const reader = this.#reader;
+    return reader.kind === 'expiry' ? toExpireResult(reader.expiry()) : toWritten(reader.written());
   }
 
   outcome(): WriteOutcome<PlainValue> {

@@ -7,7 +7,9 @@ import type {
   WatchResponse,
 } from '../../../generated/quorate/v1/key_value.ts';
 import { timeoutMsDefault } from '../../base/limits.ts';
+import { QuorateError } from '../../base/quorate-error.ts';
 import { type ConsistencyLevel, defaultConsistencyLevel } from '../../model/consistency-level.ts';
+import { SystemClock } from '../../runtime/system-clock.ts';
 import {
   clusterAnswer,
   type RingAction,
@@ -41,12 +43,14 @@ import type {
 import {
   importedEntry,
   toEntryResult,
+  toExpireResult,
   toGetResult,
   toHintTargetResult,
   toIncrementResult,
   toWriteOutcome,
   toWritten,
 } from './responses.ts';
+import { rewriteWithTtl } from './rewrite-with-ttl.ts';
 
 /** Credentials and call defaults of a `NodeClient`. */
 export interface NodeClientOptions extends ChannelInit {
@@ -183,10 +187,21 @@ export class NodeClient {
     return this.#callForKey('increment', key, undefined, options, { by });
   }
 
+  /**
+   * Sets a key's TTL to `options.ttlMs`, or removes it.
+   *
+   * @returns the new version, which is empty if the key is absent.
+   * @throws QuorateError as {@link put}
+   */
+  expire(key: WireKeySpelling, options: NodeCallOptions): Promise<Written> {
+    return this.#callForKey('expire', key, undefined, options);
+  }
+
   /** Sends an already validated request. @throws QuorateError */
   async call(request: OutgoingRequest, timeoutMs?: number): Promise<KeyCallResult> {
     const { kind, conditional } = request;
     if (kind === 'get') return toGetResult(await this.#call(methods.get, request, timeoutMs));
+    if (kind === 'expire') return this.#expire(request, timeoutMs);
     if (kind === 'increment') {
       return toIncrementResult(await this.#call(methods.increment, request, timeoutMs));
     }
@@ -321,6 +336,18 @@ export class NodeClient {
     const { consistency } = this.#options;
     const request = outgoingRequest(kind, key, value, consistency, options, conditional);
     return (await this.call(request, options.timeoutMs)) as Result;
+  }
+
+  async #expire(request: OutgoingRequest, timeoutMs = this.#options.timeoutMs): Promise<Written> {
+    const clock = new SystemClock();
+    const deadlineMs = clock.monotonicMs() + timeoutMs;
+    try {
+      return toExpireResult(await this.#call(methods.expire, request, timeoutMs));
+    } catch (error: unknown) {
+      if (QuorateError.from(error).code !== 'UNIMPLEMENTED') throw error;
+      const version = await rewriteWithTtl(clock, this, request, deadlineMs);
+      return toExpireResult({ version, explanation: undefined });
+    }
   }
 
   #call<Request, Response>(

@@ -5,6 +5,7 @@ import type {
   HintTarget,
 } from '../../../generated/quorate/v1/cluster.ts';
 import type {
+  ExpireResponse,
   GetResponse,
   IncrementResponse,
   KeyValue,
@@ -108,6 +109,11 @@ export function toIncrementResult({
     expireTimeMs: timestampToMs(expireTime),
     ...toWritten({ ...rest, writeTime: undefined }),
   };
+}
+
+/** Converts the response to an expire. The version is empty if the key is absent. */
+export function toExpireResult(response: Pick<ExpireResponse, 'version' | 'explanation'>): Written {
+  return toWritten({ ...response, writeTime: undefined });
 }
 
 /** A key's placement on the ring. */

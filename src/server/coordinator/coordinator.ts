@@ -9,6 +9,7 @@ import type { ListQuery } from '../../model/range-request.ts';
 import type {
   ConditionalRequest,
   ConditionalResult,
+  ExpireRequest,
   ReadRequest,
   ReadResult,
   WriteRequest,
@@ -24,6 +25,7 @@ import { raiseAttempt } from '../protocol/version-baseline.ts';
 import { AdmissionControl } from './admission-control.ts';
 import { acceptorsOf } from './cas/acceptor-group.ts';
 import { CasScheduler } from './cas/cas-scheduler.ts';
+import { expire } from './cas/expire.ts';
 import { type ListContext, ListOperation } from './list/list-operation.ts';
 import { type Comparison, PageReader } from './list/page-reader.ts';
 import { probeEmptyRange } from './list/probe-empty-range.ts';
@@ -211,6 +213,16 @@ export class Coordinator {
     return done.catch((error: unknown) => {
       throw stillUncertain(QuorateError.from(error), attempt);
     });
+  }
+
+  /**
+   * Sets or removes a key's TTL, and always ends by the deadline. The result is not applied only if
+   * the key is absent.
+   *
+   * @throws QuorateError as {@link write}
+   */
+  expire(request: ExpireRequest): Promise<ConditionalResult> {
+    return expire(this, this.#context.clock, request);
   }
 
   /** Completes any in-progress Paxos round for the key. @returns the version visible afterwards. */

@@ -1,8 +1,8 @@
-import { assert } from '../../base/assert.ts';
 import type {
   CallContext,
   ConditionalRequest,
   ConditionalResult,
+  ExpireRequest,
   KeyRequest,
   ReadRequest,
   ReadResult,
@@ -10,12 +10,13 @@ import type {
   WriteResult,
 } from '../../model/request.ts';
 import type { KeyResult } from '../../wire/result-codec.ts';
-import type { Handlers } from '../api/request/engine.ts';
+import type { Handlers, UnaryHandler } from '../api/request/engine.ts';
 
 interface KeyCoordinator {
   get(request: ReadRequest): Promise<ReadResult>;
   write(request: WriteRequest): Promise<WriteResult>;
   writeIf(request: ConditionalRequest): Promise<ConditionalResult>;
+  expire(request: ExpireRequest): Promise<ConditionalResult>;
 }
 
 /** Dispatches a single-key request to the coordinator. */
@@ -26,6 +27,7 @@ function handleKeyRequest(
 ): Promise<KeyResult> {
   // On Node.js 20, an object literal that starts with a spread has slow property access.
   if ('change' in request) return coordinator.writeIf({ timeoutMs, ...request });
+  if (request.kind === 'expire') return coordinator.expire({ timeoutMs, ...request });
   if (request.kind !== 'get') return coordinator.write({ timeoutMs, ...request });
   // Even a trailing spread slows a get by about 5%.
   const { key, level, isExplained } = request;
@@ -38,9 +40,7 @@ export function keyHandlers(
 ): Omit<Handlers<'KeyValueService'>, 'list' | 'watch'> {
   const handle = (request: KeyRequest, context: CallContext) =>
     handleKeyRequest(coordinator, request, context);
-  const increment = (request: KeyRequest, { timeoutMs }: CallContext) => {
-    assert('change' in request, 'an increment is a conditional write');
-    return coordinator.writeIf({ timeoutMs, ...request });
-  };
-  return { get: handle, put: handle, delete: handle, increment };
+  // Increment and Expire requests always end in a conditional write's result.
+  const conditional = handle as UnaryHandler<KeyRequest, ConditionalResult>;
+  return { get: handle, put: handle, delete: handle, increment: conditional, expire: conditional };
 }

@@ -20,7 +20,7 @@ export function reportingFailures(
         const { code } = QuorateError.from(error);
         if (code.endsWith('_TIMEOUT') && context.timeoutMs < fairTimeoutMsMin) return;
         const isCas = 'change' in request && request.kind !== 'increment';
-        monitor.noteFailure(isCas ? 'cas' : request.kind, code);
+        monitor.noteFailure(isCas || request.kind === 'expire' ? 'cas' : request.kind, code);
       });
       return response;
     };
@@ -46,6 +46,7 @@ export function reportingFailures(
     put: unary(handlers.put),
     delete: unary(handlers.delete),
     increment: unary(handlers.increment),
+    expire: unary(handlers.expire),
     list: streaming('list', handlers.list),
     watch: streaming('watch', handlers.watch),
   };

@@ -3,7 +3,7 @@ import { ttlMsMax } from '../../../base/limits.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import { quote } from '../../../base/quote.ts';
 import { parseDuration } from '../../../model/duration.ts';
-import { parseCertificateTime } from '../../../runtime/format-time.ts';
+import { parseZonedTime } from '../../../runtime/format-time.ts';
 import type { ReadContext } from './import-item.ts';
 
 /** The unit that each TTL field implies. */
@@ -45,8 +45,7 @@ function readTtl(text: string, nowMs: number): number | string {
 }
 
 function readTime(text: string): number | string {
-  const hasZone = /^\d{4}-\d\d-\d\d[T ][\d:.]+(Z|[+-]\d\d:?\d\d)$/.test(text);
-  const timeMs = parseCertificateTime(text);
-  if (hasZone && !Number.isNaN(timeMs)) return timeMs;
+  const timeMs = parseZonedTime(text);
+  if (timeMs !== undefined) return timeMs;
   return `its expiry ${quote(text)} is not a time with a zone, such as 2030-01-31T12:00:00Z`;
 }

@@ -161,8 +161,8 @@ export class Authorizer {
 function requireRequest(user: User, request: KeyRequest): void {
   const { kind, key } = request;
   if (kind !== 'get') requireKey(user, 'write', key);
-  // A conditional write or increment reveals the current value.
-  if (kind === 'get' || 'change' in request) requireKey(user, 'read', key);
+  // A conditional write or increment reveals the current value, and Expire whether there is one.
+  if (kind === 'get' || kind === 'expire' || 'change' in request) requireKey(user, 'read', key);
 }
 
 function nameOf(name: Name): string {

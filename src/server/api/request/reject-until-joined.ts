@@ -31,6 +31,7 @@ export function rejectUntilJoined(handlers: Handlers, joinError: JoinError): Han
     put: unary(handlers.put),
     delete: unary(handlers.delete),
     increment: unary(handlers.increment),
+    expire: unary(handlers.expire),
     list: streaming(handlers.list),
     watch: streaming(handlers.watch),
   };

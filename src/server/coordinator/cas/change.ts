@@ -19,6 +19,8 @@ export type Outcome =
   /** The result depends on an expiry, and the local clock is not trusted. */
   | { readonly kind: 'unjudged' };
 
+export type WriteOutcome = Extract<Outcome, { readonly kind: 'write' }>;
+
 /**
  * Evaluates a change against its base, the record that it would replace. Pure.
  *
@@ -35,8 +37,9 @@ export function applyChange(
   if (change.kind === 'add') return add(change, base, judgedAtMs, expireTimeMs);
   const { condition, value } = change;
   const isMet = holds(condition, version, record, judgedAtMs, base.isLeaseRunning);
-  if (isMet === undefined) return { kind: 'unjudged' };
-  if (!isMet) return { kind: 'unmet' };
+  const isAllowed = isMet && (!change.requiresLiveValue || isPresent(record, judgedAtMs));
+  if (isAllowed === undefined) return { kind: 'unjudged' };
+  if (!isAllowed) return { kind: 'unmet' };
   const isOnAbsence = condition.kind === 'absent' || record?.value === undefined;
   return {
     kind: 'write',

@@ -18,6 +18,10 @@ interface Progress {
   readonly attempt: string | undefined;
 }
 
+/** The error message for a write whose outcome no retry can discover. */
+export const forgottenMessage =
+  'cannot determine whether the write was applied: the replicas no longer have its history';
+
 /**
  * Builds the error of a failed conditional write.
  *

@@ -1,6 +1,7 @@
 import { assert } from '../../../base/assert.ts';
 import type { QuorateErrorCode, QuorateErrorDetails } from '../../../base/quorate-error.ts';
 import { reached } from '../../../base/rare-paths.ts';
+import { isPresent } from '../../../model/condition.ts';
 import type {
   ConditionalRequest,
   ConditionalResult,
@@ -23,9 +24,10 @@ import { Acceptance, promisedIn } from './acceptance.ts';
 import { AcceptorGroup } from './acceptor-group.ts';
 import { attemptOf, earlierAttemptOf, recordOfAttempt } from './attempts.ts';
 import { CasBackoff } from './cas-backoff.ts';
-import { applyChange, incrementProblem, type Outcome } from './change.ts';
-import { conditionalError } from './conditional-error.ts';
+import { applyChange, incrementProblem, type Outcome, type WriteOutcome } from './change.ts';
+import { conditionalError, forgottenMessage } from './conditional-error.ts';
 import type { ConditionalListener } from './conditional-listener.ts';
+import { requiresLiveValue, withdrawalOf } from './expire.ts';
 import { OwnBallots } from './own-ballots.ts';
 import { nextPaxosClock } from './paxos-clock.ts';
 import { type Base, type CachedBallot, PrepareCore } from './prepare-core.ts';
@@ -33,8 +35,6 @@ import { outlastingLease, presumedRunning, writeTimeOf } from './takeover.ts';
 
 /** Multiplies the hedging delay of reads, because an accept includes an fsync. */
 const acceptDelayFactor = 2;
-
-type WriteOutcome = Extract<Outcome, { readonly kind: 'write' }>;
 
 type Phase = 'new' | 'prepare' | 'accept' | 'commit' | 'read' | 'backoff' | 'done';
 
@@ -253,7 +253,9 @@ export class ConditionalOperation {
   }
 
   #outcomeOn(base: Base): Outcome {
-    return applyChange(this.#request.change, base, this.#judgedAtMs, this.#expireTimeMs);
+    const { change } = this.#request;
+    const atMs = requiresLiveValue(change) ? trustedTimeMs(this.#context) : this.#judgedAtMs;
+    return applyChange(change, base, atMs, this.#expireTimeMs);
   }
 
   /** Proposes the new record as the successor of `base`. */
@@ -269,7 +271,7 @@ export class ConditionalOperation {
 
   #writeTimeAfter({ record }: Base): bigint | undefined {
     const clock = nextPaxosClock(this.#context, record && madeAt(record));
-    return clock && writeTimeOf(this.#request, clock);
+    return clock && writeTimeOf(this.#request, clock, this.#context.clock.realtimeMs());
   }
 
   /** Proposes the record of the earlier attempt again. */
@@ -279,6 +281,9 @@ export class ConditionalOperation {
       return this.#evaluate(base);
     const own = this.#own;
     if (own?.origin === undefined) return this.#prepare();
+    const isExpired = isPresent(base.record, trustedTimeMs(this.#context)) === false;
+    if (isExpired && requiresLiveValue(this.#request.change))
+      return this.#propose(withdrawalOf(own));
     // A client that got no response does not know the write time and sends the version's clock.
     // With that time the record would seem older than its base, and a GC threshold could reject it.
     if (own.origin.madeAt <= own.version.clock) {
@@ -404,9 +409,7 @@ export class ConditionalOperation {
     );
   }
 
-  /**
-   * Before reporting success, a read makes the record or a successor visible to all later reads.
-   */
+  /** Before reporting success, a read makes the record or a successor visible to later reads. */
   #confirm(record: VersionedValue | undefined): void {
     this.#own = record;
     this.#read(({ explanation }) => this.#succeed(record, explanation));
@@ -475,11 +478,9 @@ export class ConditionalOperation {
   }
 
   #failForgotten(): void {
-    const message =
-      'cannot determine whether the write was applied: the replicas no longer have its history';
     reached('cas: outcome of an attempt is forgotten');
     // Omit the attempt, because a retry cannot learn more.
-    this.#fail('WRITE_TIMEOUT', { attempt: '' }, message);
+    this.#fail('WRITE_TIMEOUT', { attempt: '' }, forgottenMessage);
   }
 
   #fail(code: QuorateErrorCode, details: QuorateErrorDetails = {}, message?: string): void {

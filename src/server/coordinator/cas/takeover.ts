@@ -7,9 +7,15 @@ import type { Base } from './prepare-core.ts';
 /** The coordinator's rules for leases; replicas time them in `LeaseTimers`. */
 
 /** The write time of a request's record, which also holds the duration if the record may be a lease. */
-export function writeTimeOf({ key, change }: ConditionalRequest, clock: bigint): bigint {
-  if (change.kind !== 'write' || change.ttlMs === undefined || !isLeaseKey(key)) return clock;
-  return leaseWriteTime(clock, change.ttlMs);
+export function writeTimeOf(
+  { key, change }: ConditionalRequest,
+  clock: bigint,
+  realtimeMs: number,
+): bigint {
+  if (change.kind !== 'write') return clock;
+  const expireTimeMs = change.value?.expireTimeMs;
+  const ttlMs = change.ttlMs ?? (expireTimeMs && expireTimeMs - realtimeMs);
+  return ttlMs === undefined || !isLeaseKey(key) ? clock : leaseWriteTime(clock, ttlMs);
 }
 
 /** Only a prepare reports the timers, so any other base that may be a lease counts as running. */

@@ -87,6 +87,7 @@ class ToldPipeline {
           this.writes.push({ request, resolve: done, reject });
         }),
       writeIf: () => Promise.reject(new Error('no write here has a condition')),
+      expire: () => Promise.reject(new Error('no key here has a TTL')),
     };
     this.session = new PipelineSession(
       {

@@ -7,8 +7,9 @@ import {
   parseConsistencyLevel,
 } from '../../../../model/consistency-level.ts';
 import { parseDuration } from '../../../../model/duration.ts';
+import { parseZonedTime } from '../../../../runtime/format-time.ts';
 import { checkKeyLength } from '../../../../wire/key-proto.ts';
-import { wholeTtl } from '../../../../wire/ttl-proto.ts';
+import { wholeExpireTime, wholeTtl } from '../../../../wire/ttl-proto.ts';
 import { parseKey } from '../../../config/key-spelling.ts';
 
 /** Decoded query parameters by name. */
@@ -64,6 +65,19 @@ export function ttlIn(query: Query): number | undefined {
     throw QuorateError.invalid('ttl', QuorateError.from(error).message, 'INVALID_TTL');
   }
   return wholeTtl(ttlMs);
+}
+
+/** Parses the `expire-time` parameter to Unix milliseconds. @throws QuorateError INVALID_TTL */
+export function expireTimeIn(query: Query): number | undefined {
+  const field = 'expire-time';
+  const text = query.get(field);
+  if (text === undefined) return undefined;
+  if (query.has('ttl'))
+    throw QuorateError.invalid(field, `give either ttl or ${field}, not both`, 'INVALID_TTL');
+  const timeMs = parseZonedTime(text);
+  if (timeMs !== undefined) return wholeExpireTime(field, timeMs);
+  const message = `${field} is "${text}": write a time such as 2030-01-31T12:00:00Z, and + as %2B`;
+  throw QuorateError.invalid(field, message, 'INVALID_TTL');
 }
 
 /** Parses a boolean that defaults to false. @throws QuorateError INVALID_ARGUMENT */

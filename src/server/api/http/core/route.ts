@@ -9,7 +9,7 @@ import type { Query } from './query.ts';
  */
 export interface Route {
   /** A GET route also serves HEAD. */
-  readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE';
+  readonly method: 'GET' | 'PUT' | 'PATCH' | 'POST' | 'DELETE';
   /** A final segment in braces, as in `/v1/keys/{key}`, matches the rest of the path. */
   readonly path: string;
   /** A short description for OpenAPI and 404 responses. */

@@ -9,21 +9,21 @@ import type {
   WriteResult,
 } from '../../../../model/request.ts';
 import { formatVersion, type Version } from '../../../../model/version.ts';
-import type { Value, ValueKind } from '../../../../model/versioned-value.ts';
+import { expiringValue, type Value, type ValueKind } from '../../../../model/versioned-value.ts';
 import { formatTime } from '../../../../runtime/format-time.ts';
 import { checkLevel } from '../../../../wire/conditional-proto.ts';
 import { keyFromPath } from '../../../../wire/key-proto.ts';
 import { valueFromJsonText } from '../../../../wire/value-proto.ts';
 import type { Handlers } from '../../request/engine.ts';
 import { refusal } from '../core/errors.ts';
-import { keyIn, levelIn, ttlIn } from '../core/query.ts';
+import { expireTimeIn, keyIn, levelIn, ttlIn } from '../core/query.ts';
 import type { HttpRequest, HttpResponse, Route } from '../core/route.ts';
 import { conditionsIn, etagOf, listsVersion } from './conditions.ts';
 
 /** The handlers of single-key requests. */
-export type KeyHandlers = Pick<Handlers, 'get' | 'put' | 'delete'>;
+export type KeyHandlers = Pick<Handlers, 'get' | 'put' | 'delete' | 'expire'>;
 
-/** `/v1/keys/KEY`: Get, Put and Delete as a REST resource whose body is the raw value. */
+/** `/v1/keys/KEY`: Get, Put, Expire and Delete as a REST resource whose body is the raw value. */
 export function keyRoutes(handlers: KeyHandlers): readonly Route[] {
   const shared = { path: '/v1/keys/{key}', summary: 'the raw value of a key' };
   return [
@@ -44,16 +44,23 @@ export function keyRoutes(handlers: KeyHandlers): readonly Route[] {
     {
       ...shared,
       method: 'PUT',
-      parameters: ['consistency', 'ttl', 'key'],
+      parameters: ['consistency', 'ttl', 'expire-time', 'key'],
       bodyBytesMax: valueBytesMax,
       answers: {
         201: 'The value is stored, and the key was absent, as `If-None-Match: *` demands.',
         204: 'The value is stored. `ETag` is its version.',
       },
       handle: (request) => {
-        const written = { value: valueIn(request), ttlMs: ttlIn(request.query) };
-        return write(handlers, 'put', request, written);
+        const value = expiringValue(valueIn(request), expireTimeIn(request.query));
+        return write(handlers, 'put', request, { value, ttlMs: ttlIn(request.query) });
       },
+    },
+    {
+      ...shared,
+      method: 'PATCH',
+      parameters: ['consistency', 'ttl', 'key'],
+      answers: { 204: 'The TTL is set, or removed by `ttl=never`. `ETag` is the new version.' },
+      handle: (request) => expire(handlers, request),
     },
     {
       ...shared,
@@ -94,6 +101,33 @@ async function write(
   return refusal(412, unmet, 'If-Match contains no ETag that this store issued');
 }
 
+async function expire(handlers: KeyHandlers, request: HttpRequest): Promise<HttpResponse> {
+  const base = baseOf(request);
+  checkLevel(base.level);
+  if (conditionsIn(request) !== undefined) {
+    const message =
+      'a TTL change cannot be conditional: nothing was written. Use PUT with If-Match';
+    throw new QuorateError('UNIMPLEMENTED', { mayHaveApplied: false }, message);
+  }
+  const ttl = request.query.get('ttl');
+  if (ttl === undefined || Number(request.headers['content-length']) > 0) {
+    const message = 'PATCH changes only the TTL: send ?ttl=1h or ?ttl=never, and no body';
+    throw QuorateError.invalid('ttl', message, 'INVALID_TTL');
+  }
+  const ttlMs = ttl === 'never' ? undefined : ttlIn(request.query);
+  const result = await handlers.expire({ kind: 'expire', ...base, ttlMs }, request.context);
+  if (!result.isApplied) return refusal(404, 'NOT_FOUND', 'the key has no value');
+  const { version, value } = result.record;
+  return { status: 204, headers: metadataHeaders(version, value?.expireTimeMs) };
+}
+
+function metadataHeaders(version: Version, expireTimeMs: number | undefined) {
+  return {
+    etag: etagOf(version),
+    ...(expireTimeMs !== undefined && { 'quorate-expire-time': formatTime(expireTimeMs) }),
+  };
+}
+
 function conditionalResponse({ kind }: Condition, result: ConditionalResult): HttpResponse {
   if (result.isApplied) {
     const { version, value } = result.record;
@@ -131,10 +165,7 @@ const contentTypes: Readonly<Record<ValueKind, string>> = {
 function readResponse(request: HttpRequest, { record, expireTimeMs }: ReadResult): HttpResponse {
   if (record?.value === undefined) return refusal(404, 'NOT_FOUND', 'the key has no value');
   const { kind, bytes } = record.value;
-  const headers = {
-    etag: etagOf(record.version),
-    ...(expireTimeMs !== undefined && { 'quorate-expire-time': formatTime(expireTimeMs) }),
-  };
+  const headers = metadataHeaders(record.version, expireTimeMs);
   const { 'if-match': match = '*', 'if-none-match': noneMatch } = request.headers;
   if (!listsVersion(match, record.version)) return versionMismatch(record.version);
   if (listsVersion(noneMatch, record.version)) return { status: 304, headers };

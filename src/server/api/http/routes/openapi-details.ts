@@ -40,6 +40,8 @@ const writtenValue = {
   },
 };
 
+const responseHeaders = { ETag: { description: 'The version, in double quotes.', schema: text } };
+
 const conditional: RouteDetails = {
   requestHeaders: [
     header(
@@ -51,12 +53,13 @@ const conditional: RouteDetails = {
       'On a write, `*` requires an absent key. On a read, a matching ETag gives 304.',
     ),
   ],
-  responseHeaders: { ETag: { description: 'The version, in double quotes.', schema: text } },
+  responseHeaders,
 };
 
 const details: Readonly<Record<string, RouteDetails>> = {
   'GET /v1/keys/{key}': { ...conditional, content: value },
   'PUT /v1/keys/{key}': { ...conditional, requestContent: writtenValue },
+  'PATCH /v1/keys/{key}': { responseHeaders },
   'DELETE /v1/keys/{key}': conditional,
   'GET /v1/keys': jsonObject(
     {

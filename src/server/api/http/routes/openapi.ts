@@ -134,6 +134,10 @@ const queryParameters: Readonly<Record<string, Schema>> = {
     description: 'Whether to send the current values first.',
     schema: { type: 'boolean', default: false },
   },
+  'expire-time': {
+    description: 'Absolute expiry time, in place of `ttl`. A past time leaves the key absent.',
+    schema: { type: 'string', format: 'date-time' },
+  },
   key: { schema: { type: 'string', minLength: 1 } },
   limit: {
     description: 'Maximum number of keys.',
@@ -148,8 +152,9 @@ const queryParameters: Readonly<Record<string, Schema>> = {
     schema: { type: 'boolean', default: false },
   },
   ttl: {
-    description: 'Time to live, such as `90s`, `15m`, `1h` or `7d`.',
-    schema: { type: 'string', pattern: '^([0-9]+([.][0-9]+)?(ms|s|m|h|d))+$' },
+    description:
+      'Time to live, such as `90s`, `15m`, `1h` or `7d`. PATCH requires it, and accepts `never`.',
+    schema: { type: 'string', pattern: '^(([0-9]+([.][0-9]+)?(ms|s|m|h|d))+|never)$' },
   },
 };
 

@@ -1,5 +1,6 @@
 /**
- * Changes a key's TTL by rewriting its value with compare-and-set.
+ * Changes a key's TTL on a node without the Expire RPC, by rewriting the value with compare-and-set.
+ * Such a node revives a key that expires between the read and the write.
  *
  * JSON goes through the node's HTTP API, which carries the stored bytes. Over gRPC it would become a
  * protobuf `Value`, which rounds long integers and loses formatting.
@@ -14,63 +15,89 @@ import {
 import { Socket } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import { isQuorateErrorCode, QuorateError } from '../../base/quorate-error.ts';
-import { callMetadata, channelCredentials } from '../../client/transport/credentials.ts';
-import type { NodeClient } from '../../client/transport/node-client.ts';
-import type { PlainValue } from '../../client/transport/responses.ts';
 import { formatHostPort, parseHost } from '../../model/node-address.ts';
 import type { Clock } from '../../runtime/clock.ts';
-import type { KeySpelling } from '../../server/config/key-spelling.ts';
+import type { OutgoingRequest } from '../../wire/outgoing-request.ts';
+import { outgoingValue } from '../../wire/value-proto.ts';
+import { type Credentials, callMetadata, channelCredentials } from './credentials.ts';
+import type { GetResult, KeyCallResult } from './responses.ts';
 
-/** A key as it was read, and its new TTL. */
-export interface Rewrite {
-  readonly key: KeySpelling;
-  readonly value: PlainValue;
-  readonly version: string;
-  /** `undefined` removes the TTL. */
-  readonly ttlMs: number | undefined;
-  readonly timeoutMs: number;
+/** The part of `NodeClient` that a rewrite uses. */
+interface OlderNode {
+  readonly target: string;
+  readonly credentials: Credentials;
+  call(request: OutgoingRequest, timeoutMs: number): Promise<KeyCallResult>;
 }
 
-/** @returns the new version, or `undefined` if the key has changed. @throws QuorateError */
+/**
+ * Executes an expire request.
+ *
+ * @param deadlineMs monotonic.
+ * @returns the new version, or an empty string if the key is absent.
+ * @throws QuorateError
+ */
 export async function rewriteWithTtl(
   clock: Clock,
-  client: NodeClient,
-  rewrite: Rewrite,
-): Promise<string | undefined> {
-  const { key, value, version, ttlMs, timeoutMs } = rewrite;
-  if (value.kind === 'json') return rewriteJson(clock, client, rewrite);
-  return (await client.putIf(key, value, version, { ttlMs, timeoutMs })).version;
+  node: OlderNode,
+  request: OutgoingRequest,
+  deadlineMs: number,
+): Promise<string> {
+  const leftMs = () => {
+    const ms = deadlineMs - clock.monotonicMs();
+    if (ms > 0) return ms;
+    const message = 'the TTL was not changed in time: the node is slow, or the key keeps changing';
+    throw new QuorateError('WRITE_TIMEOUT', { mayHaveApplied: false }, message);
+  };
+  for (;;) {
+    const get = { ...request, kind: 'get', ttlMs: undefined } as const;
+    const { value, version } = (await node.call(get, leftMs()).catch(notApplied)) as GetResult;
+    if (value === undefined) return '';
+    const put = { ...request, kind: 'put', conditional: { version } } as const;
+    const written =
+      value.kind === 'json'
+        ? await rewriteJson(clock, node, put, leftMs())
+        : await node.call({ ...put, value: outgoingValue(value) }, leftMs());
+    if (written?.version !== undefined) return written.version;
+  }
 }
 
+/** The error of a read does not say that nothing was written. */
+function notApplied(thrown: unknown): never {
+  const { code, details, message } = QuorateError.from(thrown);
+  throw new QuorateError(code, { ...details, mayHaveApplied: false }, message);
+}
+
+/** @returns `undefined` if the key has changed. */
 async function rewriteJson(
   clock: Clock,
-  client: NodeClient,
-  { key, version, ttlMs, timeoutMs }: Rewrite,
-): Promise<string | undefined> {
-  const path = `/v1/keys/${Buffer.from(key).toString('hex').replace(/../g, '%$&')}`;
+  node: OlderNode,
+  { key, level, ttlMs, conditional }: OutgoingRequest,
+  timeoutMs: number,
+): Promise<{ readonly version: string } | undefined> {
+  const version = conditional?.version;
+  const path = `/v1/keys/${Buffer.from(key).toString('hex').replace(/../g, '%$&')}?consistency=${level}`;
   const common = {
-    ...callMetadata(client.credentials).toHttp2Headers(),
+    ...callMetadata(node.credentials).toHttp2Headers(),
     'connect-timeout-ms': Math.ceil(timeoutMs),
   };
   const socket = new Socket();
   let session: ClientHttp2Session | undefined;
-  // One timeout each for connecting, reading and writing.
-  const timer = clock.schedule(3 * timeoutMs, () =>
+  const timer = clock.schedule(timeoutMs, () =>
     (session ?? socket).destroy(new Error('timed out')),
   );
   let mayHaveApplied = false;
   try {
-    session = await openSession(socket, client);
+    session = await openSession(socket, node);
     const stored = await send(session, { ...common, ':path': path });
-    if (stored?.version !== version) return undefined;
+    if (stored === undefined || stored.version !== version) return undefined;
     const put = {
       ':method': 'PUT',
-      ':path': ttlMs === undefined ? path : `${path}?ttl=${Math.ceil(ttlMs)}ms`,
+      ':path': ttlMs === undefined ? path : `${path}&ttl=${ttlMs}ms`,
       'content-type': 'application/json',
       'if-match': `"${version}"`,
     };
     mayHaveApplied = true;
-    return (await send(session, { ...common, ...put }, stored.body))?.version;
+    return await send(session, { ...common, ...put }, stored.body);
   } catch (error: unknown) {
     if (error instanceof QuorateError) throw error;
     throw new QuorateError('CONNECTION_FAILED', {
@@ -86,7 +113,7 @@ async function rewriteJson(
 /** Connects with the same TLS settings and node verification as the gRPC channel. */
 async function openSession(
   socket: Socket,
-  { target, credentials }: NodeClient,
+  { target, credentials }: OlderNode,
 ): Promise<ClientHttp2Session> {
   const colon = target.lastIndexOf(':');
   const port = Number(target.slice(colon + 1));
@@ -122,7 +149,9 @@ async function send(
   const status = Number(response[':status']);
   if (status < 300 && response.etag) return { version: response.etag.slice(1, -1), body };
   if (!response['content-type']?.startsWith('application/json')) {
-    throw new Error('the HTTP API, which JSON values need, did not respond');
+    const message =
+      "changing the TTL of a JSON value needs a node later than 0.2.0, or access to the node's HTTP API";
+    throw new QuorateError('UNIMPLEMENTED', { mayHaveApplied: content !== undefined }, message);
   }
   if (status === 404 || status === 412) return undefined;
   const { reason, message, mayHaveApplied } = JSON.parse(body.toString()) as ErrorBody;

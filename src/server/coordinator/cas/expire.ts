@@ -1,0 +1,74 @@
+/**
+ * Changes a TTL by reading the value and rewriting its stored bytes with compare-and-set.
+ *
+ * An expired value still matches its version, so the write also requires a live value, judged
+ * immediately before each proposal. Reads do not see proposals: a proposal that was sent in time
+ * but is committed after the old expiry time still takes effect.
+ */
+import { QuorateError } from '../../../base/quorate-error.ts';
+import { reached } from '../../../base/rare-paths.ts';
+import type {
+  ConditionalChange,
+  ConditionalRequest,
+  ConditionalResult,
+  ExpireRequest,
+  ReadRequest,
+  ReadResult,
+} from '../../../model/request.ts';
+import type { VersionedValue } from '../../../model/versioned-value.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+
+interface Keys {
+  get(request: ReadRequest): Promise<ReadResult>;
+  writeIf(request: ConditionalRequest): Promise<ConditionalResult>;
+}
+
+/** Implements `Coordinator.expire`. */
+export async function expire(
+  keys: Keys,
+  clock: Clock,
+  { key, level, isExplained, ttlMs, timeoutMs }: ExpireRequest,
+): Promise<ConditionalResult> {
+  const deadlineMs = clock.monotonicMs() + timeoutMs;
+  const request = { key, level, isExplained };
+  try {
+    let current = await keys.get({ timeoutMs, ...request });
+    while (current.record?.value !== undefined) {
+      const leftMs = deadlineMs - clock.monotonicMs();
+      if (leftMs <= 0) throw new QuorateError('WRITE_TIMEOUT');
+      const { version, value } = current.record;
+      const change = {
+        kind: 'write',
+        condition: { kind: 'version', version },
+        requiresLiveValue: true,
+        value: { kind: value.kind, bytes: value.bytes },
+        ttlMs,
+      } as const;
+      const result = await keys.writeIf({ timeoutMs: leftMs, change, ...request });
+      if (result.isApplied) return result;
+      reached('expire: key changes between read and write');
+      current = result.current;
+    }
+    return { isApplied: false, current };
+  } catch (thrown: unknown) {
+    const { code, details, message, mayHaveApplied, cause } = QuorateError.from(thrown);
+    // An Expire request cannot carry an attempt.
+    const { attempt: _attempt, ...known } = details;
+    const writeCode = code === 'READ_TIMEOUT' ? 'WRITE_TIMEOUT' : code;
+    throw new QuorateError(writeCode, { ...known, mayHaveApplied }, message, { cause });
+  }
+}
+
+/** Whether a change must not be proposed once the value that it replaces has expired. */
+export function requiresLiveValue(change: ConditionalChange): boolean {
+  return change.kind === 'write' && change.requiresLiveValue === true;
+}
+
+/**
+ * A tombstone to propose in place of an unchosen TTL change whose key has since expired. Abandoning
+ * the change is not enough, because Paxos repair would complete it from a minority.
+ */
+export function withdrawalOf({ version, origin }: VersionedValue): VersionedValue {
+  const other = origin && { ...origin, requestId: `${origin.requestId}.withdrawn` };
+  return { version, value: undefined, origin: other };
+}
