@@ -6,7 +6,7 @@ const incrementBatch = 'src/server/coordinator/cas/increment-batch.js';
 const counting: Partial<Profile> = { counters: 2, conditional: 0.8, olderReleases: [] };
 const locking: Partial<Profile> = { lockers: 3, clients: 2, durationMs: 6_000 };
 
-/** Bugs that only the counter and lock workloads can expose. */
+/** Bugs that only the counter, lock and TTL workloads can expose. */
 export const workloadMutants: readonly Mutant[] = [
   {
     name: 'derives the sums of a batch as if every step were 1',
@@ -36,6 +36,27 @@ export const workloadMutants: readonly Mutant[] = [
       },
     ],
     profile: { ...counting, counterTtlMs: 2_500 },
+  },
+  {
+    name: 'lets Expire revive an expired key',
+    firstSeed: 3,
+    edits: [
+      {
+        file: 'src/server/coordinator/cas/expire.js',
+        find: 'requiresLiveValue: true',
+        replace: 'requiresLiveValue: false',
+      },
+    ],
+    profile: {
+      expirers: 6,
+      nodes: 3,
+      clients: 2,
+      ttlMsMax: 300,
+      slowFrames: 0.05,
+      faults: 0,
+      durationMs: 6_000,
+      timeoutsMs: [5_000],
+    },
   },
   {
     name: 'lets a lock holder trust its lease for longer than the TTL',

@@ -37,6 +37,8 @@ export interface Profile {
   readonly counterTtlMs: number | undefined;
   /** How many typed clients contend for a lock. */
   readonly lockers: number;
+  /** How many clients change the TTL of a key. */
+  readonly expirers: number;
   /** How many keys are preloaded, so that streams fill their batches. */
   readonly bulkKeys: number;
   /** The releases that nodes may announce instead of the current one. */
@@ -110,12 +112,16 @@ export function profileOf(seed: number, wanted: Partial<Profile> = {}): Profile 
     counters: votes.pick([0, 0, 0, 1, 2, 2]),
     counterTtlMs: workloads.pick([0, 0, 20, 300, 2_500]) || undefined,
     lockers: workloads.fraction() < 0.15 ? workloads.pick([3, 4]) : 0,
+    expirers: 0,
     bulkKeys,
     olderReleases: olderReleasesOf(workloads, wanted),
     watchers: watches.pick([0, 0, 1, 2, 4]),
     listers: watches.pick([0, 0, 1, 2, 4]),
   };
-  return { ...profile, ...(bulkKeys > 0 && streamingOf(workloads, profile)), ...wanted };
+  const streaming = bulkKeys > 0 && streamingOf(workloads, profile);
+  const hasTtls = (wanted.expiring ?? profile.expiring) > 0;
+  const expirers = hasTtls && !streaming ? new SeededRandom(seed * 2 + 23).pick([0, 0, 3, 6]) : 0;
+  return { ...profile, expirers, ...streaming, ...wanted };
 }
 
 function olderReleasesOf(random: SeededRandom, { hasZones }: Partial<Profile>): OlderVersion[] {

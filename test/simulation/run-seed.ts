@@ -12,6 +12,7 @@ import {
 import { realtimeStartMs, SeededRandom } from '../support/simulated-time.ts';
 import { BulkKeys } from './bulk-keys.ts';
 import { Clients, keysOf } from './clients.ts';
+import { Expirers } from './expirers.ts';
 import { type Fault, Faults, isDiskFault, planFaults } from './faults.ts';
 import { Listers } from './listers.ts';
 import { Lockers } from './lockers.ts';
@@ -69,7 +70,8 @@ export async function runSeed({ seed, ...options }: RunOptions): Promise<RunOutc
   const listers = new Listers(cluster, seed, profile, clients.recorder.calls);
   const watchers = new Watchers(cluster, seed, profile, clients.recorder.calls);
   const lockers = new Lockers(cluster, seed, { clients: profile.lockers, ttlMs: 2_000 });
-  await cluster.time.settle(clients.run(), 120_000);
+  const expirers = new Expirers(cluster, seed, profile);
+  await cluster.time.settle(Promise.all([clients.run(), expirers.run()]), 120_000);
   lockers.stop();
   const problems = await quieten(cluster, faults, keys, profile);
   problems.push(...(await lockers.problems()));
@@ -83,6 +85,7 @@ export async function runSeed({ seed, ...options }: RunOptions): Promise<RunOutc
   const isDiskLost = planned.some(({ kind }) => isDiskFault(kind));
   problems.push(
     ...clients.late.map((call) => `no answer within 100 ms of its deadline: ${call}`),
+    ...expirers.problems(),
     ...differences(cluster, keys),
     ...problemsOf(calls, { isDiskLost }),
   );
