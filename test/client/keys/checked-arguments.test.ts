@@ -47,7 +47,7 @@ describe('invalid arguments', () => {
     [
       'put',
       ['a', 'x', { ttl: 60 }],
-      'there is no option "ttl": use consistency, timeoutMs, signal, explain, ttlMs, ifAbsent, ifVersion',
+      'there is no option "ttl": use consistency, timeoutMs, signal, explain, ttlMs, expireTimeMs, ifAbsent, ifVersion',
     ],
     [
       'put',
