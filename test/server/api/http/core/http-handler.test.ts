@@ -65,7 +65,7 @@ describe('other websites', () => {
       method: 'OPTIONS',
       headers: { origin: 'http://evil.example', 'access-control-request-method': 'PUT' },
     });
-    assert.equal(answer.headers.get('allow'), 'GET, HEAD, PUT, DELETE');
+    assert.equal(answer.headers.get('allow'), 'GET, HEAD, PUT, PATCH, DELETE');
     for (const [name] of answer.headers) assert.doesNotMatch(name, /^access-control/);
   });
 
@@ -196,7 +196,7 @@ describe('an error', () => {
     const { message, paths } = (await answer.json()) as { message: string; paths: string[] };
     assert.match(message, /^no route for \/nothing/);
     assert.ok(
-      paths.includes('GET PUT DELETE /v1/keys/{key}: the raw value of a key'),
+      paths.includes('GET PUT PATCH DELETE /v1/keys/{key}: the raw value of a key'),
       paths.join('\n'),
     );
   });

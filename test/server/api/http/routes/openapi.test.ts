@@ -26,7 +26,7 @@ it('includes every unary method and the key routes', async () => {
     (each) => !each.requestStream && !each.responseStream,
   );
   for (const { path } of unary) assert.ok(paths?.[path]?.['post'], path);
-  assert.deepEqual(Object.keys(paths?.['/v1/keys/{key}'] ?? {}), ['get', 'put', 'delete']);
+  assert.deepEqual(Object.keys(paths?.['/v1/keys/{key}'] ?? {}), ['get', 'put', 'patch', 'delete']);
 });
 
 it('takes descriptions from .proto comments', async () => {
@@ -62,7 +62,7 @@ it('gives generated clients authentication, conditions and response bodies', asy
   const parameters = paths?.['/v1/keys/{key}']?.['put']?.['parameters'] ?? assert.fail();
   assert.deepEqual(
     parameters.map(({ name }) => name),
-    ['key', 'consistency', 'ttl', 'If-Match', 'If-None-Match'],
+    ['key', 'consistency', 'ttl', 'expire-time', 'If-Match', 'If-None-Match'],
   );
   for (const ttl of ['3600s', '500ms', '1.5h', '1h30m']) {
     assert.match(ttl, new RegExp(String(parameters[2]?.['schema']?.['pattern'])));
