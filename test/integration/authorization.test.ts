@@ -93,6 +93,8 @@ const requests = (key: string): Readonly<Record<string, unknown>> => ({
   Delete: { textKey: key },
   // Increment returns the sum, so it needs both read and write permission.
   Increment: { textKey: `${key}:count` },
+  // Expire reveals whether the key exists, so it needs both too.
+  Expire: { textKey: key, persist: true },
   List: { prefix: key },
   Watch: { prefix: key, includeCurrent: true },
   LocateKey: { textKey: key },
@@ -149,7 +151,7 @@ describe('each method', () => {
         }
         const isAllowed =
           allowed[method.verb].includes(who) &&
-          !(/Increment|LockService/.test(name) && who !== 'an admin');
+          !(/Increment|Expire|LockService/.test(name) && who !== 'an admin');
         const refusal = await refusalOf(name, credentials(), 'cart:1');
         assert.equal(refusal, isAllowed ? undefined : expected, `${who}, ${name}`);
         // The role grants no access to other keys.

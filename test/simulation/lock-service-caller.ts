@@ -1,4 +1,4 @@
-import type { AcquireResponse } from '../../generated/quorate/v1/lock.ts';
+import type { AcquireResponse, Lease_Kind } from '../../generated/quorate/v1/lock.ts';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import { checkOnRead } from '../../src/client/recipes/check-on-read.ts';
 import type { HeldLock } from '../../src/client/recipes/lease.ts';
@@ -11,6 +11,7 @@ import type { SeededRandom } from '../support/simulated-time.ts';
 interface CallerOptions {
   readonly ttlMs: number;
   readonly signal?: AbortSignal;
+  readonly kind?: Lease_Kind;
 }
 
 interface HeldLease {
@@ -50,9 +51,14 @@ export class LockServiceCaller {
     }
   }
 
-  async #acquire(name: string, { ttlMs, signal }: CallerOptions): Promise<HeldLease> {
+  async #acquire(name: string, { ttlMs, signal, kind }: CallerOptions): Promise<HeldLease> {
     const { time } = this.#cluster;
-    const request = { name, ttl: durationToWire(ttlMs), waiterId: `${this.#random.uint64()}` };
+    const request = {
+      name,
+      kind,
+      ttl: durationToWire(ttlMs),
+      waiterId: `${this.#random.uint64()}`,
+    };
     while (!signal?.aborted) {
       const sentMs = time.nowMs;
       const response = await this.#callAcquire(request, signal);

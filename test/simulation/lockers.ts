@@ -1,3 +1,4 @@
+import { Lease_Kind } from '../../generated/quorate/v1/lock.ts';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import { QuorateClient } from '../../src/client/quorate-client.ts';
 import type { HeldLock } from '../../src/client/recipes/lease.ts';
@@ -21,6 +22,12 @@ interface Holder {
   readonly lock: HeldLock;
 }
 
+/** The holders of one lock or leadership. */
+interface Holders {
+  readonly current: Set<Holder>;
+  lastToken: string;
+}
+
 const contendedLock = 'contended';
 /** Unused until the faults have ended, so that its queue holds no abandoned tickets. */
 const queuedLock = 'queued';
@@ -30,8 +37,8 @@ const boundMs = 120_000;
 const reservedMsMin = 1_000;
 
 /**
- * Typed clients and callers of LockService that contend for one lock from construction until
- * {@link stop}. No two may hold it at once, and each fencing token must exceed the previous one.
+ * Typed clients and callers of LockService that contend for one lock and one leadership from
+ * construction until {@link stop}. No two may hold either at once, and each fencing token must exceed the previous one.
  * Requests may fail meanwhile.
  */
 export class Lockers {
@@ -39,11 +46,11 @@ export class Lockers {
   readonly #random: SeededRandom;
   readonly #ttlMs: number;
   readonly #problems: string[] = [];
-  readonly #holders = new Set<Holder>();
+  readonly #holders: Holders = { current: new Set(), lastToken: '' };
+  readonly #leaders: Holders = { current: new Set(), lastToken: '' };
   readonly #stop = new AbortController();
   /** Each resolves with its client once that has stopped contending. */
   readonly #runs: readonly Promise<Locker>[];
-  #lastToken = '';
 
   constructor(cluster: SimulatedCluster, seed: number, options: LockersOptions) {
     const { clients, ttlMs, hasIntruder } = options;
@@ -91,7 +98,10 @@ export class Lockers {
     const locker =
       index % 2 === 0 ? await this.#connect() : new LockServiceCaller(this.#cluster, this.#random);
     const calls = Array.from({ length: index === 1 ? 3 : 1 + this.#random.below(2) });
-    await Promise.all(calls.map((_, call) => this.#contend(locker, `locker ${index}.${call}`)));
+    await Promise.all([
+      ...calls.map((_, call) => this.#contend(locker, `locker ${index}.${call}`)),
+      index < 2 && this.#campaign(locker, `candidate ${index}`),
+    ]);
     if (locker instanceof LockServiceCaller) locker.isErratic = false;
     return locker;
   }
@@ -110,6 +120,24 @@ export class Lockers {
         if (!isExplainedByFaults(error)) this.#problems.push(`${name} failed with ${error}`);
       }
       await time.sleep(1 + this.#random.below(200));
+    }
+  }
+
+  async #campaign(client: Locker, name: string): Promise<void> {
+    const { signal } = this.#stop;
+    const options = { ttlMs: this.#ttlMs, signal };
+    while (!signal.aborted) {
+      const work = (lock: HeldLock) =>
+        this.#hold({ name, lock }, this.#random.below(300), this.#leaders);
+      const term =
+        client instanceof QuorateClient
+          ? client.lead(contendedLock, options, (signal, token) => work({ signal, token }))
+          : client.lock(contendedLock, { ...options, kind: Lease_Kind.LEADER }, work);
+      await term.catch(
+        (error) =>
+          isExplainedByFaults(error) || this.#problems.push(`${name} failed with ${error}`),
+      );
+      await this.#cluster.time.sleep(1 + this.#random.below(600));
     }
   }
 
@@ -139,18 +167,19 @@ export class Lockers {
   }
 
   /** A holder whose signal has aborted knows that it lost the lock, so it no longer counts. */
-  async #hold(holder: Holder, workMs: number): Promise<void> {
+  async #hold(holder: Holder, workMs: number, holders = this.#holders): Promise<void> {
     const { time } = this.#cluster;
     const { token } = holder.lock;
     const grant = `${holder.name} got the lock with token ${token} at ${time.nowMs} ms`;
-    for (const { name, lock } of this.#holders) {
+    for (const { name, lock } of holders.current) {
       if (!lock.signal.aborted) this.#problems.push(`${grant}, while ${name} held ${lock.token}`);
     }
-    if (token <= this.#lastToken) this.#problems.push(`${grant}, after token ${this.#lastToken}`);
-    this.#lastToken = token;
-    this.#holders.add(holder);
+    if (token <= holders.lastToken)
+      this.#problems.push(`${grant}, after token ${holders.lastToken}`);
+    holders.lastToken = token;
+    holders.current.add(holder);
     await time.sleep(workMs);
-    this.#holders.delete(holder);
+    holders.current.delete(holder);
   }
 
   #takeTurn(client: Locker, name: string): Promise<void> {

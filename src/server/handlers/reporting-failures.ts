@@ -48,6 +48,7 @@ export function reportingFailures(
     put: unary(kindOfKeyRequest, handlers.put),
     delete: unary(kindOfKeyRequest, handlers.delete),
     increment: unary(kindOfKeyRequest, handlers.increment),
+    expire: unary(kindOfKeyRequest, handlers.expire),
     list: streaming('list', handlers.list),
     watch: streaming('watch', handlers.watch),
     acquire: streaming('cas', handlers.acquire),
@@ -57,6 +58,7 @@ export function reportingFailures(
 }
 
 function kindOfKeyRequest(request: KeyRequest): RequestKind {
+  if (request.kind === 'expire') return 'cas';
   return 'change' in request && request.kind !== 'increment' ? 'cas' : request.kind;
 }
 
