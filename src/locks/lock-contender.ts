@@ -118,12 +118,14 @@ export class LockContender {
     const isReserved = mayBeFree && queue !== undefined && queue.reservedMs(first) > 0;
     if (mayBeFree ? !isReserved : this.#isUnrenewed(held.version, first))
       await this.#tryLock(first);
-    this.#waiters.rejectWith((waiter) => waiter.onBlocked?.());
+    // The first step has not read the lock, so it cannot tell whether the queue is stalled.
+    if (isReserved && isFirst) return;
+    if (!isReserved) this.#waiters.rejectWith((waiter) => waiter.onHeld?.());
     if (this.#waiters.size === 0) return;
     const recheckMs = await this.#publish();
-    if (!isReserved) return this.#release.wait(recheckMs);
-    // The first step has not read the lock, so it cannot tell whether the queue is stalled.
-    if (!isFirst) await this.#yieldToEarlier(queue, first, startMs);
+    await (isReserved
+      ? this.#yieldToEarlier(queue, first, startMs)
+      : this.#release.wait(recheckMs));
   }
 
   /** After clocks are set back, an abandoned lease reads as held long after it can be taken over. */

@@ -12,6 +12,8 @@ import type { ConditionalOutcome, RecipeContext, StoredEntry } from './context.t
 /** A local caller of `lock`. The queue assigns its ticket. */
 export interface TicketOwner {
   ticket?: Ticket | undefined;
+  /** Becomes the ticket if it is found stored, after an uncertain write or a retry of the call. */
+  proposed?: Ticket | undefined;
   /** Lets a retry of the call take over its ticket, even through another client or node. */
   waiterId?: string | undefined;
 }
@@ -44,10 +46,8 @@ export class LockQueue {
   #changedAtMs = 0;
   /** Clients whose tickets the next write removes. */
   readonly #skipped = new Set<string>();
-  /** Whether a write that timed out may have left tickets of this client. */
+  /** Whether tickets of this client may be stored, or gone, without the view showing it. */
   #isUncertain = false;
-  /** The ticket last proposed for each waiter, which keeps it if an uncertain write has applied. */
-  readonly #proposed = new WeakMap<TicketOwner, Ticket>();
 
   constructor(context: RecipeContext, lockKey: string) {
     this.#context = context;
@@ -94,9 +94,11 @@ export class LockQueue {
    * @returns false if the caller should try again soon.
    */
   async publish(waiters: Iterable<TicketOwner>): Promise<boolean> {
+    const owners = () => [...waiters].slice(0, ticketsPerClientMax);
+    this.#isUncertain ||= owners().some(({ ticket, proposed }) => proposed && !ticket);
     try {
       for (let attempt = 0; attempt < writeAttemptsMax; attempt++) {
-        if (await this.#publishOnce([...waiters].slice(0, ticketsPerClientMax))) return true;
+        if (await this.#publishOnce(owners())) return true;
       }
       return false;
     } catch (thrown: unknown) {
@@ -128,7 +130,7 @@ export class LockQueue {
       owner.ticket = undefined;
       owner.waiterId = undefined;
     }
-    const proposed = this.#proposed.get(owner);
+    const { proposed } = owner;
     const known = owner.ticket ?? this.#state.tickets.find((each) => isSameTicket(each, proposed));
     if (known !== undefined) return known;
     const { waiterId } = owner;
@@ -148,7 +150,7 @@ export class LockQueue {
     );
     const own = owners.map((owner) => {
       const ticket = this.#ticketFor(owner, () => ++last);
-      this.#proposed.set(owner, ticket);
+      owner.proposed = ticket;
       return ticket;
     });
     const ownIds = new Set(own.flatMap(({ waiterId }) => waiterId ?? []));

@@ -9,8 +9,8 @@ export interface WaitOptions extends Pick<TicketOwner, 'waiterId'> {
   readonly patienceMs: number;
   /** Replaces the name of this process in the holder ID. */
   readonly label?: string | undefined;
-  /** Called whenever the caller has to wait. It may return an error that ends the wait. */
-  readonly onBlocked?: () => QuorateError | undefined;
+  /** Called whenever the lock is found held. It may return an error that ends the wait. */
+  readonly onHeld?: () => QuorateError | undefined;
 }
 
 /** A local caller that waits for a lock. */
@@ -46,9 +46,8 @@ export class LockWaiters {
     this.#all.add(waiter);
     const earlier = [...this.#suspended].find(({ waiterId }) => waiterId === waiter.waiterId);
     if (earlier === undefined) return;
-    waiter.ticket = earlier.ticket;
+    waiter.proposed = earlier.ticket;
     this.delete(earlier);
-    this.sort();
   }
 
   /** @returns false if the waiter has no ticket that a retry could take over. */

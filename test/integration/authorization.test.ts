@@ -18,10 +18,11 @@ import { httpRoutes } from '../../src/server/api/http/routes/routes.ts';
 import { hashOf } from '../../src/tls/secret.ts';
 import { methods, type Verb } from '../../src/wire/methods.ts';
 import { SingleReplicaEngine } from '../support/http-test-server.ts';
+import { until } from '../support/processes.ts';
 import { runLine } from '../support/run-line.ts';
 import { clusterName, SecureCluster } from '../support/secure-cluster.ts';
 
-const users = `
+let users = `
 role reader  read        cart:
 role writer  write       cart:
 role locker  read,write  lock:own
@@ -103,8 +104,8 @@ const requests = (key: string): Readonly<Record<string, unknown>> => ({
   Release: { lease },
 });
 
-async function leaseOf(name: string, credentials: Credentials): Promise<string> {
-  const options = { ...credentials, target: targets[0] ?? '', timeoutMs: 5_000 };
+async function leaseOf(name: string, credentials: Credentials, timeoutMs = 5_000): Promise<string> {
+  const options = { ...credentials, target: targets[0] ?? '', timeoutMs };
   for await (const grant of callDynamically('quorate.v1.LockService/Acquire', { name }, options))
     return (grant as { lease: string }).lease;
   return assert.fail();
@@ -276,6 +277,27 @@ describe('quorate locks', () => {
 });
 
 describe('a users file that changes', () => {
+  it('denies a lock to a waiter that has lost its role, and frees the lock', async () => {
+    const admin = callers['an admin']?.() ?? {};
+    const as = { certificate: cluster.authority, secret: 'of locker' };
+    lease = await leaseOf('own/revoked', admin);
+    const denied = assert.rejects(leaseOf('own/revoked', as, 30_000), {
+      code: 'PERMISSION_DENIED',
+    });
+    const queue = () => cluster.client(admin).get('lock:own/revoked#quorate-waiters');
+    await until('it waits', async () => (await queue()).value !== undefined);
+    users = users.replace('lock:own', 'lock:other');
+    writeFileSync(join(cluster.folder.path, 'users.txt'), users);
+    const check = (target: string) => refusalBy(target, 'LockService/Acquire', as, 'own/revoked');
+    await until('the role is gone', async () =>
+      (await Promise.all(targets.map(check))).every(Boolean),
+    );
+    await refusalOf('LockService/Release', admin, '');
+    await denied;
+    assert.ok(await leaseOf('own/revoked', admin));
+    cluster.log.length = 0;
+  });
+
   it('applies to open streams and logs added and removed users', async () => {
     const usersFile = join(cluster.folder.path, 'users.txt');
     const reader = {

@@ -68,6 +68,25 @@ describe('LockService', () => {
     await until('the ticket is gone', async () => !(await hasWaiters('abandoned')));
   });
 
+  it('ends a wait itself, ahead of the deadline, and stays healthy', async () => {
+    await grpc('Acquire', { name: 'late' });
+    const options = { target: cluster.address('replica2'), timeoutMs: 600 };
+    const messages = new Set<string>();
+    // On a stalled machine the caller's own timer can fire first.
+    for (let count = 0; count < 4; count++) {
+      const call = callDynamically('quorate.v1.LockService/Acquire', { name: 'late' }, options);
+      await call[Symbol.asyncIterator]()
+        .next()
+        .then(
+          () => assert.fail(),
+          ({ message }) => messages.add(message),
+        );
+    }
+    assert.ok(messages.has('the deadline passed while waiting'), [...messages].join());
+    const metrics = await (await fetch(`http://${options.target}/metrics`)).text();
+    assert.match(metrics, /^quorate_failed_requests_total{method="Acquire"} 0$/m);
+  });
+
   it('names the invalid field of an Acquire', async () => {
     for (const [request, field] of [
       [{ name: '' }, 'name'],

@@ -71,6 +71,7 @@ export const workloadMutants: readonly Mutant[] = [
   },
   {
     name: 'lets lock waiters ignore the tickets of other clients',
+    firstSeed: 5,
     edits: [
       {
         file: 'src/locks/lock-contender.js',
@@ -82,6 +83,7 @@ export const workloadMutants: readonly Mutant[] = [
   },
   {
     name: 'derives the holder ID of a lock from the waiter ID',
+    firstSeed: 6,
     edits: [
       {
         file: 'src/locks/lock-contender.js',
@@ -98,6 +100,7 @@ export const workloadMutants: readonly Mutant[] = [
   },
   {
     name: 'has a caller of LockService that works on a late grant without renewing it',
+    firstSeed: 11,
     edits: [
       {
         file: 'test/simulation/lock-service-caller.js',

@@ -200,30 +200,41 @@ describe('the waiters of LockService', () => {
     });
   }
 
-  it('are not overtaken by a caller with no_wait', async () => {
-    const { cluster, time, at, acquire, takeTurn } = await start();
+  it('keep their place when retries alternate between nodes', async () => {
+    const { time, at, acquire, takeTurn, served } = await start();
     const { lease } = await time.settle(acquire(1));
-    const turn = takeTurn(0, 'paused');
+    let cancel = new AbortController();
+    let first = takeTurn(0, 'first', 'id', cancel.signal);
+    await time.advance(100);
+    const later = takeTurn(2, 'later');
+    for (const node of [1, 0, 1, 2, 0, 0]) {
+      await time.advance(200);
+      cancel.abort();
+      cancel = new AbortController();
+      await time.advance(5);
+      first = takeTurn(node, 'first', 'id', cancel.signal);
+    }
+    await time.advance(200);
+    await time.settle(Promise.all([at(1).release(lease), first, later]));
+    assert.deepEqual(served, ['first', 'later']);
+  });
+
+  it('go before a caller with no_wait, unless they have died', async () => {
+    const { cluster, time, at, acquire } = await start();
+    const { lease } = await time.settle(acquire(1));
+    const slow = acquire(0);
     await time.advance(100);
     cluster.host('replica0').pause();
     await time.settle(at(1).release(lease));
-    assert.equal((await time.settle(acquire(1, { noWait: true }))).acquired, false);
+    const refused = acquire(1, { noWait: true });
+    await time.advance(500);
     cluster.host('replica0').resume();
-    assert.equal(await time.settle(turn, 500), undefined);
-  });
-
-  it('do not block callers with no_wait for long after they have died', async () => {
-    const { cluster, time, at, acquire, takeTurn } = await start();
-    const { lease } = await time.settle(acquire(1));
-    void takeTurn(0, 'dead');
+    assert.equal((await time.settle(refused, 500)).acquired, false);
+    const dead = acquire(0).catch(() => undefined);
     await time.advance(100);
     cluster.kill('replica0');
-    await time.settle(at(1).release(lease));
-    const untilMs = time.nowMs + 16_000;
-    while (!(await time.settle(acquire(1, { noWait: true }))).acquired) {
-      assert.ok(time.nowMs < untilMs);
-      await time.advance(200);
-    }
+    await time.settle(Promise.all([dead, at(1).release((await slow).lease)]));
+    assert.equal((await time.settle(acquire(1, { noWait: true }), 2_500)).acquired, true);
   });
 
   it('get a retryable error from a node that has lost its quorum', async () => {

@@ -56,6 +56,7 @@ export class LockServiceCaller {
     const request = {
       name,
       kind,
+      label: 'caller',
       ttl: durationToWire(ttlMs),
       waiterId: `${this.#random.uint64()}`,
     };

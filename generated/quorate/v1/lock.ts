@@ -72,7 +72,10 @@ export interface AcquireRequest {
    * each acquisition, and retry within a second.
    */
   waiterId: string;
-  /** Responds with `acquired: false` instead of waiting for a holder or an earlier waiter. */
+  /**
+   * Responds with `acquired: false` instead of waiting for a holder. A free lock goes to earlier
+   * waiters first, which takes up to 2.5 s if they have died.
+   */
   noWait: boolean;
 }
 
@@ -123,8 +126,8 @@ export interface ReleaseRequest {
 /** The outcome of a release. Either way, the lease has ended. */
 export interface ReleaseResponse {
   /**
-   * False if the lease had already ended, for example through an earlier try of this call. Always
-   * set.
+   * False if the lock has another holder or none, for example after an earlier try of this call.
+   * True does not prove that the lease was still valid. Always set.
    */
   released?: boolean | undefined;
 }
@@ -627,10 +630,12 @@ export const ReleaseResponse: MessageFns<ReleaseResponse> = {
 export type LockServiceService = typeof LockServiceService;
 export const LockServiceService = {
   /**
-   * Waits for the lock, sends one response and ends. The call has no default deadline; cancel it to
-   * stop waiting. Waiters for a lock are served roughly in arrival order.
+   * Waits for the lock, sends one response and ends. Waiters for a lock are served roughly in
+   * arrival order.
    *
-   * If a node fails between granting a lease and delivering it, the lock is free after its TTL.
+   * A lease that is granted but not received blocks the lock until its TTL has passed. To limit the
+   * wait, prefer a deadline to a cancellation: the node stops waiting up to 100 ms ahead of a
+   * deadline, whereas a cancellation can cross the grant. There is no default deadline.
    */
   acquire: {
     path: "/quorate.v1.LockService/Acquire" as const,
@@ -665,10 +670,12 @@ export const LockServiceService = {
 
 export interface LockServiceServer extends UntypedServiceImplementation {
   /**
-   * Waits for the lock, sends one response and ends. The call has no default deadline; cancel it to
-   * stop waiting. Waiters for a lock are served roughly in arrival order.
+   * Waits for the lock, sends one response and ends. Waiters for a lock are served roughly in
+   * arrival order.
    *
-   * If a node fails between granting a lease and delivering it, the lock is free after its TTL.
+   * A lease that is granted but not received blocks the lock until its TTL has passed. To limit the
+   * wait, prefer a deadline to a cancellation: the node stops waiting up to 100 ms ahead of a
+   * deadline, whereas a cancellation can cross the grant. There is no default deadline.
    */
   acquire: handleServerStreamingCall<AcquireRequest, AcquireResponse>;
   /** Extends a lease by its TTL. Call it after about a third of `valid_for`. */
@@ -679,10 +686,12 @@ export interface LockServiceServer extends UntypedServiceImplementation {
 
 export interface LockServiceClient extends Client {
   /**
-   * Waits for the lock, sends one response and ends. The call has no default deadline; cancel it to
-   * stop waiting. Waiters for a lock are served roughly in arrival order.
+   * Waits for the lock, sends one response and ends. Waiters for a lock are served roughly in
+   * arrival order.
    *
-   * If a node fails between granting a lease and delivering it, the lock is free after its TTL.
+   * A lease that is granted but not received blocks the lock until its TTL has passed. To limit the
+   * wait, prefer a deadline to a cancellation: the node stops waiting up to 100 ms ahead of a
+   * deadline, whereas a cancellation can cross the grant. There is no default deadline.
    */
   acquire(request: AcquireRequest, options?: Partial<CallOptions>): ClientReadableStream<AcquireResponse>;
   acquire(

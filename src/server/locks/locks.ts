@@ -64,7 +64,7 @@ export class Locks {
       const grant = await acquire(this.#context, key, {
         signal,
         patienceMs: unavailableMsMax,
-        onBlocked: mayWait ? slot.wait : () => busy,
+        onHeld: mayWait ? slot.wait : () => busy,
         ...options,
       });
       const isPrompt = clock.monotonicMs() - startMs <= promptMsMax;

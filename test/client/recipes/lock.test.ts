@@ -234,6 +234,7 @@ async function contend(seed: number): Promise<void> {
   const run = async (name: string) => {
     const process = keys.process(name);
     while (time.nowMs < endMs) {
+      const startMs = time.nowMs;
       const turn = lock(process, 'a', { ttlMs }, async (held) => {
         for (const [{ signal }, clock] of holders) {
           assert.ok(signal.aborted || clock.isPaused, `seed ${seed}: two holders at ${time.nowMs}`);
@@ -248,7 +249,9 @@ async function contend(seed: number): Promise<void> {
       });
       await turn.catch((thrown: unknown) => {
         const { code } = QuorateError.from(thrown);
-        assert.ok(code === 'LOCK_LOST' || code === 'WRITE_TIMEOUT', String(thrown));
+        // Five lost reads in a row exhaust the 10 s for which a waiter retries.
+        const isSilence = code === 'READ_TIMEOUT' && time.nowMs - startMs >= 10_000;
+        assert.ok(code === 'LOCK_LOST' || code === 'WRITE_TIMEOUT' || isSilence, String(thrown));
       });
     }
   };

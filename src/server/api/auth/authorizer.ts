@@ -1,5 +1,7 @@
+import { timeoutMsDefault } from '../../../base/limits.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import type { KeyRange } from '../../../model/key-range.ts';
+import type { AcquireResult } from '../../../model/lock-request.ts';
 import type { ListPart, ListQuery, WatchEvents, WatchQuery } from '../../../model/range-request.ts';
 import type { CallContext, Caller } from '../../../model/request.ts';
 import type { Proof } from '../../../tls/proof.ts';
@@ -26,7 +28,7 @@ type AnyHandler = (request: never, context: StreamContext) => unknown;
  * Authenticates and authorizes calls. It wraps the handlers that all protocols share, so a new
  * protocol cannot bypass the check. A call without caller information is denied.
  *
- * The user is looked up for every call and every list or watch message, so removing a user from the
+ * The user is looked up for every call and every streamed message, so removing a user from the
  * file also terminates those streams.
  */
 export class Authorizer {
@@ -61,7 +63,13 @@ export class Authorizer {
     });
     const all = Object.fromEntries(guarded) as Handlers;
     if (isOpen) return all;
-    return { ...all, list: this.#list(handlers.list), watch: this.#watch(handlers.watch) };
+    return {
+      ...all,
+      list: this.#list(handlers.list),
+      watch: this.#watch(handlers.watch),
+      acquire: (query, context) =>
+        this.#checkGrants(all.acquire(query, context), handlers.release, context),
+    };
   }
 
   #wrap(name: Name, handle: AnyHandler): AnyHandler {
@@ -137,6 +145,25 @@ export class Authorizer {
   ): AsyncIterable<WatchEvents> {
     for await (const events of responses) {
       yield { ...events, changes: events.changes.filter(this.#readableBy(context)) };
+    }
+  }
+
+  /** Releases a lease whose caller has lost its permission while waiting. */
+  async *#checkGrants(
+    results: Iterable<AcquireResult> | AsyncIterable<AcquireResult>,
+    release: Handlers['release'],
+    context: StreamContext,
+  ): AsyncIterable<AcquireResult> {
+    for await (const result of results) {
+      const { lease } = result;
+      try {
+        if (lease !== undefined)
+          this.#authorize('Acquire', context, (user) => requireRequest(user, lease));
+      } catch (error: unknown) {
+        await Promise.allSettled([lease && release(lease, { timeoutMs: timeoutMsDefault })]);
+        throw error;
+      }
+      yield result;
     }
   }
 

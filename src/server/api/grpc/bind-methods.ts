@@ -5,8 +5,16 @@ import type {
   UntypedHandleCall,
   UntypedServiceImplementation,
 } from '@grpc/grpc-js';
+import { QuorateError } from '../../../base/quorate-error.ts';
+import type { Clock } from '../../../runtime/clock.ts';
 import { methods } from '../../../wire/methods.ts';
-import { callerOf, contextOf, type HandlerComponents, statusOf } from '../request/call-context.ts';
+import {
+  callerOf,
+  contextOf,
+  type HandlerComponents,
+  statusOf,
+  streamTimeoutMs,
+} from '../request/call-context.ts';
 import type { Handlers, StreamHandler, UnaryHandler } from '../request/engine.ts';
 import { Delivery } from '../request/response-quota.ts';
 import type { DirectMethod } from './direct-calls.ts';
@@ -40,7 +48,7 @@ export function bindMethods(
     const codec = { decode: method.requestDeserialize, encode: method.responseSerialize } as Codec;
     if (method.responseStream) {
       const streamed = handler as StreamHandler<unknown, unknown>;
-      implementation[name] = serverStream(components, streamed, codec);
+      implementation[name] = serverStream(components, streamed, codec, method.isWrite);
       continue;
     }
     const handle = unary(components, handler as UnaryHandler<unknown, unknown>, codec);
@@ -101,10 +109,12 @@ function serverStream<Request, Response>(
   components: HandlerComponents,
   handle: StreamHandler<Request, Response>,
   { decode, encode }: Codec<Request, Response>,
+  isWrite: boolean,
 ): (call: ServerWritableStream<Buffer, Buffer>) => void {
   const { responseQuota } = components;
   return (call) => {
     const delivery = new Delivery(call);
+    let timeout: QuorateError | undefined;
     const run = async () => {
       let resume: () => void = () => undefined;
       for (const event of ['cancelled', 'close']) {
@@ -116,7 +126,15 @@ function serverStream<Request, Response>(
       responseQuota.requireCapacity();
       let isFirst = true;
       const context = {
-        onCancel: (callback: () => void) => call.once('cancelled', callback),
+        onCancel: (callback: () => void) => {
+          call.once('cancelled', callback);
+          if (!isWrite) return;
+          beforeDeadline(components.transportClock, call, () => {
+            const message = 'the deadline passed while waiting';
+            timeout = new QuorateError('WRITE_TIMEOUT', { mayHaveApplied: false }, message);
+            callback();
+          });
+        },
         caller: callerOf(call),
       };
       for await (const response of handle(decode(call.request), context)) {
@@ -134,6 +152,20 @@ function serverStream<Request, Response>(
       }
       call.end();
     };
-    run().catch((thrown: unknown) => call.emit('error', statusOf(thrown, components.logger)));
+    run().catch((thrown: unknown) =>
+      call.emit('error', statusOf(timeout ?? thrown, components.logger)),
+    );
   };
+}
+
+/** Calls back shortly before the caller's deadline, unless the call has ended. */
+function beforeDeadline(
+  clock: Clock,
+  call: ServerWritableStream<Buffer, Buffer>,
+  callback: () => void,
+): void {
+  const leftMs = Number(call.getDeadline()) - clock.realtimeMs();
+  if (!Number.isFinite(leftMs)) return;
+  const timer = clock.schedule(streamTimeoutMs(leftMs), callback);
+  for (const event of ['cancelled', 'close']) call.once(event, () => timer.cancel());
 }

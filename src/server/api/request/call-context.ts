@@ -1,5 +1,5 @@
 import { Metadata, type ServerUnaryCall } from '@grpc/grpc-js';
-import { timeoutMsDefault, timeoutMsMax } from '../../../base/limits.ts';
+import { timeoutMsDefault, timeoutMsMax, timerMsMax } from '../../../base/limits.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import type { CallContext, Caller } from '../../../model/request.ts';
 import type { Clock } from '../../../runtime/clock.ts';
@@ -17,6 +17,7 @@ import type { ResponseQuota } from './response-quota.ts';
 const marginFraction = 0.05;
 const marginMsMin = 5;
 const marginMsMax = 50;
+const streamMarginMsMax = 100;
 
 /** Dependencies shared by the gRPC handlers. */
 export interface HandlerComponents {
@@ -68,6 +69,14 @@ function timeoutOf(deadline: number | { getTime(): number }, nowMs: number): num
 export function handlerTimeoutMs(leftMs: number): number {
   const marginMs = Math.min(marginMsMax, Math.max(marginMsMin, leftMs * marginFraction));
   return Math.min(timeoutMsMax, Math.max(0, leftMs - marginMs));
+}
+
+/**
+ * When to cancel a stream whose deadline is `leftMs` away. A lock that is granted later could reach
+ * its caller after the deadline, and would then be held by no process.
+ */
+export function streamTimeoutMs(leftMs: number): number {
+  return Math.min(timerMsMax, Math.max(0, leftMs - Math.min(streamMarginMsMax, leftMs / 4)));
 }
 
 /** Converts anything that a handler threw to a QuorateError, logging internal errors. */

@@ -1,12 +1,12 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { timeoutMsDefault, timerMsMax } from '../../../../base/limits.ts';
+import { timeoutMsDefault } from '../../../../base/limits.ts';
 import { QuorateError } from '../../../../base/quorate-error.ts';
 import type { CallContext } from '../../../../model/request.ts';
 import type { Clock } from '../../../../runtime/clock.ts';
 import type { Logger } from '../../../../runtime/logger.ts';
 import type { Authorizer } from '../../auth/authorizer.ts';
-import { handlerTimeoutMs, toHandlerError } from '../../request/call-context.ts';
+import { handlerTimeoutMs, streamTimeoutMs, toHandlerError } from '../../request/call-context.ts';
 import type { ClientPacer } from '../../request/client-pacer.ts';
 import { peerOf } from '../../request/peer-of.ts';
 import type { RequestQuota } from '../../request/request-quota.ts';
@@ -123,7 +123,7 @@ async function dispatch(
   if (route.isProbe !== true) responseQuota.requireCapacity();
   const onDeadline = (callback: () => void): void => {
     if (timeoutMs === undefined) return;
-    const timer = clock.schedule(Math.min(timeoutMs, timerMsMax), callback);
+    const timer = clock.schedule(streamTimeoutMs(timeoutMs), callback);
     response.on('close', () => timer.cancel());
   };
   const routeRequest = {
