@@ -4,7 +4,7 @@ import { systemResolver } from './host-resolver.ts';
 
 const scheme = 'quorate-dns';
 /** Shorter than a peer link's handshake timeout, so that the link reports DNS as the cause. */
-const lookupMsMax = 1_500;
+export const lookupMsMax = 1_500;
 
 class SharedResolver implements experimental.Resolver {
   readonly #target: experimental.GrpcUri;

@@ -52,6 +52,7 @@ function unidentified(problem: string): Proof {
  * @param checkPeer returns why the peer is unacceptable, or `undefined` to accept it. It also
  * receives the certificate, if that passed verification.
  * @param host sent as SNI, unless it is an IP address (RFC 6066, section 3).
+ * @param protocols ALPN names to offer besides HTTP/2.
  * @throws Error with a message suitable for users.
  */
 export function connectWithTls(
@@ -59,12 +60,13 @@ export function connectWithTls(
   identity: TlsIdentity,
   checkPeer: (proof: Proof, verified: X509Certificate | undefined) => string | undefined,
   host = '',
+  protocols: readonly string[] = [],
 ): Promise<TLSSocket> {
   return new Promise((resolve, reject) => {
     const options = {
       ...tlsOptions(identity),
       ...(host !== '' && isIP(host) === 0 && { servername: host.replace(/\.$/, '') }),
-      ALPNProtocols: ['h2'],
+      ALPNProtocols: [...protocols, 'h2'],
       rejectUnauthorized: false,
       // `checkPeer` replaces host name verification.
       checkServerIdentity: () => undefined,

@@ -1,10 +1,11 @@
 import type { RequestListener } from 'node:http';
 import type { Socket } from 'node:net';
+import type { TLSSocket } from 'node:tls';
 import { type ConnectionInjector, type Server, ServerCredentials } from '@grpc/grpc-js';
 import { type Clock, sleep } from '../../runtime/clock.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import type { Proof } from '../../tls/proof.ts';
-import { detectProtocol, type Protocol } from './detect-protocol.ts';
+import { detectProtocol, type Protocol, peerAlpn } from './detect-protocol.ts';
 import { type Http2RouterComponents, routeHttp2Streams } from './http2-router.ts';
 import { ListeningSockets } from './listening-sockets.ts';
 import { peerOf } from './request/peer-of.ts';
@@ -21,14 +22,19 @@ export interface ClientListenerComponents extends Http2RouterComponents {
   readonly connectionsMax?: number;
   /** Decides whether to serve a TLS connection after its handshake; all are served by default. */
   readonly admits?: (proof: Proof, peer: string) => boolean;
+  /**
+   * Serves a peer link on a socket; `proof` is `undefined` for plaintext. By default such a
+   * connection is closed, and the caller falls back to gRPC.
+   */
+  readonly servePeer?: (socket: Socket, proof: Proof | undefined) => void;
 }
 
 /** How often a graceful stop closes idle connections. */
 const idleCheckMs = 50;
 
 /**
- * Serves gRPC, HTTP/1.1, HTTP/2 and TLS on one port. The first bytes of a connection select the
- * server, which then reads the socket directly.
+ * Serves gRPC, HTTP/1.1, HTTP/2, TLS and peer links on one port. The first bytes of a connection
+ * select the server, which then reads the socket directly.
  *
  * The listener tracks every socket in order to close it: gRPC's `forceShutdown` closes none while
  * channelz is disabled.
@@ -41,6 +47,8 @@ export class ClientListener {
   readonly #tunnels: Tunnels | undefined;
   readonly #injector: ConnectionInjector;
   readonly #tls: TlsSockets | undefined;
+  readonly #servePeer: ClientListenerComponents['servePeer'];
+  readonly #isTlsRequired: boolean;
   readonly #listening: ListeningSockets;
   readonly #sockets = new Set<Socket>();
   /** The sockets that are tunnels from worker processes. */
@@ -58,6 +66,8 @@ export class ClientListener {
     this.#connectionsMax = components.connectionsMax ?? Number.POSITIVE_INFINITY;
     this.#grpc = server;
     this.#tunnels = given.tunnels;
+    this.#servePeer = given.servePeer;
+    this.#isTlsRequired = tls?.isRequired === true;
     this.#listening = new ListeningSockets({
       clock,
       logger,
@@ -69,12 +79,12 @@ export class ClientListener {
     });
     this.#injector = server.createConnectionInjector(ServerCredentials.createInsecure());
     routeHttp2Streams(components);
-    this.#tls =
-      tls &&
-      new TlsSockets(tls, (socket, proof) => {
-        if (!admits(proof, peerOf(socket))) socket.destroy();
-        else this.#serve(socket.alpnProtocol === 'h2' ? 'http2' : 'http1', socket);
-      });
+    const onSecure = (socket: TLSSocket, proof: Proof): void => {
+      if (!admits(proof, peerOf(socket))) socket.destroy();
+      else if (socket.alpnProtocol === peerAlpn) this.#takeSecurePeer(socket, proof);
+      else this.#serve(socket.alpnProtocol === 'h2' ? 'http2' : 'http1', socket);
+    };
+    this.#tls = tls && new TlsSockets(tls, onSecure, given.servePeer ? [peerAlpn] : []);
   }
 
   /** The certificate verification result of the TLS connection from `address:port`. */
@@ -106,7 +116,9 @@ export class ClientListener {
       this.#detecting.delete(socket);
       if (protocol === undefined) return;
       if (protocol === 'tls' && this.#tls !== undefined) this.#tls.take(socket);
-      else this.#serve(protocol, socket);
+      else if (protocol !== 'peer') this.#serve(protocol, socket);
+      else if (this.#servePeer === undefined || this.#isTlsRequired) socket.destroy();
+      else this.#servePeer(socket, undefined);
     });
   }
 
@@ -162,6 +174,13 @@ export class ClientListener {
     this.#sockets.add(socket);
     socket.once('close', () => this.#sockets.delete(socket));
     return true;
+  }
+
+  #takeSecurePeer(socket: TLSSocket, proof: Proof): void {
+    detectProtocol(this.#clock, socket, (protocol) => {
+      if (protocol === 'peer') this.#servePeer?.(socket, proof);
+      else socket.destroy();
+    });
   }
 
   #destroyAll(): void {

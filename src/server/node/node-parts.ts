@@ -1,4 +1,4 @@
-import { formatHostPort, type NodeAddress, peerPortOf } from '../../model/node-address.ts';
+import { type NodeAddress, peerPortOf } from '../../model/node-address.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
 import { clientConnections } from '../../zookeeper/zookeeper-connection.ts';
 import { ZookeeperSession } from '../../zookeeper/zookeeper-session.ts';
@@ -20,8 +20,8 @@ import {
 } from './node-options.ts';
 import type { NodeResources } from './node-resources.ts';
 import { PeerServer, servePeersOnClientPort } from './peer-server.ts';
-import { GrpcDialer } from './peer-stream.ts';
 import { publicClusterId } from './public-cluster-id.ts';
+import { SocketDialer } from './socket-dialer.ts';
 import { Warnings } from './warnings.ts';
 
 interface NodeParts extends NodeServers {
@@ -66,7 +66,7 @@ export function createNodeParts(
       register: zookeeper,
       disk,
       dialerOf: (peer) =>
-        new GrpcDialer(() => peerAddress(addresses.of(peer)), identity?.credentialsFor(peer)),
+        new SocketDialer({ ...context, identity }, peer, () => peerAddress(addresses.of(peer))),
     },
     {
       clusterName,
@@ -160,6 +160,6 @@ function createZookeeper(
   });
 }
 
-function peerAddress(address: NodeAddress): string {
-  return formatHostPort({ host: address.host, port: peerPortOf(address) });
+function peerAddress(address: NodeAddress): Pick<NodeAddress, 'host' | 'port'> {
+  return { host: address.host, port: peerPortOf(address) };
 }

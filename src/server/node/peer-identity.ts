@@ -1,9 +1,18 @@
 import type { Socket } from 'node:net';
 import { connect } from 'node:net';
+import { TLSSocket } from 'node:tls';
 import { formatCertificateName } from '../../model/certificate-name.ts';
 import { connectWithTls, NoTls, type Proof } from '../../tls/proof.ts';
 import { SecureCredentials } from '../../tls/secure-credentials.ts';
 import type { PortTls } from '../api/request/tls-sockets.ts';
+
+interface TlsTarget {
+  /** The node that must answer; `undefined` accepts any node of the cluster. */
+  readonly node: string | undefined;
+  readonly serverName: string | undefined;
+  /** ALPN names to offer besides HTTP/2. */
+  readonly protocols?: readonly string[];
+}
 
 /**
  * Mutual TLS between nodes. Certificates identify a node by name rather than by address, so nodes
@@ -31,19 +40,29 @@ export class PeerIdentity {
 
   /** Credentials that accept only `node` as the server, or any node of the cluster if omitted. */
   credentialsFor(node?: string): SecureCredentials {
-    return new SecureCredentials(async (socket, serverName) => {
-      // Read the address now, because a closed socket no longer reports it.
-      const { remoteAddress: host = '', remotePort: port = 0 } = socket;
-      try {
-        const verify = (proof: Proof) => this.#verifyPeer(proof, node);
-        const secure = await connectWithTls(socket, this.tls.identity.current, verify, serverName);
-        return { socket: secure, secure: true };
-      } catch (error: unknown) {
-        // During a rolling migration to TLS, some peers still use plaintext.
-        if (this.tls.isRequired || !(error instanceof NoTls)) throw error;
-        return { socket: await connectPlaintext(host, port), secure: false };
-      }
+    return new SecureCredentials(async (plain, serverName) => {
+      const socket = await this.secure(plain, { node, serverName });
+      return { socket, secure: socket instanceof TLSSocket };
     });
+  }
+
+  /**
+   * Performs the TLS handshake on a new connection to a node.
+   *
+   * @returns the TLS socket, or a new plaintext one if the node has no TLS and TLS is optional.
+   * @throws Error with a message suitable for users.
+   */
+  async secure(socket: Socket, { node, serverName, protocols }: TlsTarget): Promise<Socket> {
+    // Read the address now, because a closed socket no longer reports it.
+    const { remoteAddress: host = '', remotePort: port = 0 } = socket;
+    try {
+      const verify = (proof: Proof) => this.#verifyPeer(proof, node);
+      return await connectWithTls(socket, this.tls.identity.current, verify, serverName, protocols);
+    } catch (error: unknown) {
+      // During a rolling migration to TLS, some peers still use plaintext.
+      if (this.tls.isRequired || !(error instanceof NoTls)) throw error;
+      return connectPlaintext(host, port);
+    }
   }
 
   #verifyPeer(proof: Proof, node: string | undefined): string | undefined {

@@ -8,13 +8,14 @@ import { Audit } from '../api/auth/audit.ts';
 import { ClientListener } from '../api/client-listener.ts';
 import { createServer } from '../api/grpc/create-server.ts';
 import type { LinkSet } from '../peers/link-set.ts';
+import { serveSocketLink } from './inbound-link.ts';
 import type { JoinAdmission } from './join-admission.ts';
 import type { PeerIdentity } from './peer-identity.ts';
 import { peerHandlers, peerService } from './peer-stream.ts';
 
 interface PeerComponents {
-  readonly admission: JoinAdmission;
-  readonly links: LinkSet;
+  readonly admission: Pick<JoinAdmission, 'admit'>;
+  readonly links: Pick<LinkSet, 'accept'>;
   readonly logger: Logger;
   readonly transportClock: Clock;
   /** Without it, every caller that reaches the port is trusted to be a node. */
@@ -68,6 +69,7 @@ export class PeerServer {
       onRequest: rejectHttpRequest,
       tls: identity?.tls,
       admits: nodeCheck(components),
+      servePeer: (socket, proof) => serveSocketLink(components, socket, identity?.nodeIn(proof)),
     });
   }
 

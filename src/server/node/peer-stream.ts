@@ -33,8 +33,9 @@ import type {
   ResponseFrame,
 } from '../peers/codecs/frames.ts';
 import type { LinkSet } from '../peers/link-set.ts';
+import { deliverFrame } from './inbound-link.ts';
 
-/** The gRPC transport of PeerService. Carries frames over a bidirectional stream. */
+/** The gRPC transport of PeerService: joins, and links on which a socket is not possible. */
 
 const { path } = PeerServiceService.connect;
 
@@ -58,7 +59,7 @@ export function peerHandlers(components: {
     /** @param proven the result of `provenNode` for the caller. */
     admit(request: JoinRequest, proven: string | undefined): Promise<JoinResponse>;
   };
-  readonly links: LinkSet;
+  readonly links: Pick<LinkSet, 'accept'>;
   readonly logger: Logger;
   /** The node that TLS authenticated at `address:port`, if any. */
   readonly provenNode: (peer: string) => string | undefined;
@@ -88,18 +89,9 @@ export function peerHandlers(components: {
         send: (frame) => !call.writable || call.write(frame),
         close: () => call.end(),
       });
-      call.on('data', (frame: RequestFrame) => {
-        try {
-          if (frame.kind === 'hello' && proven !== undefined && proven !== frame.hello.node) {
-            const message = `${frame.hello.node} presented the certificate of ${proven}: each node needs its own certificate`;
-            return session.refuse({ reason: 'protocol', message });
-          }
-          session.onFrame(frame);
-        } catch (error: unknown) {
-          components.logger.error('a peer stream failed', { reason: String(error) });
-          session.close();
-        }
-      });
+      call.on('data', (frame: RequestFrame) =>
+        deliverFrame(session, frame, proven, components.logger),
+      );
       call.on('drain', () => session.onDrain());
       call.on('end', () => session.close());
       for (const event of ['error', 'cancelled', 'close']) call.on(event, () => session.onClosed());

@@ -280,12 +280,9 @@ export class PeerLink {
   }
 
   #connect(): void {
-    const { clock, random } = this.#context;
     this.#state = 'connecting';
-    this.#stream = random.uint64();
-    this.#timer = clock.schedule(connectingMsMax, () =>
-      this.#disconnect('the handshake timed out'),
-    );
+    this.#stream = this.#context.random.uint64();
+    this.#restartHandshakeTimer();
     const gate = new RingGate<ResponseFrame>(this.#context.ring, (frame) => {
       if (this.#isCurrent(channel)) this.#onFrame(frame);
     });
@@ -293,10 +290,19 @@ export class PeerLink {
       onFrame: (frame) => this.#isCurrent(channel) && gate.take(frame),
       onDrain: () => this.#isCurrent(channel) && this.#onDrain(),
       onClosed: (reason) => this.#isCurrent(channel) && this.#disconnect(reason),
+      // On a slow link, two transports do not fit into one timeout.
+      onFallback: () => this.#isCurrent(channel) && this.#restartHandshakeTimer(),
     });
     this.#channel = channel;
     channel.send({ kind: 'hello', hello: this.#options.hello(), stream: this.#stream });
     for (const stream of this.#toConfirm.keys()) channel.send({ kind: 'confirm', stream });
+  }
+
+  #restartHandshakeTimer(): void {
+    this.#timer?.cancel();
+    this.#timer = this.#context.clock.schedule(connectingMsMax, () =>
+      this.#disconnect('the handshake timed out'),
+    );
   }
 
   #isCurrent(channel: FrameChannel<RequestFrame>): boolean {

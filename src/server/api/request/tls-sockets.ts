@@ -26,13 +26,20 @@ export class TlsSockets {
   readonly #proofs = new Map<string, Proof>();
   #identity: TlsIdentity;
 
-  /** @param onSecure receives each connection that completes the handshake. */
-  constructor(tls: PortTls, onSecure: (socket: TLSSocket, proof: Proof) => void) {
+  /**
+   * @param onSecure receives each connection that completes the handshake.
+   * @param protocols ALPN names that the port prefers to HTTP.
+   */
+  constructor(
+    tls: PortTls,
+    onSecure: (socket: TLSSocket, proof: Proof) => void,
+    protocols: readonly string[] = [],
+  ) {
     this.#tls = tls;
     this.#identity = tls.identity.current;
     const options = {
       ...tlsOptions(this.#identity),
-      ALPNProtocols: ['h2', 'http/1.1'],
+      ALPNProtocols: [...protocols, 'h2', 'http/1.1'],
       handshakeTimeout: handshakeMsMax,
       // A client without a certificate may still authenticate with an API token.
       requestCert: true,

@@ -9,9 +9,9 @@ import type {
 } from '../../protocol/replica-messages.ts';
 
 /**
- * The frames of the peer protocol, and the channel abstraction that carries them: a gRPC stream in
- * production, a simulated one in tests. In frames, `standing` is the sender's replica status and
- * `news` its heartbeat stats.
+ * The frames of the peer protocol, and the channel abstraction that carries them: a socket or a gRPC
+ * stream in production, a simulated stream in tests. In frames, `standing` is the sender's replica
+ * status and `news` its heartbeat stats.
  */
 
 /** The handshake message: the sender's identity and its view of the cluster. */
@@ -139,9 +139,15 @@ export interface FrameHandlers<Received> {
   onClosed(reason: string): void;
 }
 
+/** The events of an outbound channel. */
+export interface DialHandlers extends FrameHandlers<ResponseFrame> {
+  /** The dialer starts again on another transport. The peer has received no frame yet. */
+  onFallback?(): void;
+}
+
 /** Opens a channel to one peer, on its own connection. Calls `onClosed` later if that fails. */
 export interface FrameDialer {
-  dial(handlers: FrameHandlers<ResponseFrame>): FrameChannel<RequestFrame>;
+  dial(handlers: DialHandlers): FrameChannel<RequestFrame>;
 }
 
 /** Splits items into batches of at most {@link frameBytesMax}. An oversized item is sent alone. */
