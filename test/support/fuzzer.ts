@@ -89,7 +89,8 @@ export function throwBytes(address: string, random: SeededRandom): Promise<void>
   });
 }
 
-function mutate(bytes: Uint8Array, random: SeededRandom): Buffer {
+/** Returns a copy with one to four random changes. */
+export function mutate(bytes: Uint8Array, random: SeededRandom): Buffer {
   let made = Buffer.from(bytes);
   for (let change = random.below(4); change >= 0; change--) {
     const from = random.below(made.length + 1);

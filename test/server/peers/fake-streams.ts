@@ -1,8 +1,8 @@
 import type {
   DataOrigin,
+  DialHandlers,
   FrameChannel,
   FrameDialer,
-  FrameHandlers,
   Hello,
   RequestFrame,
   ResponseFrame,
@@ -77,7 +77,7 @@ export class FakeChannel<Sent extends { readonly kind: string }> implements Fram
 /** One stream that a link has opened. */
 interface Dialled {
   readonly channel: FakeChannel<RequestFrame>;
-  readonly handlers: FrameHandlers<ResponseFrame>;
+  readonly handlers: DialHandlers;
   readonly atMs: number;
 }
 
@@ -90,7 +90,7 @@ export class FakeDialer implements FrameDialer {
     this.#nowMs = nowMs;
   }
 
-  dial(handlers: FrameHandlers<ResponseFrame>): FrameChannel<RequestFrame> {
+  dial(handlers: DialHandlers): FrameChannel<RequestFrame> {
     const channel = new FakeChannel<RequestFrame>();
     this.streams.push({ channel, handlers, atMs: this.#nowMs() });
     return channel;

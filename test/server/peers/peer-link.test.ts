@@ -50,6 +50,16 @@ describe('PeerLink', () => {
 
   const welcome = () => dialer.answer(welcomeOf(helloOf('b')));
 
+  it('gives the fallback transport a full handshake timeout, and reports no failure', async () => {
+    link.start();
+    await time.advance(1_500);
+    dialer.stream.handlers.onFallback?.();
+    await time.advance(1_900);
+    assert.deepEqual(events, []);
+    await time.advance(101);
+    assert.equal(link.problem, 'the handshake timed out');
+  });
+
   it('sends a hello first and is live after the welcome', () => {
     link.start();
     const [first] = dialer.stream.channel.sent;
