@@ -1,9 +1,12 @@
 /** Peer port authentication: only nodes may connect, each under the name in its certificate. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { connect } from 'node:net';
 import { after, before, describe, it } from 'node:test';
 import { ChannelCredentials } from '@grpc/grpc-js';
 import { peerPortOf } from '../../src/model/node-address.ts';
 import { readTextFile } from '../../src/runtime/text-file.ts';
+import { peerAlpn, peerPreface } from '../../src/server/api/detect-protocol.ts';
 import { GrpcDialer } from '../../src/server/node/peer-stream.ts';
 import type { ResponseFrame } from '../../src/server/peers/codecs/frames.ts';
 import { connectWithTls } from '../../src/tls/proof.ts';
@@ -44,17 +47,39 @@ describe('the peer port', () => {
       channel.send({ kind: 'confirm', stream: 1n });
     });
 
-  const strangers = {
-    'without TLS': () => ChannelCredentials.createInsecure(),
-    'without a certificate': () => comingWith(cluster.authority),
-    'who is a user called like a node': () => comingWith(cluster.certificate('users/replica1')),
-    'with the certificate of another authority': () =>
-      comingWith(cluster.certificate('nodes/replica1', 'foreign')),
+  /** Whether the port responds to the preface of a socket link. */
+  const opensSocketLink = async (path: string | undefined) => {
+    const plain = connect(peerPortOf(cluster.nodes[0] ?? assert.fail()), '127.0.0.1');
+    await once(plain, 'connect');
+    const identity = path === undefined ? undefined : parseIdentity(readTextFile(path), path);
+    const socket = identity
+      ? await connectWithTls(plain, identity, () => undefined, '', [peerAlpn])
+      : plain;
+    socket.on('error', () => undefined).write(peerPreface);
+    return new Promise<boolean>((resolve) => {
+      socket.on('data', () => resolve(true)).on('close', () => resolve(false));
+    }).finally(() => socket.destroy());
   };
-  for (const [who, credentials] of Object.entries(strangers)) {
-    it(`rejects a caller ${who}`, async () => {
-      const { frames } = await sayHello(credentials(), 'replica1');
+
+  it('serves socket links to nodes', async () => {
+    assert.equal(await opensSocketLink(cluster.certificate('nodes/replica1')), true);
+  });
+
+  const strangers = {
+    'without TLS': () => undefined,
+    'without a certificate': () => cluster.authority,
+    'who is a user called like a node': () => cluster.certificate('users/replica1'),
+    'with the certificate of another authority': () =>
+      cluster.certificate('nodes/replica1', 'foreign'),
+  };
+  for (const [who, certificate] of Object.entries(strangers)) {
+    it(`rejects a caller ${who}, on both transports`, async () => {
+      const path = certificate();
+      const credentials =
+        path === undefined ? ChannelCredentials.createInsecure() : comingWith(path);
+      const { frames } = await sayHello(credentials, 'replica1');
       assert.deepEqual(frames, []);
+      assert.equal(await opensSocketLink(path), false);
     });
   }
 

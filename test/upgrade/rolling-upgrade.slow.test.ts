@@ -58,6 +58,7 @@ describe('a rolling upgrade from f59b9b3', () => {
       await start(node, release);
       await cluster.untilMet();
       await assertVersions();
+      await untilTransportMatches();
       await traffic.progress();
     }
     traffic.phase = 'upgraded';
@@ -152,6 +153,15 @@ async function assertVersions(): Promise<void> {
   );
   const { stdout, stderr } = await runCli(['status', '-s', address]);
   assert.match(stdout + stderr, new RegExp(`${versionOf('replica2')} on (all nodes|.*replica2)`));
+}
+
+/** The link from replica0 to replica1 uses a socket exactly while replica1 is upgraded. */
+function untilTransportMatches(): Promise<void> {
+  const expected = upgraded.has('replica1') ? 'socket' : 'gRPC';
+  return until(`the link uses ${expected}`, () => {
+    const changes = cluster.node('replica0').stderr.matchAll(/"replica1","transport":"(\w+)"/g);
+    return [...changes].at(-1)?.[1] === expected;
+  });
 }
 
 /** Counts in a copy, because opening a directory replays its journal. */
