@@ -22,11 +22,13 @@ function responseOf(bytes: number, id = 1): ResponseFrame {
   return { kind: 'refusal', refusal: { reason: 'ring', message: String(id % 10).repeat(bytes) } };
 }
 
-/** Sends frames until the channel asks for a pause. @returns how many it took. */
-function fill<Frame>(channel: FrameChannel<Frame>, frame: Frame): number {
-  let count = 1;
-  while (channel.send(frame)) assert.ok(++count < 1_000, 'no backpressure');
-  return count;
+/** At a megabyte each, more than the kernel and the proxy can buffer. */
+const floodFrames = 24;
+
+/** @returns whether the channel would take more. */
+function flood<Frame>(channel: FrameChannel<Frame>, frame: Frame): boolean {
+  for (let count = 1; count < floodFrames; count++) channel.send(frame);
+  return channel.send(frame);
 }
 
 async function setUp(context: TestContext, transport: Transport, tls: TlsMode) {
@@ -59,15 +61,23 @@ function deliveryConformance(start: SetUp): void {
     assert.deepEqual(ids, [1, 2, 3, 4, 5]);
   });
 
-  it('applies backpressure in both directions, and resumes', async (context) => {
+  it('applies backpressure in both directions until the peer reads', async (context) => {
     const { fixture, dialer } = await start(context);
+    const proxy = await fixture.proxy();
     const { caller, callee } = await fixture.connect(dialer);
-    const requests = fill(caller.channel, requestOf(100_000));
-    const responses = fill(callee.channel, responseOf(100_000));
+    proxy.forward.isHeld = proxy.backward.isHeld = true;
+    assert.equal(flood(caller.channel, requestOf(1_000_000)), false);
+    assert.equal(flood(callee.channel, responseOf(1_000_000)), false);
+    // A handshake that bypasses the proxy gives a premature drain time to arrive.
+    fixture.port = proxy.targetPort;
+    await fixture.connect(dialer);
+    assert.deepEqual([caller.drains, callee.drains], [0, 0]);
+    proxy.forward.isHeld = proxy.backward.isHeld = false;
+    proxy.pump();
     await until('both ends drain', () => caller.drains > 0 && callee.drains > 0);
     await until(
       'all frames arrive',
-      () => callee.frames.length === requests && caller.frames.length === responses,
+      () => callee.frames.length + caller.frames.length === 2 * floodFrames,
     );
   });
 
@@ -145,7 +155,7 @@ function closingConformance(start: SetUp): void {
     const proxy = await fixture.proxy();
     const { callee } = await fixture.connect(dialer);
     proxy.forward.isHeld = proxy.backward.isHeld = true;
-    fill(callee.channel, responseOf(1_000_000));
+    flood(callee.channel, responseOf(1_000_000));
     callee.channel.close();
     await server.stop();
     fixture.port = proxy.targetPort;
@@ -177,6 +187,19 @@ function tlsConformance(start: SetUp): void {
   });
 }
 
+function shutdownConformance(start: SetUp): void {
+  it('delivers the final frames when the server stops', async (context) => {
+    const { fixture, server, dialer } = await start(context);
+    const { caller, callee } = await fixture.connect(dialer);
+    const final = [responseOf(1), responseOf(2), responseOf(3)];
+    for (const frame of final) callee.channel.send(frame);
+    callee.channel.close();
+    await server.stop();
+    await until('the link closes', () => caller.reason !== undefined);
+    assert.deepEqual(caller.frames, final);
+  });
+}
+
 for (const transport of ['sockets', 'gRPC', 'the fallback to gRPC'] as const) {
   for (const tls of ['off', 'require'] as const) {
     describe(`a peer link over ${transport} ${tls === 'off' ? 'without' : 'with'} TLS`, () => {
@@ -188,6 +211,8 @@ for (const transport of ['sockets', 'gRPC', 'the fallback to gRPC'] as const) {
       });
       deliveryConformance(start);
       closingConformance(start);
+      // grpc-js writes later than the server destroys its connections.
+      if (transport === 'sockets') shutdownConformance(start);
       if (tls === 'require') tlsConformance(start);
     });
   }
