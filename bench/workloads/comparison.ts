@@ -41,11 +41,20 @@ export async function compareWorkloads(
     zipf: scatteredKeys(random, 'zipf', keys),
   };
   say('bench: warming up');
-  const warmUps = (['ycsb-a', 'lock', 'lock-any-node'] as const)
-    .filter((name) => name === 'ycsb-a' || settings.workloads.includes(name))
-    // A contended lock makes too few calls to warm up the JIT.
-    .map((name) => ({ workload: workloads[name], callers: name === 'ycsb-a' ? 64 : 1 }))
-    .map((job) => ({ ...job, seconds: 3 * seconds, nextKey: choosers.uniform }));
+  const nextKey = choosers.uniform;
+  // A lock makes so few calls that the JIT needs much longer.
+  const lockWarmUps = settings.workloads.some((name) => workloads[name].lock)
+    ? settings.callers.map((callers) => ({
+        workload: workloads.lock,
+        callers,
+        seconds: 15 * seconds,
+        nextKey,
+      }))
+    : [];
+  const warmUps = [
+    { workload: workloads['ycsb-a'], callers: 64, seconds: 3 * seconds, nextKey },
+    ...lockWarmUps,
+  ];
   for (const { driver } of drivers) {
     for (const contender of contenders) await warmUp(driver, contender, warmUps, signal);
   }
