@@ -44,6 +44,7 @@ export class LockWaiters {
   /** Adds a waiter, in place of a suspended one with the same ID if there is one. */
   add(waiter: LockWaiter): void {
     this.#all.add(waiter);
+    if (waiter.waiterId === undefined) return;
     const earlier = [...this.#suspended].find(({ waiterId }) => waiterId === waiter.waiterId);
     if (earlier === undefined) return;
     waiter.proposed = earlier.ticket;

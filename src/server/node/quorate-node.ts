@@ -194,8 +194,6 @@ export class QuorateNode {
     this.#status = 'draining';
     this.#reportHealth();
     this.#warnings.stop();
-    // Lock waiters need the coordinator to leave their queues.
-    await this.#engine.locks.stop();
     await this.#drain();
     await this.#zookeeper?.stop();
     // Stop the API server before the engine, because its remaining requests need the disk.
@@ -215,10 +213,14 @@ export class QuorateNode {
   #drain(): Promise<void> {
     return new Promise((resolve) => {
       const limit = this.#context.clock.schedule(drainMsMax, resolve);
-      void this.#engine.drain().then(() => {
-        limit.cancel();
-        resolve();
-      });
+      // Lock waiters need the coordinator to leave their queues.
+      void this.#engine.locks
+        .stop()
+        .then(() => this.#engine.drain())
+        .then(() => {
+          limit.cancel();
+          resolve();
+        });
     });
   }
 

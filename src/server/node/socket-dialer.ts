@@ -5,6 +5,7 @@ import type { Clock } from '../../runtime/clock.ts';
 import { lookupMsMax } from '../../runtime/grpc-resolver.ts';
 import { systemResolver } from '../../runtime/host-resolver.ts';
 import type { Logger } from '../../runtime/logger.ts';
+import { abortWith } from '../../runtime/on-abort.ts';
 import { connectionProblem } from '../../wire/transport-failure.ts';
 import { detectProtocol, peerAlpn, peerPreface } from '../api/detect-protocol.ts';
 import { decodeResponseFrame, encodeRequestFrame } from '../peers/codecs/frame-codec.ts';
@@ -25,6 +26,8 @@ interface DialerComponents {
   /** Without it, links use plaintext. */
   readonly identity: PeerIdentity | undefined;
 }
+
+const closedSilently = new Error('the connection closed');
 
 type Endpoint = Pick<NodeAddress, 'host' | 'port'>;
 
@@ -57,14 +60,10 @@ export class SocketDialer implements FrameDialer {
     /** The handshake frames that wait for the choice of transport. */
     const queued: RequestFrame[] = [];
     let channel: FrameChannel<RequestFrame> | undefined;
-    const onConnected = (socket: Socket): void => {
-      socket.write(peerPreface);
-      detectProtocol(this.#components.clock, socket, (protocol) => {
-        if (attempt.signal.aborted) return;
-        channel =
-          protocol === 'peer' ? this.#open(socket, handlers) : this.#fallBack(socket, handlers);
-        for (const frame of queued.splice(0)) channel.send(frame);
-      });
+    const onConnected = (socket: Socket | undefined): void => {
+      if (attempt.signal.aborted) return;
+      channel = socket === undefined ? this.#fallBack(handlers) : this.#open(socket, handlers);
+      for (const frame of queued.splice(0)) channel.send(frame);
     };
     this.#connect(this.#address(), attempt.signal).then(onConnected, ({ message }: Error) => {
       if (!attempt.signal.aborted) handlers.onClosed(connectionProblem(message));
@@ -82,29 +81,47 @@ export class SocketDialer implements FrameDialer {
     };
   }
 
-  /** Opens a connection that `signal` destroys. @throws Error with a message suitable for users. */
-  async #connect({ host, port }: Endpoint, signal: AbortSignal): Promise<Socket> {
-    const sockets: Socket[] = [];
-    const destroyAllBut = (kept?: Socket): void => {
-      for (const socket of sockets) if (socket !== kept) socket.destroy();
-    };
-    signal.addEventListener('abort', () => destroyAllBut());
+  /**
+   * Tries all addresses at once, and keeps the first that responds. An address that merely accepts
+   * connections may be stale, or a proxy without a backend.
+   *
+   * @returns a socket that `signal` destroys, or `undefined` if the peer rejects the preface.
+   * @throws Error with a message suitable for users.
+   */
+  async #connect({ host, port }: Endpoint, signal: AbortSignal): Promise<Socket | undefined> {
     const addresses = await systemResolver.resolve(host, lookupMsMax);
     signal.throwIfAborted();
-    // Node's own address selection abandons an address after 250 ms, too soon for a distant peer.
-    sockets.push(
-      ...addresses.map(({ address }) => connect({ host: address, port, noDelay: true })),
-    );
-    const first = await Promise.any(sockets.map(connected)).catch(({ errors }: AggregateError) =>
-      Promise.reject(errors.at(-1)),
-    );
-    destroyAllBut(first);
-    const target = { node: this.#peer, serverName: host, protocols: [peerAlpn] };
-    const socket = (await this.#components.identity?.secure(first, target)) ?? first;
-    sockets.unshift(socket);
-    if (signal.aborted) destroyAllBut();
+    const probes = addresses.map(({ address }) => {
+      const ending = new AbortController();
+      abortWith(ending, [signal]);
+      const target = { host: address, port, serverName: host };
+      return { ending, response: this.#probe(target, ending.signal) };
+    });
+    const responses = probes.map(async (probe) => ({ probe, socket: await probe.response }));
+    const first = await Promise.any(responses).catch(({ errors }: AggregateError) => {
+      // Client ports and some HTTP/2 proxies reject the preface by closing.
+      if (errors.includes(closedSilently)) return undefined;
+      throw errors.at(-1);
+    });
+    for (const probe of probes) if (probe !== first?.probe || !first.socket) probe.ending.abort();
+    return first?.socket;
+  }
+
+  /** @returns the socket if the preface is returned, and `undefined` after any other response. */
+  async #probe(
+    { serverName, ...address }: Endpoint & { readonly serverName: string },
+    signal: AbortSignal,
+  ): Promise<Socket | undefined> {
+    const { clock, identity } = this.#components;
+    const plain = destroyedBy(signal, connect({ ...address, noDelay: true }));
+    await once(plain, 'connect', { signal });
+    const target = { node: this.#peer, serverName, protocols: [peerAlpn] };
+    const socket = identity ? destroyedBy(signal, await identity.secure(plain, target)) : plain;
     signal.throwIfAborted();
-    return socket;
+    socket.write(peerPreface);
+    const protocol = await new Promise((resolve) => detectProtocol(clock, socket, resolve));
+    if (protocol === undefined) throw closedSilently;
+    return protocol === 'peer' ? socket : undefined;
   }
 
   #open(socket: Socket, handlers: DialHandlers): FrameChannel<RequestFrame> {
@@ -113,8 +130,7 @@ export class SocketDialer implements FrameDialer {
     return channel;
   }
 
-  #fallBack(socket: Socket, handlers: DialHandlers): FrameChannel<RequestFrame> {
-    socket.destroy();
+  #fallBack(handlers: DialHandlers): FrameChannel<RequestFrame> {
     handlers.onFallback?.();
     return this.#grpc.dial(this.#loggingChanges('gRPC', handlers));
   }
@@ -135,11 +151,9 @@ export class SocketDialer implements FrameDialer {
   }
 }
 
-async function connected(socket: Socket): Promise<Socket> {
+function destroyedBy(signal: AbortSignal, socket: Socket): Socket {
+  if (signal.aborted) socket.destroy();
+  else signal.addEventListener('abort', () => socket.destroy());
   // The socket may fail while it has no other listener.
-  await once(
-    socket.on('error', () => undefined),
-    'connect',
-  );
-  return socket;
+  return socket.on('error', () => undefined);
 }

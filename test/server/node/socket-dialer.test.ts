@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { createServer as createHttp2Server } from 'node:http2';
 import { createServer } from 'node:net';
 import { describe, it } from 'node:test';
@@ -69,6 +70,27 @@ describe('SocketDialer', () => {
     resolve.mock.mockImplementation(() => Promise.reject(new Error('DNS lookup failed')));
     assert.equal(await fixture.failureOf(dialer), 'DNS lookup failed');
   });
+
+  for (const tls of ['off', 'require'] as const) {
+    it(`skips addresses that accept connections without a node (TLS: ${tls})`, async (context) => {
+      const fixture = new LinkFixture(context);
+      await fixture.listen(identityOf('b', tls));
+      const stale = {
+        '127.0.0.2': createServer((socket) => socket.on('error', () => undefined).resume()),
+        '127.0.0.3': createServer((socket) => socket.destroy()),
+      };
+      for (const [address, server] of Object.entries(stale)) {
+        await once(server.listen(fixture.port, address), 'listening');
+        context.after(() => void server.close());
+      }
+      const addresses = [...Object.keys(stale), host].map((address) => ({ address, family: 4 }));
+      context.mock.method(systemResolver, 'resolve', async () => addresses);
+      const { caller } = await fixture.connect(
+        fixture.socketDialer(identityOf('a', tls), 'b.test'),
+      );
+      assert.equal(caller.fallbacks, 0);
+    });
+  }
 });
 
 describe('SocketDialer during a migration to TLS', () => {
