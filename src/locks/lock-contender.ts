@@ -13,10 +13,23 @@ const heldPollMs = 5_000;
 /** How often a free lock that is reserved for other waiters is read, per waiter ahead. */
 const reservedPollMs = 20;
 const reservedPollMsMax = 250;
+/** How often a busy lock is read, per client ahead. */
+const busyPollMs = 3;
+/** Nodes batch watch events for about this long. */
+const watchDelayMs = 20;
 /** How long the ticket of a cancelled waiter with an ID is kept for its retry. */
 const retryMsMax = 1_000;
 /** Bounds the delay of new tickets, and of clients that ignore the queue. */
 const batchMsMax = 50;
+
+/** The latest version of a lock. */
+interface SeenVersion {
+  readonly version: string;
+  /** When this client first read it. */
+  readonly sinceMs: number;
+  /** Whether the previous version was short-lived. */
+  readonly isBusy: boolean;
+}
 
 /** The running contenders of each client or node, by key. */
 const running = new WeakMap<RecipeContext, Map<string, LockContender>>();
@@ -34,8 +47,7 @@ export class LockContender {
   readonly #queue: LockQueue | undefined;
   readonly #release: ReleaseWatch;
   readonly #waiters = new LockWaiters();
-  /** The holder's latest version, and when this client first read it. */
-  #seen: { readonly version: string; readonly sinceMs: number } | undefined;
+  #seen: SeenVersion | undefined;
   /** Set from the first grant until the queue is next updated. */
   #batchEndMs: number | undefined;
   #respondedAtMs = 0;
@@ -102,37 +114,55 @@ export class LockContender {
   }
 
   async #step(isFirst: boolean): Promise<void> {
-    const { clock, keys } = this.#context;
     const queue = this.#queue;
-    const startMs = clock.monotonicMs();
+    const startMs = this.#context.clock.monotonicMs();
     // Most locks are free at the first attempt. Later, a get does not delay the holder's renewals
     // as a failing conditional write would.
-    const held = isFirst ? undefined : await keys.getEntry(this.#key);
-    const mayBeFree = held?.value === undefined;
+    const mayBeFree = isFirst || (await this.#readIsFree());
     if (mayBeFree) await queue?.read();
     const { first } = this.#waiters;
     if (first === undefined) {
       if (this.#waiters.size > 0) await this.#release.wait(retryMsMax);
       return;
     }
-    const isReserved = mayBeFree && queue !== undefined && queue.reservedMs(first) > 0;
-    if (mayBeFree ? !isReserved : this.#isUnrenewed(held.version, first))
-      await this.#tryLock(first);
-    // The first step has not read the lock, so it cannot tell whether the queue is stalled.
-    if (isReserved && isFirst) return;
-    if (!isReserved) this.#waiters.rejectWith((waiter) => waiter.onHeld?.());
+    if (mayBeFree && queue !== undefined && queue.reservedMs(first) > 0) {
+      // The first step has not read the lock, so it cannot tell whether the queue is stalled.
+      if (!isFirst) await this.#yieldToEarlier(queue, first, startMs);
+      return;
+    }
+    // After clocks are set back, an abandoned lease reads as held long after it can be taken over.
+    if (mayBeFree || this.#unchangedMs >= first.ttlMs) await this.#tryLock(first);
+    this.#waiters.rejectWith((waiter) => waiter.onHeld?.());
     if (this.#waiters.size === 0) return;
-    const recheckMs = await this.#publish();
-    await (isReserved
-      ? this.#yieldToEarlier(queue, first, startMs)
-      : this.#release.wait(recheckMs));
+    await this.#release.wait(Math.min(await this.#publish(), this.#busyPollMs()));
   }
 
-  /** After clocks are set back, an abandoned lease reads as held long after it can be taken over. */
-  #isUnrenewed(version: string, { ttlMs }: LockWaiter): boolean {
-    const nowMs = this.#context.clock.monotonicMs();
-    if (this.#seen?.version !== version) this.#seen = { version, sinceMs: nowMs };
-    return nowMs - this.#seen.sinceMs >= ttlMs;
+  async #readIsFree(): Promise<boolean> {
+    const { value, version } = await this.#context.keys.getEntry(this.#key);
+    this.#see(version);
+    // Cancelled waiters must not reserve a free lock: a steady supply of them would block it.
+    if (value === undefined) this.#waiters.dropSuspended();
+    return value === undefined;
+  }
+
+  #see(version: string): void {
+    if (this.#seen?.version === version) return;
+    const isBusy = this.#unchangedMs < 2 * watchDelayMs;
+    this.#seen = { version, isBusy, sinceMs: this.#context.clock.monotonicMs() };
+    this.#queue?.noteProgress();
+  }
+
+  get #unchangedMs(): number {
+    return this.#context.clock.monotonicMs() - (this.#seen?.sinceMs ?? -Infinity);
+  }
+
+  /** While holds are shorter than the delay of the watch, the first clients in line poll. */
+  #busyPollMs(): number {
+    const { first } = this.#waiters;
+    if (first === undefined || this.#queue === undefined || !this.#seen?.isBusy) return Infinity;
+    const clients = new Set(this.#queue.ticketsBefore(first).map(({ client }) => client));
+    const pollMs = Math.max(busyPollMs * (1 + clients.size), this.#unchangedMs);
+    return pollMs < watchDelayMs ? pollMs : Infinity;
   }
 
   /** @returns how long the next step may be delayed. */
@@ -147,6 +177,7 @@ export class LockContender {
   }
 
   async #yieldToEarlier(queue: LockQueue, waiter: LockWaiter, sinceMs: number): Promise<void> {
+    await this.#publish();
     const pollMs = reservedPollMs * queue.ticketsBefore(waiter).length;
     await this.#release.wait(Math.min(pollMs, reservedPollMsMax, queue.reservedMs(waiter)));
     // A long pause of this process is no evidence against other waiters.
@@ -159,14 +190,26 @@ export class LockContender {
     const { label, ttlMs } = waiter;
     const grant = await create(this.#context, this.#key, { label, ttlMs, replaced });
     if (!grant.isCreated) return false;
-    this.#queue?.skipTo(waiter);
-    if (replaced === undefined) this.#batchEndMs ??= clock.monotonicMs() + batchMsMax;
-    // The response may have come after the lease expired or the waiter gave up.
-    if (isInDoubt(clock, grant.since, ttlMs) || !this.#waiters.grant(waiter, grant)) {
-      // Best effort: the TTL frees the key anyway.
-      await LockContender.release(this.#context, this.#key, grant).catch(() => undefined);
+    this.#see(grant.version);
+    if (replaced === undefined) {
+      this.#queue?.skipTo(waiter);
+      this.#batchEndMs ??= clock.monotonicMs() + batchMsMax;
     }
+    // The response may have come after the lease expired or the waiter gave up.
+    const isValid = !isInDoubt(clock, grant.since, ttlMs);
+    if (isValid && (this.#waiters.grant(waiter, grant) || (await this.#passOn(grant)))) return true;
+    // Best effort: the TTL frees the key anyway.
+    await LockContender.release(this.#context, this.#key, grant).catch(() => undefined);
     return true;
+  }
+
+  /**
+   * Gives the turn of a cancelled waiter to the newest one. On an overloaded lock the oldest waiter
+   * is always about to time out, so serving only the oldest would serve none.
+   */
+  async #passOn(grant: Holding): Promise<boolean> {
+    const { newest } = this.#waiters;
+    return newest !== undefined && this.#tryLock(newest, grant).catch(() => false);
   }
 
   get #batchLeftMs(): number {

@@ -25,6 +25,8 @@ const graceMs = 1_500;
 /** Added to the grace period for each position, so that the first live waiter skips the dead. */
 const staggerMs = 100;
 const staggerMsMax = 1_000;
+/** After this many, waiters evidently time out before they can take their turns. */
+const abandonedTurnsMax = 3;
 const writeAttemptsMax = 4;
 const empty: QueueState = { tickets: [], stalledMs: 0 };
 
@@ -44,6 +46,8 @@ export class LockQueue {
   /** `undefined` if the key was absent. */
   #version: string | undefined;
   #changedAtMs = 0;
+  /** How often the first ticket has left while the lock did not change. */
+  #abandonedTurns = 0;
   /** Clients whose tickets the next write removes. */
   readonly #skipped = new Set<string>();
   /** Whether tickets of this client may be stored, or gone, without the view showing it. */
@@ -64,7 +68,7 @@ export class LockQueue {
   /** How much longer a free lock is reserved for earlier waiters; 0 if `owner` may take it. */
   reservedMs(owner: TicketOwner): number {
     const { length } = this.ticketsBefore(owner);
-    if (length === 0) return 0;
+    if (length === 0 || this.#abandonedTurns >= abandonedTurnsMax) return 0;
     return Math.max(
       0,
       graceMs + Math.min(length * staggerMs, staggerMsMax) - this.#state.stalledMs,
@@ -76,6 +80,11 @@ export class LockQueue {
     return this.#foreignTickets.filter(
       (other) => ticket === undefined || compareTickets(other, ticket) < 0,
     );
+  }
+
+  /** Records that the lock was taken, renewed or released. */
+  noteProgress(): void {
+    this.#abandonedTurns = 0;
   }
 
   /** Records that the lock stayed free. Writes pass the total on, so that short waits add up. */
@@ -94,7 +103,13 @@ export class LockQueue {
    * @returns false if the caller should try again soon.
    */
   async publish(waiters: Iterable<TicketOwner>): Promise<boolean> {
-    const owners = () => [...waiters].slice(0, ticketsPerClientMax);
+    const owners = (): readonly TicketOwner[] => {
+      // A retry needs its ticket however many local waiters arrived before it.
+      const ids = new Set(this.#state.tickets.flatMap(({ waiterId }) => waiterId ?? []));
+      return [...waiters].filter(
+        ({ waiterId = '' }, index) => index < ticketsPerClientMax || ids.has(waiterId),
+      );
+    };
     this.#isUncertain ||= owners().some(({ ticket, proposed }) => proposed && !ticket);
     try {
       for (let attempt = 0; attempt < writeAttemptsMax; attempt++) {
@@ -128,6 +143,7 @@ export class LockQueue {
     if (owner.ticket !== undefined && this.#foreignTicketOf(owner) !== undefined) {
       // A later call has taken the ticket. If both kept it, two callers could share a place forever.
       owner.ticket = undefined;
+      owner.proposed = undefined;
       owner.waiterId = undefined;
     }
     const { proposed } = owner;
@@ -182,6 +198,8 @@ export class LockQueue {
 
   #adopt({ value, version }: StoredEntry): void {
     const { tickets, stalledMs } = isQueueState(value) ? value : empty;
+    const [first] = this.#state.tickets;
+    if (first && !tickets.some((ticket) => ticket.number === first.number)) this.#abandonedTurns++;
     this.#state = { tickets, stalledMs: Math.max(stalledMs, this.#stallOf(tickets)) };
     if (version !== this.#version) this.#changedAtMs = this.#context.clock.monotonicMs();
     this.#version = value === undefined ? undefined : version;

@@ -1,4 +1,5 @@
 import type { QuorateError } from '../base/quorate-error.ts';
+import type { Ticket } from '../model/queue-state.ts';
 import type { Grant } from './grant.ts';
 import type { TicketOwner } from './lock-queue.ts';
 
@@ -41,22 +42,31 @@ export class LockWaiters {
     return undefined;
   }
 
+  get newest(): LockWaiter | undefined {
+    return [...this.#all].findLast((waiter) => !this.#suspended.has(waiter));
+  }
+
   /** Adds a waiter, in place of a suspended one with the same ID if there is one. */
   add(waiter: LockWaiter): void {
     this.#all.add(waiter);
     if (waiter.waiterId === undefined) return;
     const earlier = [...this.#suspended].find(({ waiterId }) => waiterId === waiter.waiterId);
     if (earlier === undefined) return;
-    waiter.proposed = earlier.ticket;
+    waiter.proposed = placeOf(earlier);
     this.delete(earlier);
+    this.sort();
   }
 
   /** @returns false if the waiter has no ticket that a retry could take over. */
   suspend(waiter: LockWaiter): boolean {
-    const { ticket, waiterId } = waiter;
-    const canResume = this.#all.has(waiter) && ticket !== undefined && waiterId !== undefined;
+    const hasPlace = this.#all.has(waiter) && placeOf(waiter) !== undefined;
+    const canResume = hasPlace && waiter.waiterId !== undefined;
     if (canResume) this.#suspended.add(waiter);
     return canResume;
+  }
+
+  dropSuspended(): void {
+    for (const waiter of this.#suspended) this.delete(waiter);
   }
 
   delete(waiter: LockWaiter): void {
@@ -83,7 +93,12 @@ export class LockWaiters {
 
   /** Restores the order after tickets were assigned. */
   sort(): void {
-    const numberOf = ({ ticket }: LockWaiter): number => ticket?.number ?? Number.MAX_SAFE_INTEGER;
+    const numberOf = (waiter: LockWaiter): number =>
+      placeOf(waiter)?.number ?? Number.MAX_SAFE_INTEGER;
     this.#all = new Set([...this.#all].sort((left, right) => numberOf(left) - numberOf(right)));
   }
+}
+
+function placeOf({ ticket, proposed }: LockWaiter): Ticket | undefined {
+  return ticket ?? proposed;
 }

@@ -106,7 +106,8 @@ export class LockListing {
     this.#rows.set(key, {
       ...(this.#rows.get(key) ?? { kind: 'lock', name, state: 'free' }),
       waiters: tickets.length,
-      mayHaveMoreWaiters: [...counts.values()].includes(ticketsPerClientMax) || undefined,
+      mayHaveMoreWaiters:
+        [...counts.values()].some((count) => count >= ticketsPerClientMax) || undefined,
     });
   }
 }

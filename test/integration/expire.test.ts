@@ -98,6 +98,7 @@ describe('expiry through each protocol', () => {
       ['PATCH', '', 400],
       ['PATCH', 'ttl=1h&consistency=ONE', 400],
       ['PATCH', 'ttl=1h', 400, { body: 'new value' }],
+      ['PATCH', 'ttl=1h', 400, { body: new Blob(['chunked']).stream(), duplex: 'half' }],
       ['PATCH', 'ttl=1h', 501, { headers: { 'if-match': '"other"' } }],
       ['PUT', `ttl=1h&expire-time=${future}`, 400],
       ['PUT', 'expire-time=2100-02-30T00:00:00Z', 400],

@@ -219,6 +219,28 @@ describe('the waiters of LockService', () => {
     assert.deepEqual(served, ['first', 'later']);
   });
 
+  for (const retryAt of [0, 1]) {
+    it(`keep their place behind 70 waiters at node ${retryAt}, and after an interrupted retry`, async () => {
+      const { time, at, acquire, takeTurn, served } = await start();
+      const { lease } = await time.settle(acquire(2));
+      const [cancel, cancelRetry] = [new AbortController(), new AbortController()];
+      void takeTurn(0, 'cancelled', 'id', cancel.signal);
+      await time.advance(100);
+      const later = Array.from({ length: 70 }, () => takeTurn(retryAt, 'later'));
+      await time.advance(100);
+      cancel.abort();
+      await time.advance(20);
+      void takeTurn(0, 'cancelled', 'id', cancelRetry.signal);
+      await time.advance(1);
+      cancelRetry.abort();
+      await time.advance(100);
+      const retry = takeTurn(retryAt, 'retry', 'id');
+      await time.advance(5_200);
+      await time.settle(Promise.all([at(2).release(lease), retry, ...later]));
+      assert.equal(served[0], 'retry');
+    });
+  }
+
   it('go before a caller with no_wait, unless they have died', async () => {
     const { cluster, time, at, acquire } = await start();
     const { lease } = await time.settle(acquire(1));
@@ -236,6 +258,37 @@ describe('the waiters of LockService', () => {
     await time.settle(Promise.all([dead, at(1).release((await slow).lease)]));
     assert.equal((await time.settle(acquire(1, { noWait: true }), 2_500)).acquired, true);
   });
+
+  for (const hasIds of [false, true]) {
+    for (const [callers, timeoutMs] of [
+      [6, 150],
+      [60, 1_500],
+    ] as const) {
+      it(`keep the lock busy if ${callers} give up after ${timeoutMs} ms, IDs: ${hasIds}`, async () => {
+        const { cluster, time, at, acquire } = await start();
+        const holdMs = 40;
+        const endMs = time.nowMs + timeoutMs + 4_000;
+        let grants = 0;
+        const loop = async (_: unknown, index: number) => {
+          while (time.nowMs < endMs) {
+            const deadline = new AbortController();
+            time.at(time.nowMs + timeoutMs, () => deadline.abort());
+            const request = {
+              waiterId: hasIds ? `${cluster.random.uint64()}` : '',
+              ttl: durationToWire(2_000),
+            };
+            const grant = await acquire(index % 3, request, deadline.signal).catch(() => undefined);
+            if (grant === undefined) continue;
+            if (time.nowMs > endMs - 3_000) grants++;
+            await time.sleep(holdMs);
+            await at(index % 3).release(grant.lease);
+          }
+        };
+        await time.settle(Promise.all(Array.from({ length: callers }, loop)));
+        assert.ok(grants >= 10, `${grants} grants`);
+      });
+    }
+  }
 
   it('get a retryable error from a node that has lost its quorum', async () => {
     const { cluster, time, acquire } = await start();

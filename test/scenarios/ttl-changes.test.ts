@@ -178,3 +178,28 @@ describe('update with keepTtl', () => {
     }
   });
 });
+
+it('a watch on a distant node reports a put whose expiry time is in the past', async () => {
+  const cluster = await SimulatedCluster.start({ nodes: 4, isDurable: true });
+  const { time } = cluster;
+  const replicas = cluster.replicasOf(key);
+  const distant = cluster.names.find((node) => !replicas.includes(node));
+  const connect = (coordinator?: string) => time.settle(connectClient(cluster, { coordinator }));
+  const [watcher, writer] = [await connect(distant), await connect(replicas[0])];
+  const seen = new Set<unknown>();
+  void (async () => {
+    for await (const change of watcher.watch({ prefix: 'k' }))
+      if ('key' in change) seen.add(change.key);
+  })();
+  await time.advance(2_000);
+  cluster.network.delayMs = (...ends) =>
+    ends.includes(distant ?? '') && !ends.includes(replicas[0] ?? '') ? 200 : 1;
+  for (let index = 0; index < 40; index++) {
+    await time.settle(writer.put(`k${index}`, 'v'));
+    const expireTimeMs = cluster.host(by).realtimeMs() - 3_600_000;
+    await time.settle(writer.put(`k${index}`, 'v', { expireTimeMs }));
+    await time.advance(37);
+  }
+  await time.advance(15_000);
+  assert.equal(seen.size, 40);
+});

@@ -69,7 +69,8 @@ export interface AcquireRequest {
   label: string;
   /**
    * Keeps the caller's place in the queue across retries, at most 64 bytes. Choose a random ID for
-   * each acquisition, and retry within a second.
+   * each acquisition, and retry within a second. The place is given up if the lock becomes free
+   * between a cancellation or timeout and the retry.
    */
   waiterId: string;
   /**

@@ -114,7 +114,9 @@ export class ClientKeyView<T> implements ExpiringKeyView<T> {
 
   async getMany(keys: readonly Key[], given: GetManyOptions = {}): Promise<(T | undefined)[]> {
     const { consistent, ...options } = checkOptions(given, getManyOptions);
-    if (!consistent) return mapInBatches(keys, (key) => this.get(key, options));
+    // A copy would lose inherited options.
+    const each = Object.hasOwn(given, 'consistent') ? options : given;
+    if (!consistent) return mapInBatches(keys, (key) => this.get(key, each));
     const level = isLinearizable(this.#init.consistency) ? this.#init.consistency : 'QUORUM';
     const { consistency = level, timeoutMs = this.#init.timeoutMs } = options;
     return getConsistent(this.#calls.clock, this, keys, { ...options, consistency, timeoutMs });

@@ -100,10 +100,9 @@ async function rewriteJson(
     return await send(session, { ...common, ...put }, stored.body);
   } catch (error: unknown) {
     if (error instanceof QuorateError) throw error;
-    throw new QuorateError('CONNECTION_FAILED', {
-      ...QuorateError.from(error).details,
-      mayHaveApplied,
-    });
+    // CONNECTION_FAILED would make the client close its gRPC connection, which is unaffected.
+    const message = `the HTTP API of ${node.target} failed: ${String(error)}`;
+    throw new QuorateError('REPLICA_FAILURE', { mayHaveApplied }, message);
   } finally {
     timer.cancel();
     (session ?? socket).destroy();

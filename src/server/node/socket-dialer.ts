@@ -62,7 +62,11 @@ export class SocketDialer implements FrameDialer {
     let channel: FrameChannel<RequestFrame> | undefined;
     const onConnected = (socket: Socket | undefined): void => {
       if (attempt.signal.aborted) return;
-      channel = socket === undefined ? this.#fallBack(handlers) : this.#open(socket, handlers);
+      handlers.onNegotiated?.(socket === undefined ? 'gRPC' : 'socket');
+      channel =
+        socket === undefined
+          ? this.#grpc.dial(this.#loggingChanges('gRPC', handlers))
+          : this.#open(socket, handlers);
       for (const frame of queued.splice(0)) channel.send(frame);
     };
     this.#connect(this.#address(), attempt.signal).then(onConnected, ({ message }: Error) => {
@@ -128,11 +132,6 @@ export class SocketDialer implements FrameDialer {
     const channel = new SocketChannel(socket, encodeRequestFrame, decodeResponseFrame);
     channel.start(this.#loggingChanges('socket', handlers));
     return channel;
-  }
-
-  #fallBack(handlers: DialHandlers): FrameChannel<RequestFrame> {
-    handlers.onFallback?.();
-    return this.#grpc.dial(this.#loggingChanges('gRPC', handlers));
   }
 
   /** Logs a change of transport once the peer responds on the new one. */

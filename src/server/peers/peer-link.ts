@@ -290,8 +290,8 @@ export class PeerLink {
       onFrame: (frame) => this.#isCurrent(channel) && gate.take(frame),
       onDrain: () => this.#isCurrent(channel) && this.#onDrain(),
       onClosed: (reason) => this.#isCurrent(channel) && this.#disconnect(reason),
-      // On a slow link, two transports do not fit into one timeout.
-      onFallback: () => this.#isCurrent(channel) && this.#restartHandshakeTimer(),
+      // On a slow link, connecting and the peer's call back do not fit into one timeout.
+      onNegotiated: () => this.#isCurrent(channel) && this.#restartHandshakeTimer(),
     });
     this.#channel = channel;
     channel.send({ kind: 'hello', hello: this.#options.hello(), stream: this.#stream });

@@ -346,6 +346,7 @@ export class Feed {
 function foundIn({ record, expireTimeMs }: KeyedResult): Found {
   const isPresent = record?.value !== undefined;
   const isDeletion = record !== undefined && !isPresent && !isThresholdVersion(record.version);
-  const absentSinceMs = isDeletion ? (expireTimeMs ?? clockToMs(madeAt(record))) : 0;
+  // A value may be written with an expiry time in the past.
+  const absentSinceMs = isDeletion ? Math.max(expireTimeMs ?? 0, clockToMs(madeAt(record))) : 0;
   return { version: record?.version, isPresent, absentSinceMs };
 }

@@ -159,7 +159,7 @@ export class LinkFixture {
     const channel = dialer.dial({
       onFrame: (frame) => end.frames.push(frame),
       onDrain: () => end.drains++,
-      onFallback: () => end.fallbacks++,
+      onNegotiated: (transport) => transport === 'gRPC' && end.fallbacks++,
       onClosed: (reason) => {
         end.reason = reason;
       },

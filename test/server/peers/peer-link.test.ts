@@ -53,7 +53,7 @@ describe('PeerLink', () => {
   it('gives the fallback transport a full handshake timeout, and reports no failure', async () => {
     link.start();
     await time.advance(1_500);
-    dialer.stream.handlers.onFallback?.();
+    dialer.stream.handlers.onNegotiated?.('gRPC');
     await time.advance(1_900);
     assert.deepEqual(events, []);
     await time.advance(101);

@@ -141,8 +141,8 @@ export interface FrameHandlers<Received> {
 
 /** The events of an outbound channel. */
 export interface DialHandlers extends FrameHandlers<ResponseFrame> {
-  /** The dialer starts again on another transport. The peer has received no frame yet. */
-  onFallback?(): void;
+  /** The peer has accepted or rejected the socket transport. It has received no frame yet. */
+  onNegotiated?(transport: 'socket' | 'gRPC'): void;
 }
 
 /** Opens a channel to one peer, on its own connection. Calls `onClosed` later if that fails. */

@@ -59,6 +59,8 @@ export function keyRoutes(handlers: KeyHandlers): readonly Route[] {
       ...shared,
       method: 'PATCH',
       parameters: ['consistency', 'ttl', 'key'],
+      // A body is read only to be rejected.
+      bodyBytesMax: valueBytesMax,
       answers: { 204: 'The TTL is set, or removed by `ttl=never`. `ETag` is the new version.' },
       handle: (request) => expire(handlers, request),
     },
@@ -110,7 +112,7 @@ async function expire(handlers: KeyHandlers, request: HttpRequest): Promise<Http
     throw new QuorateError('UNIMPLEMENTED', { mayHaveApplied: false }, message);
   }
   const ttl = request.query.get('ttl');
-  if (ttl === undefined || Number(request.headers['content-length']) > 0) {
+  if (ttl === undefined || request.body.length > 0) {
     const message = 'PATCH changes only the TTL: send ?ttl=1h or ?ttl=never, and no body';
     throw QuorateError.invalid('ttl', message, 'INVALID_TTL');
   }
