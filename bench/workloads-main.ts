@@ -26,8 +26,8 @@ const help = `npm run bench:workloads -- [options]: compares Quorate with etcd o
   --seconds N        length of one measurement; 2
   --callers N,N      concurrent callers; 1,16,256
   --workloads A,B    ${keyWorkloadNames.join(', ')}; all of these
-                     With grpc-go also lock (each caller uses one node) and lock-any-node (every
-                     call goes to a random node): all callers acquire and release one lock
+                     With grpc-go, all callers can also acquire and release one lock: lock (each
+                     keeps to one node), lock-any-node (random nodes), lock-one-node (the same node)
   --clients A,B      grpc-go, node (the typed client and the etcd3 package); both
   --variant="FLAGS"  also measure a Quorate cluster with these node flags, such as
                      --variant="--workers 2"; repeatable

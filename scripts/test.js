@@ -23,7 +23,7 @@ const help = `npm test -- [SUITE] [FILTER...] [options]
   integration   all tests in test/integration/
   long          slow and simulation tests at full length, one file at a time (over an hour)
 
-  FILTER        run only files whose path contains this text, and no static checks
+  FILTER        run only files whose path contains this text, with source maps and no static checks
   --times       list the time of each file, slowest first
   --verbose     print every test and its output
   --list        list the selected files without running them
@@ -93,7 +93,9 @@ async function runSuite(files) {
 async function runFiles(files) {
   if (suite === 'long') process.env.QUORATE_TEST_LONG = '1';
   const isLong = process.env.QUORATE_TEST_LONG !== undefined;
-  process.env.NODE_OPTIONS = `${process.env.NODE_OPTIONS ?? ''} --enable-source-maps`.trim();
+  // Source maps cost every process a fifth more CPU time, so whole suites run without them.
+  if (filters.length > 0)
+    process.env.NODE_OPTIONS = `${process.env.NODE_OPTIONS ?? ''} --enable-source-maps`.trim();
   // node:test adds process listeners for every file.
   process.setMaxListeners(0);
   const interrupt = new AbortController();

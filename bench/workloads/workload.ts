@@ -7,7 +7,12 @@ import { chooseKeys, type Distribution } from '../key-choice.ts';
 import type { Figures } from '../measure.ts';
 
 export const keyWorkloadNames = ['put', 'get', 'ycsb-a', 'ycsb-b', 'ycsb-f'] as const;
-export const workloadNames = [...keyWorkloadNames, 'lock', 'lock-any-node'] as const;
+export const workloadNames = [
+  ...keyWorkloadNames,
+  'lock',
+  'lock-any-node',
+  'lock-one-node',
+] as const;
 export type WorkloadName = (typeof workloadNames)[number];
 
 export const clientNames = ['grpc-go', 'node'] as const;
@@ -19,7 +24,7 @@ export interface Workload {
   readonly readBeforeWrite: boolean;
   readonly distribution: Distribution;
   /** Replaces reads and writes by acquisitions of one lock. Says where a caller sends its calls. */
-  readonly lock?: 'own-node' | 'any-node';
+  readonly lock?: 'own-node' | 'any-node' | 'one-node';
 }
 
 const locking = { readShare: 0, readBeforeWrite: false, distribution: 'uniform' } as const;
@@ -32,6 +37,7 @@ export const workloads: Readonly<Record<WorkloadName, Workload>> = {
   'ycsb-f': { readShare: 0.5, readBeforeWrite: true, distribution: 'zipf' },
   lock: { ...locking, lock: 'own-node' },
   'lock-any-node': { ...locking, lock: 'any-node' },
+  'lock-one-node': { ...locking, lock: 'one-node' },
 };
 
 export const value: string = 'v'.repeat(100);

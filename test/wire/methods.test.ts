@@ -12,6 +12,7 @@ import { methods } from '../../src/wire/methods.ts';
 
 /** Deliberately duplicates the table, so that each new method is classified twice. */
 const writes = [
+  'Acquire',
   'ChangeRing',
   'Delete',
   'DropHints',
@@ -20,6 +21,8 @@ const writes = [
   'Increment',
   'Pipeline',
   'Put',
+  'Release',
+  'Renew',
 ];
 
 /** The paths of all public methods in the descriptors. */

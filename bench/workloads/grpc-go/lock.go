@@ -22,8 +22,11 @@ var holders atomic.Int64
 // locker returns the operation of one caller: acquire the lock and release it at once.
 func (j *job) locker(conns []*grpc.ClientConn, caller int) func(int) error {
 	next := func() *grpc.ClientConn {
-		if j.Lock == "any-node" {
+		switch j.Lock {
+		case "any-node":
 			return conns[rand.N(len(conns))]
+		case "one-node":
+			return conns[0]
 		}
 		return conns[caller*connectionsPerNode%len(conns)]
 	}

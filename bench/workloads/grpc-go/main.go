@@ -32,7 +32,7 @@ type job struct {
 	Value           string
 	ReadShare       float64
 	ReadBeforeWrite bool
-	Lock            string // If set, callers contend for one lock through their "own-node" or "any-node".
+	Lock            string // If set, callers contend for one lock through their "own-node", "any-node" or "one-node".
 }
 
 type result struct {
