@@ -1,5 +1,5 @@
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
-import uPlot from 'uplot';
+import type uPlot from 'uplot';
 import type { ActivityPoint } from '../src/server/api/http/routes/dashboard-state.ts';
 import { dotsOf, smoothed, withGaps } from './activity-columns.ts';
 
@@ -29,10 +29,13 @@ export function ActivityChart({ title, unit = '', points: seconds, series, forma
   const box = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot>(undefined);
   const [cursor, setCursor] = useState<number>();
+  // uPlot is half of the page's code, so the cluster's health is shown without waiting for it.
+  const [library, setLibrary] = useState<{ readonly default: typeof uPlot }>();
+  useEffect(() => void import('uplot').then(setLibrary), []);
   useEffect(() => {
     const container = box.current;
-    if (container === null) return;
-    const chart = new uPlot(
+    if (container === null || library === undefined) return;
+    const chart = new library.default(
       optionsOf(container, { series, format }, ({ cursor: { idx } }) =>
         setCursor(idx ?? undefined),
       ),
@@ -53,8 +56,8 @@ export function ActivityChart({ title, unit = '', points: seconds, series, forma
       resized.disconnect();
       chart.destroy();
     };
-  }, []);
-  useEffect(() => plot.current?.setData(columnsOf(points, series)), [points]);
+  }, [library]);
+  useEffect(() => plot.current?.setData(columnsOf(points, series)), [library, points]);
   const shown = points[cursor ?? points.length - 1];
   const isIdle = series.every(([, pick]) => points.every((point) => !pick(point)));
   return (

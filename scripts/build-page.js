@@ -23,6 +23,8 @@ export async function buildPage(folder) {
       entryPoints: { page: join(sources, 'main.tsx'), style: join(sources, 'style.css') },
       outdir: folder,
       entryNames: '[name]-[hash]',
+      chunkNames: 'chunk-[hash]',
+      splitting: true,
       bundle: true,
       format: 'esm',
       target: ['es2022', 'chrome111', 'firefox113', 'safari16.4'],

@@ -1,8 +1,3 @@
-import { asBuffer, startsWith } from '../base/bytes.ts';
-import { waitersSuffix } from './queue-state.ts';
-import { clockToMs } from './version.ts';
-import type { VersionedValue } from './versioned-value.ts';
-
 /**
  * Recognizes leases: the records with which a process holds a lock, a leadership or a claim.
  *
@@ -10,6 +5,10 @@ import type { VersionedValue } from './versioned-value.ts';
  * content because 0.1.0 and 0.2.0 clients send no flag. Other records must not be included: after a
  * restart, an expired lease delays `if_absent` and garbage collection by up to one TTL.
  */
+import { asBuffer, startsWith } from '../base/bytes.ts';
+import { waitersSuffix } from './queue-state.ts';
+import { clockToMs } from './version.ts';
+import type { VersionedValue } from './versioned-value.ts';
 
 const claimPrefix = Buffer.from('claim:');
 export const leasePrefixes: readonly Uint8Array[] = [

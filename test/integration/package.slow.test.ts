@@ -110,7 +110,7 @@ describe('the package', () => {
   it('imports no server code from quorate/client', () => {
     const entry = join(library, manifestOf(library).exports['./client'].default);
     const { files, packages } = importsOf(entry);
-    const allowed = /^(generated|src\/(base|runtime|model|wire|client|tls|zookeeper))\//;
+    const allowed = /^(generated|src\/(base|runtime|locks|model|wire|client|tls|zookeeper))\//;
     for (const file of files) assert.match(relative(join(library, 'dist'), file), allowed);
     const known = ['@bufbuild/protobuf/wire', '@grpc/grpc-js', 'node-zookeeper-client'];
     assert.deepEqual(packages.filter((name) => !name.startsWith('node:')).sort(), known);

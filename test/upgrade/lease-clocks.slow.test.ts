@@ -115,6 +115,20 @@ describe('a lock of the 0.2.0 client', () => {
       });
     }
 
+    it('the CLI lists locks, and names the version that the new calls need', async (context) => {
+      const settings = { server: cluster.address('replica0'), timeout: '20s' };
+      const current = await QuorateClient.connect(targetOf(['replica0']), options);
+      context.after(() => current.close());
+      const listed = await current.lock('listed', () =>
+        runLine(clientCommands, 'locks listed', settings),
+      );
+      assert.match(JSON.stringify(listed), /lock +listed +\S+:\d+ /);
+      for (const method of ['LockService/Acquire', 'LockService/Renew', 'KeyValueService/Expire']) {
+        const refused = await runLine(clientCommands, `rpc ${method}`, settings);
+        assert.match(JSON.stringify(refused), /needs Quorate 0\.3\.0 or later/);
+      }
+    });
+
     it('an expiry time becomes a TTL', async (context) => {
       const current = await QuorateClient.connect(targetOf(['replica0']), options);
       context.after(() => current.close());

@@ -10,6 +10,8 @@ export interface DynamicCallOptions extends Credentials {
   readonly timeoutMs: number;
 }
 
+const addedIn030 = /\.LockService\/|\/Expire$/;
+
 /** The methods that can be called, as `package.Service/Method`. */
 export function dynamicMethods(): readonly string[] {
   return jsonMethods().map(({ name }) => name);
@@ -34,6 +36,11 @@ export async function* callDynamically(
     await channel.connect(timeoutMs);
     if (method.responseStream) yield* channel.stream(call, message, { timeoutMs });
     else yield await channel.call(call, message, timeoutMs);
+  } catch (thrown: unknown) {
+    const { code } = QuorateError.from(thrown);
+    if (code !== 'UNIMPLEMENTED' || !addedIn030.test(method.name)) throw thrown;
+    const message = `${target} does not support ${method.name}: it needs Quorate 0.3.0 or later`;
+    throw new QuorateError(code, { mayHaveApplied: false }, message);
   } finally {
     channel.close();
   }

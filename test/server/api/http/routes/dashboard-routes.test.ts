@@ -47,7 +47,10 @@ describe('the dashboard of a node', () => {
     const html = await (await api.fetch('/', asBrowser)).text();
     const files = [...html.matchAll(/"\.(\/dashboard\/[^"]+)"/g)].map(([, path = '']) => path);
     assert.equal(files.length, 2);
-    for (const path of files) {
+    const script = await (await api.fetch(files.find((path) => path.endsWith('.js')) ?? '')).text();
+    const chunks = (script.match(/chunk-\w+\.js/g) ?? []).map((name) => `/dashboard/${name}`);
+    assert.notEqual(chunks.length, 0);
+    for (const path of [...files, ...chunks]) {
       const [zipped, plain] = await Promise.all([
         api.fetch(path, { headers: { 'accept-encoding': 'gzip' } }),
         api.fetch(path, { headers: { 'accept-encoding': 'identity' } }),
