@@ -124,8 +124,8 @@ describe('a lock of the 0.2.0 client', () => {
       );
       assert.match(JSON.stringify(listed), /lock +listed +\S+:\d+ /);
       for (const method of ['LockService/Acquire', 'LockService/Renew', 'KeyValueService/Expire']) {
-        const refused = await runLine(clientCommands, `rpc ${method}`, settings);
-        assert.match(JSON.stringify(refused), /needs Quorate 0\.3\.0 or later/);
+        const refused = runLine(clientCommands, `rpc ${method}`, settings);
+        await assert.rejects(refused, /needs Quorate 0\.3\.0 or later/);
       }
     });
 
