@@ -42,8 +42,6 @@ export async function runLockedProcess(
   const marker = `[${process.pid}@${clock.realtimeMs()}]`;
   const jobs = (process.env[jobsVariable] ?? '') + marker;
   const env = { ...process.env, ...variables, [jobsVariable]: jobs };
-  const child = spawn(program, args, { stdio: 'inherit', env, detached: hasOwnGroup });
-  const job = new JobProcesses(child, marker);
   const timers: Timer[] = [];
   let lastSignal: NodeJS.Signals | undefined;
   const terminate = (killAfterMs: number): void => {
@@ -57,16 +55,20 @@ export async function runLockedProcess(
     job.signal('SIGKILL');
     timers.push(clock.schedule(pollMs, kill));
   };
+  // Handlers come first: a signal just after the spawn must not stop this process without the job.
   const stopListening = [
     onStopSignal((signal) => {
       // The terminal already delivers Ctrl-C to the whole foreground group.
       if (hasOwnGroup || signal !== 'SIGINT') job.signal(signal);
       lastSignal = signal;
     }),
-    onAbort(lost, () => terminate(graceMs)),
-    ...(hasOwnGroup ? [suspendTogether(job, lost)] : []),
+    ...(hasOwnGroup ? [suspendTogether((signal) => job.signal(signal), lost)] : []),
   ];
+  let job: JobProcesses;
   try {
+    const child = spawn(program, args, { stdio: 'inherit', env, detached: hasOwnGroup });
+    job = new JobProcesses(child, marker);
+    stopListening.push(onAbort(lost, () => terminate(graceMs)));
     await once(child, 'exit').catch((error: unknown) => {
       const { details } = QuorateError.from(error);
       throw usageError(`cannot run ${quote(program)}: ${details['reason']}`);
@@ -86,14 +88,17 @@ export async function runLockedProcess(
  * Extends Ctrl-Z to a job outside the foreground group, which would otherwise keep running while the
  * lock is not renewed. @returns a function that stops doing so.
  */
-function suspendTogether(job: JobProcesses, lost: AbortSignal): () => void {
+function suspendTogether(
+  signalJob: (signal: NodeJS.Signals) => void,
+  lost: AbortSignal,
+): () => void {
   const suspend = (): void => {
-    job.signal('SIGSTOP');
+    signalJob('SIGSTOP');
     // Returns when this process is resumed.
     process.kill(process.pid, 'SIGSTOP');
     // Reading the signal checks the lease, so a job that lost it gets SIGTERM before it continues.
     void lost.aborted;
-    job.signal('SIGCONT');
+    signalJob('SIGCONT');
   };
   process.on('SIGTSTP', suspend);
   return () => process.off('SIGTSTP', suspend);
