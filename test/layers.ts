@@ -34,6 +34,7 @@ export const layerOrder: readonly string[] = [
   'server/coordinator/quorum',
   'server/coordinator/list',
   'server/coordinator/cas',
+  'server/coordinator/batch',
   'server/coordinator',
   'server/watch',
   'server/locks',

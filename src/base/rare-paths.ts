@@ -19,6 +19,8 @@ export const rarePaths = [
   'gc: recovery decides a round',
   'gc: round waits for a lease',
   'hints: dropped by an operator',
+  'import: batch is stored',
+  'import: batch leaves a proposal unfinished',
   'import: record is stored',
   'import: record is stored as new',
   'lock: handed to the next waiter',

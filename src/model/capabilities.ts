@@ -25,6 +25,8 @@ export const capabilities = [
   'founding-baseline',
   // A write that skips the version query gets an odd clock.
   'odd-weak-clocks',
+  // The replica prepares, accepts and stores the records of an import in batches.
+  'import-batches',
 ] as const;
 
 export type Capability = (typeof capabilities)[number];

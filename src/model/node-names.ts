@@ -1,4 +1,4 @@
-import { asBuffer, encodeText } from '../base/bytes.ts';
+import { asBuffer } from '../base/bytes.ts';
 
 /**
  * Interns node names. Every version contains one but few are distinct, so a cache lookup replaces
@@ -25,7 +25,7 @@ export function nodeNameAt(bytes: Uint8Array, start: number, end: number): strin
 /** A name as UTF-8; do not modify it. */
 export function nodeNameBytes(name: string): Uint8Array {
   for (const known of interned) if (known.name === name) return known.bytes;
-  const bytes = encodeText(name);
+  const bytes = Buffer.from(name);
   if (interned.length < internedMax) interned.push({ name, bytes });
   return bytes;
 }

@@ -151,8 +151,12 @@ export class RecordPacker {
   }
 
   /** Copies the added records into a new buffer. */
+  copy(): Buffer {
+    return Buffer.from(this.#memory.subarray(0, this.#end));
+  }
+
   packed(): PackedRecords {
-    const packed = PackedRecords.from(Buffer.from(this.#memory.subarray(0, this.#end)));
+    const packed = PackedRecords.from(this.copy());
     assert(packed !== undefined, 'packed records are well formed');
     return packed;
   }

@@ -44,12 +44,13 @@ export function serializeRecord({ version, value, origin }: VersionedValue): Buf
   const kind = kindOf(value);
   const flags =
     (expireTimeMs === undefined ? 0 : expiryFlag) | (origin === undefined ? 0 : originFlag);
+  bytes.writeUInt32BE(0, 0);
   bytes[sumBytes] = format;
   bytes[flagsOffset] = kind | flags;
-  writeClock(bytes, version.clock);
+  writeUint64(bytes, clockOffset, version.clock);
   bytes[nameLengthOffset] = name.length;
   bytes.set(name, nameOffset);
-  if (expireTimeMs !== undefined) bytes.writeBigUInt64BE(BigInt(expireTimeMs), expiryOffset);
+  if (expireTimeMs !== undefined) writeUint64(bytes, expiryOffset, BigInt(expireTimeMs));
   if (origin !== undefined) writeOrigin(bytes, originOffset, version, origin);
   if (value !== undefined) bytes.set(value.bytes, valueOffset);
   return bytes;
@@ -63,11 +64,12 @@ function kindOf(value: Value | undefined): number {
 function writeOrigin(bytes: Buffer, offset: number, version: Version, origin: Origin): void {
   const { madeAt, restsOn = clockMax, requestId } = origin;
   assert(version.number !== undefined, 'the version of a conditional write has a number');
-  bytes.writeBigUInt64BE(BigInt(version.number), offset);
-  bytes.writeBigUInt64BE(madeAt, offset + 8);
-  bytes.writeBigUInt64BE(restsOn, offset + 16);
+  writeUint64(bytes, offset, BigInt(version.number));
+  writeUint64(bytes, offset + 8, madeAt);
+  writeUint64(bytes, offset + 16, restsOn);
   bytes[offset + originBytes - 1] = requestId.length;
-  bytes.write(requestId, offset + originBytes, 'latin1');
+  for (let at = 0; at < requestId.length; at++)
+    bytes[offset + originBytes + at] = requestId.charCodeAt(at);
 }
 
 /** Decodes bytes that satisfy {@link isRecord}. The value is a view, not a copy. */
@@ -92,9 +94,9 @@ export function recordIn(bytes: Uint8Array): VersionedValue {
 function readOrigin(view: Uint8Array, offset: number): Origin {
   const bytes = asBuffer(view);
   const idOffset = offset + originBytes;
-  const restsOn = bytes.readBigUInt64BE(offset + 16);
+  const restsOn = readUint64(bytes, offset + 16);
   return {
-    madeAt: bytes.readBigUInt64BE(offset + 8),
+    madeAt: readUint64(bytes, offset + 8),
     requestId: bytes.toString('latin1', idOffset, idOffset + (bytes[idOffset - 1] ?? 0)),
     restsOn: restsOn === clockMax ? undefined : restsOn,
   };
@@ -103,11 +105,11 @@ function readOrigin(view: Uint8Array, offset: number): Origin {
 /** Decodes only the version from bytes that satisfy {@link isRecord}. */
 export function versionIn(bytes: Uint8Array): Version {
   const nameEnd = nameEndOf(bytes);
-  const clock = readClock(bytes);
+  const clock = readUint64(bytes, clockOffset);
   const node = nodeNameAt(bytes, nameOffset, nameEnd);
   const offset = numberOffsetOf(bytes);
   if (offset === undefined) return { clock, node };
-  return { clock, node, number: Number(asBuffer(bytes).readBigUInt64BE(offset)) };
+  return { clock, node, number: Number(readUint64(bytes, offset)) };
 }
 
 /** Where the number of a version begins; `undefined` if it has none. */
@@ -137,7 +139,7 @@ export function copyVersion(record: Uint8Array, target: Uint8Array, at: number):
 /** When the value of a record expires, in milliseconds since 1970; `undefined` for never. */
 export function expireTimeIn(bytes: Uint8Array): number | undefined {
   if (((bytes[flagsOffset] ?? 0) & expiryFlag) === 0) return undefined;
-  return Number(asBuffer(bytes).readBigUInt64BE(nameEndOf(bytes)));
+  return Number(readUint64(bytes, nameEndOf(bytes)));
 }
 
 export function isTombstone(bytes: Uint8Array): boolean {
@@ -207,18 +209,18 @@ function nameEndOf(bytes: Uint8Array): number {
 }
 
 /** Uses a DataView because Buffer's 64-bit methods allocate several intermediate bigints. */
-function writeClock(bytes: Uint8Array, clock: bigint): void {
-  clockView.setBigUint64(0, clock);
-  bytes.set(clockBytes, clockOffset);
+export function writeUint64(bytes: Uint8Array, offset: number, number: bigint): void {
+  wordView.setBigUint64(0, number);
+  for (let at = 0; at < word.length; at++) bytes[offset + at] = word[at] ?? 0;
 }
 
-function readClock(bytes: Uint8Array): bigint {
-  for (let at = 0; at < clockBytes.length; at++) clockBytes[at] = bytes[clockOffset + at] ?? 0;
-  return clockView.getBigUint64(0);
+function readUint64(bytes: Uint8Array, offset: number): bigint {
+  for (let at = 0; at < word.length; at++) word[at] = bytes[offset + at] ?? 0;
+  return wordView.getBigUint64(0);
 }
 
-const clockBytes = new Uint8Array(8);
-const clockView = new DataView(clockBytes.buffer);
+const word = new Uint8Array(8);
+const wordView = new DataView(word.buffer);
 
 /** The length of the leading checksum. */
 export const sumBytes = 4;

@@ -27,7 +27,7 @@ export function keyFromWire(form: KeyForm | undefined): Uint8Array {
     case 'key':
       return encodeText(String(form.value));
     case 'textKey':
-      return checkKeyLength('text_key', encodeText(form.value));
+      return checkKeyLength('text_key', Buffer.from(form.value));
     case 'rawKey':
       return checkKeyLength('raw_key', form.value);
   }

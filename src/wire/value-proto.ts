@@ -42,7 +42,7 @@ export function valueFromWire(form: ValueForm | undefined): Value {
   }
   switch (form.$case) {
     case 'value':
-      return checkLength('value', { kind: 'text', bytes: encodeText(form.value) });
+      return checkLength('value', { kind: 'text', bytes: Buffer.from(form.value) });
     case 'rawValue':
       return checkLength('raw_value', { kind: 'bytes', bytes: form.value });
     case 'json':

@@ -1,6 +1,7 @@
 import type { Mutant } from './mutants.ts';
 
 const procedures = { mode: 'procedures', profile: {} } as const;
+const bulkImport = 'test/scenarios/bulk-import.test.js';
 
 /** Bugs in operator procedures. Each `firstSeed` is a default seed that exposes the bug. */
 export const procedureMutants: readonly Mutant[] = [
@@ -92,5 +93,27 @@ export const procedureMutants: readonly Mutant[] = [
           'if (!(this.#isRestoring && ownData.origin.isRebuilding)) await ring.setBaseline(identity.versionBaseline);',
       },
     ],
+  },
+  {
+    name: 'promises a batch ballot for a key that has a record',
+    edits: [
+      {
+        file: 'src/server/replica/key-acceptor.js',
+        find: 'storage.newestVersionOf(key) !== undefined ||',
+        replace: '',
+      },
+    ],
+    test: [bulkImport, 'keeps a value that one replica has missed'],
+  },
+  {
+    name: 'commits a batch proposal that a replica has refused',
+    edits: [
+      {
+        file: 'src/server/coordinator/batch/batch-writer.js',
+        find: 'this.#spread(chosen)',
+        replace: 'this.#spread(proposals)',
+      },
+    ],
+    test: [bulkImport, 'creates a key once if a client tries to before accept-batch'],
   },
 ];

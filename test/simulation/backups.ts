@@ -2,9 +2,9 @@ import {
   type Entry,
   ImportEntriesResponse_Outcome as Outcome,
 } from '../../generated/quorate/v1/cluster.ts';
-import { encodeText } from '../../src/base/bytes.ts';
+import { encodeText, formatHex } from '../../src/base/bytes.ts';
 import { QuorateError } from '../../src/base/quorate-error.ts';
-import { clockAtMs, formatVersion } from '../../src/model/version.ts';
+import { clockAtMs } from '../../src/model/version.ts';
 import { StorageError } from '../../src/server/storage/tables/storage-error.ts';
 import { entryToWire } from '../../src/wire/entry-proto.ts';
 import { keyFromWire } from '../../src/wire/key-proto.ts';
@@ -54,7 +54,13 @@ export class Backups {
 
   /** Runs random procedures, one after the other, until {@link stop}. */
   async run(): Promise<void> {
-    const procedures = [this.#import, this.#import, this.export, this.snapshot, this.#dropHints];
+    const procedures = [
+      this.#restore,
+      this.#importAsNew,
+      this.export,
+      this.snapshot,
+      this.#dropHints,
+    ];
     while (!this.#isStopped) {
       await this.#cluster.time.sleep(1 + this.#random.below(4_000));
       if (this.#isStopped || this.#cluster.joined.length === 0) continue;
@@ -92,40 +98,89 @@ export class Backups {
   }
 
   /** Imports a record that another cluster has just written, while clients race to create other keys. */
-  async #import(): Promise<void> {
-    const { ring, time } = this.#cluster;
-    const key = `imported${time.nowMs}`;
-    const version = { clock: clockAtMs(realtimeStartMs + time.nowMs - 250), node: 'staging0' };
-    const entries = [
-      entryToWire({ key: encodeText(key), record: { version, value: textValue(key) } }, ring),
-    ];
-    const asNew = this.#random.fraction() < 0.3;
-    const request = { entries, asNew, overwrite: false, dryRun: false };
-    const races = Array.from({ length: 6 }, (_, index) => this.#race(`${key}-race${index}`));
+  async #restore(): Promise<void> {
+    const key = `imported${this.#cluster.time.nowMs}`;
+    const entry = this.#entryOf(key);
+    const races = Array.from({ length: 6 }, (_, index) => this.#race(`${key}-race${index}`, 150));
     try {
-      const { outcomes } = await this.#cluster.ask(this.#anyNode(), (handlers) =>
-        handlers.importEntries(request, { timeoutMs: 5_000 }),
-      );
-      if (outcomes[0] === Outcome.STORED)
-        this.imported.set(key, asNew ? '0' : formatVersion(version));
+      const [outcome] = await this.#import([entry], false);
+      if (outcome === Outcome.STORED) this.imported.set(key, entry.version);
     } finally {
       await Promise.all(races);
     }
   }
 
-  /** Several coordinators create one new key at nearly the same time. */
-  async #race(name: string): Promise<void> {
+  /** Imports values as new writes, while clients race to create the same keys. */
+  async #importAsNew(): Promise<void> {
+    const { time } = this.#cluster;
+    const keys = Array.from({ length: 6 }, (_, index) => `new${time.nowMs}-${index}`);
+    const races = keys.map((key, index) => this.#race(key, 1 + 20 * index));
+    await time.sleep(this.#random.below(40));
+    const startMs = time.nowMs;
+    let outcomes: readonly Outcome[] = [];
+    let mayHaveApplied = true;
+    try {
+      outcomes = await this.#import(
+        keys.map((key) => this.#entryOf(key)),
+        true,
+      );
+    } catch (error: unknown) {
+      if (error instanceof QuorateError) mayHaveApplied = error.mayHaveApplied;
+      throw error;
+    } finally {
+      const winners = await Promise.all(races);
+      for (const [index, key] of keys.entries()) {
+        // The response has no versions, so the history treats every record as a possible write.
+        this.#workloads.recorder.calls.push({
+          ...{
+            client: `import ${key}`,
+            key: formatHex(encodeText(key)),
+            kind: 'put',
+            level: 'QUORUM',
+          },
+          ...{ startMs, endMs: undefined, outcome: mayHaveApplied ? 'uncertain' : 'failed' },
+          ...{ version: '', text: key, replaced: { text: undefined } },
+        });
+        if (outcomes[index] !== Outcome.STORED) continue;
+        this.imported.set(key, '0');
+        if (winners[index]) this.problems.push(`both an import and a client created ${key}`);
+      }
+    }
+  }
+
+  #entryOf(key: string): Entry {
+    const { ring, time } = this.#cluster;
+    const version = { clock: clockAtMs(realtimeStartMs + time.nowMs - 250), node: 'staging0' };
+    return entryToWire({ key: encodeText(key), record: { version, value: textValue(key) } }, ring);
+  }
+
+  async #import(entries: Entry[], asNew: boolean): Promise<readonly Outcome[]> {
+    if (this.#cluster.joined.length === 0) return [];
+    const request = { entries, asNew, overwrite: false, dryRun: false };
+    const { outcomes } = await this.#cluster.ask(this.#anyNode(), (handlers) =>
+      handlers.importEntries(request, { timeoutMs: 5_000 }),
+    );
+    return outcomes;
+  }
+
+  /**
+   * Several coordinators create one new key at nearly the same time.
+   *
+   * @returns whether a conditional create succeeded.
+   */
+  async #race(name: string, delayMsMax: number): Promise<boolean> {
     const { time } = this.#cluster;
     const key = encodeText(name);
-    await time.sleep(this.#random.below(150));
+    await time.sleep(this.#random.below(delayMsMax));
     const calls = Array.from({ length: 3 }, async (_, index) => {
       await time.sleep(this.#random.below(20));
-      if (this.#cluster.joined.length === 0) return;
+      if (this.#cluster.joined.length === 0) return false;
       const wanted = { client: `${name} ${index}`, by: this.#anyNode(), key, timeoutMs: 2_000 };
       const condition = this.#random.fraction() < 0.9 ? 'absent' : undefined;
-      await this.#workloads.recorder.call({ ...wanted, kind: 'put', condition });
+      const call = await this.#workloads.recorder.call({ ...wanted, kind: 'put', condition });
+      return condition !== undefined && call.kind === 'put' && call.outcome === 'ok';
     });
-    await Promise.all(calls);
+    return (await Promise.all(calls)).includes(true);
   }
 
   #dropHints(): Promise<void> {

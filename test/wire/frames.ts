@@ -3,6 +3,7 @@ import { encodeText, formatHex } from '../../src/base/bytes.ts';
 import { RecordPacker } from '../../src/model/packed-records.ts';
 import { serializeRecord } from '../../src/model/record-layout.ts';
 import { clockMax } from '../../src/model/version.ts';
+import type { VersionedValue } from '../../src/model/versioned-value.ts';
 import type {
   Hello,
   LinkReply,
@@ -195,6 +196,23 @@ const arbitraryVote: fc.Arbitrary<ReplicaRequest> = fc.oneof(
   }),
 );
 
+const batchOf = (record: fc.Arbitrary<VersionedValue>) =>
+  fc.array(fc.record({ key: arbitraryKey, record }), { maxLength: 3 });
+
+const arbitraryBatch: fc.Arbitrary<ReplicaRequest> = fc.oneof(
+  fc.record({
+    operation: fc.constant('prepare-batch' as const),
+    ballot: arbitraryBallot,
+    keys: fc.array(arbitraryKey, { maxLength: 3 }),
+  }),
+  fc.record({
+    operation: fc.constant('accept-batch' as const),
+    ballot: arbitraryBallot,
+    records: batchOf(arbitraryConditional),
+  }),
+  fc.record({ operation: fc.constant('spread-batch' as const), records: batchOf(arbitraryRecord) }),
+);
+
 const someRing = ringOf('a', 'b', 'c', 'd');
 const arbitraryRingVote = arbitraryBallot.map((ballot) => ({ ballot, ring: someRing }));
 
@@ -210,6 +228,7 @@ const arbitraryRequest = fc.oneof(
   arbitraryKeyRequest,
   arbitraryTokenRequest,
   arbitraryVote,
+  arbitraryBatch,
 );
 
 const arbitraryEpoch = fc.option(fc.integer({ min: 1, max: 1e6 }), { nil: undefined });
@@ -250,6 +269,10 @@ function arbitraryReply(ms: number): fc.Arbitrary<ReplicaReply> {
       isCommit: fc.boolean(),
     }),
     fc.record({ outcome: fc.constant('floors' as const), floors }),
+    fc.record(
+      { outcome: fc.constant('batch' as const), succeeded: fc.uint8Array({ max: 1 }), floors },
+      { requiredKeys: ['outcome', 'succeeded'] },
+    ),
     fc.record({ outcome: fc.constant('arrived' as const), tokens }),
     fc.record({
       outcome: fc.constant('digested' as const),

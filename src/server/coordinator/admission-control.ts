@@ -53,20 +53,25 @@ export class AdmissionControl {
     while (this.isIdle && this.#idleWaiters.length > 0) this.#idleWaiters.shift()?.();
   }
 
+  /** Whether a request of this size may start now. */
+  admits(bytes: number): boolean {
+    return (
+      this.isAccepting &&
+      this.#inFlight < requestsInFlightMax &&
+      this.#bytesInFlight + bytes <= requestBytesInFlightMax &&
+      this.#context.counts.readBytes <= readBytesInFlightMax
+    );
+  }
+
   /** Calls `start` if the request is admitted, and reserves `bytes` until it settles. */
   run<Result>(
     bytes: number,
     start: (resolve: (result: Result) => void, reject: (error: QuorateError) => void) => void,
   ): Promise<Result> {
-    const refusal = this.refusal();
-    if (refusal !== undefined) return Promise.reject(refusal);
-    if (
-      this.#inFlight >= requestsInFlightMax ||
-      this.#bytesInFlight + bytes > requestBytesInFlightMax ||
-      this.#context.counts.readBytes > readBytesInFlightMax
-    ) {
-      return Promise.reject(QuorateError.overloaded({ inFlight: this.#inFlight }));
-    }
+    if (!this.admits(bytes))
+      return Promise.reject(
+        this.refusal() ?? QuorateError.overloaded({ inFlight: this.#inFlight }),
+      );
     this.#inFlight++;
     this.#bytesInFlight += bytes;
     return new Promise<Result>((resolve, reject) => {

@@ -23,12 +23,13 @@ import { Deadlines } from '../../runtime/deadlines.ts';
 import type { GcThresholds } from '../protocol/gc-thresholds.ts';
 import { raiseAttempt } from '../protocol/version-baseline.ts';
 import { AdmissionControl } from './admission-control.ts';
+import { type BatchResult, BatchWriter, noResult } from './batch/batch-writer.ts';
+import { probeEmptyRange } from './batch/probe-empty-range.ts';
 import { acceptorsOf } from './cas/acceptor-group.ts';
 import { CasScheduler } from './cas/cas-scheduler.ts';
 import { expire } from './cas/expire.ts';
 import { type ListContext, ListOperation } from './list/list-operation.ts';
 import { type Comparison, PageReader } from './list/page-reader.ts';
-import { probeEmptyRange } from './list/probe-empty-range.ts';
 import type { CoordinatorContext, Operation, OperationContext } from './plan/context.ts';
 import { HedgingDelay } from './plan/hedging-delay.ts';
 import {
@@ -168,6 +169,19 @@ export class Coordinator {
   /** See {@link probeEmptyRange}. */
   probeEmptyRange(range: KeyRange, timeoutMs: number): Promise<GcThresholds | undefined> {
     return probeEmptyRange(this.#context, range, timeoutMs);
+  }
+
+  /** Writes part of an import; see {@link BatchWriter}. Does nothing if the cluster is degraded. */
+  writeBatch(
+    { bytes, timeoutMs }: { readonly bytes: number; readonly timeoutMs: number },
+    write: (writer: BatchWriter) => Promise<BatchResult>,
+  ): Promise<BatchResult> {
+    if (!this.#admission.admits(bytes)) return Promise.resolve(noResult);
+    return this.#admission.run(bytes, (resolve, reject) => {
+      const writer = BatchWriter.open(this.#context, timeoutMs);
+      if (writer === undefined) resolve(noResult);
+      else write(writer).then(resolve, reject);
+    });
   }
 
   /**

@@ -1,6 +1,7 @@
 /**
  * ImportEntries. A batch is compared with the cluster before any of it is written, so an edited
- * record cannot attach a second value to an existing version.
+ * record cannot attach a second value to an existing version. `BatchWriter` then stores most records
+ * in bulk, and the others are written one by one.
  *
  * Per-record object literals put their spread last, which is much faster on Node.js 20 (ADR 6).
  */
@@ -10,6 +11,7 @@ import {
   type ImportEntriesResponse,
   ImportEntriesResponse_Outcome as Outcome,
 } from '../../../generated/quorate/v1/cluster.ts';
+import { assert } from '../../base/assert.ts';
 import { bytesToMapKey, compareBytes, keyAfter } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { reached } from '../../base/rare-paths.ts';
@@ -20,12 +22,14 @@ import { formatVersion, laterClock, thresholdVersion } from '../../model/version
 import {
   type KeyedRecord,
   madeAt,
+  recordBytes,
   thresholdTombstone,
   type VersionedValue,
 } from '../../model/versioned-value.ts';
 import type { Clock } from '../../runtime/clock.ts';
-import { entryFromWire } from '../../wire/entry-proto.ts';
+import { entryFromWire, firstMessageOf } from '../../wire/entry-proto.ts';
 import { formatKey } from '../config/key-spelling.ts';
+import type { BatchResult, BatchWriter, NewValue } from '../coordinator/batch/batch-writer.ts';
 import type { Coordinator } from '../coordinator/coordinator.ts';
 import { aheadOfClocks, olderThanForgotten } from '../coordinator/quorum/write-operation.ts';
 import type { GcThresholds } from '../protocol/gc-thresholds.ts';
@@ -35,7 +39,10 @@ import { asPlainRecord, decideImport, type ImportDecision } from '../protocol/im
 export interface ImportComponents {
   readonly clock: Clock;
   readonly hybridClock: Pick<HybridClock, 'timeAt'>;
-  readonly coordinator: Pick<Coordinator, 'get' | 'probeEmptyRange' | 'write' | 'writeIf'>;
+  readonly coordinator: Pick<
+    Coordinator,
+    'get' | 'probeEmptyRange' | 'write' | 'writeBatch' | 'writeIf'
+  >;
   readonly ring: RingView;
 }
 
@@ -48,8 +55,23 @@ interface PlannedRecord extends KeyedRecord {
   readonly decision: ImportDecision | 'ahead';
 }
 
+/** The progress of a batch. */
+interface Progress {
+  /** By position; unset until a record is done. */
+  readonly outcomes: (Outcome | undefined)[];
+  /** By position, the request ID of a bulk write that may have created the key. */
+  readonly requestIds: (string | undefined)[];
+  mayHaveApplied: boolean;
+}
+
+/** A record that is to be written, with its position in the batch. */
+interface Pending extends KeyedRecord {
+  readonly index: number;
+}
+
 /** Starting thousands of operations at once would block the event loop and delay heartbeats. */
 const recordsInFlightMax = 256;
+const bulkRecordsMax = 1_024;
 
 const lowTokensWarning =
   'some records are newer than this cluster, so its fencing tokens may be lower than those of the exporting one; to restore a backup, create the new cluster, and any ZooKeeper root, after stopping the old one';
@@ -62,23 +84,95 @@ export async function importEntries(
 ): Promise<ImportEntriesResponse> {
   const batch = { request, deadlineMs: components.clock.monotonicMs() + timeoutMs, ...components };
   const records = request.entries.map(entryFromWire);
-  if (request.asNew) {
-    return collect(
-      batch,
-      windowed(records, (keyed) => writeAsNew(batch, keyed)),
-    );
-  }
+  const hasRepeats = new Set(records.map(({ key }) => bytesToMapKey(key))).size < records.length;
+  if (request.asNew) return { outcomes: await importAsNew(batch, records, hasRepeats) };
   const planned = await plan(batch, records);
-  rejectConflicts(planned);
+  rejectConflicts(hasRepeats ? planned : planned.filter(({ decision }) => decision === 'conflict'));
   const { versionBaseline } = batch.ring.current;
   const isNewer = planned.some(
     ({ decision, record }) => decision === 'write' && madeAt(record) > versionBaseline,
   );
-  const response = await collect(
-    batch,
-    windowed(planned, (record) => restore(batch, record)),
+  const progress = progressOf(planned.map(({ decision }) => outcomesByDecision[decision]));
+  const pending = pendingOf(planned, progress, asPlainRecord);
+  await writeInBulk(batch, pending, progress, (writer, part) => writer.store(part));
+  const outcomes = await writeRemaining(pending, progress, (keyed) => restore(batch, keyed));
+  return isNewer ? { outcomes, warning: lowTokensWarning } : { outcomes };
+}
+
+const outcomesByDecision: Partial<Record<PlannedRecord['decision'], Outcome>> = {
+  ahead: Outcome.AHEAD_OF_CLOCK,
+  collected: Outcome.BELOW_FLOOR,
+  superseded: Outcome.KEPT,
+  present: Outcome.STORED,
+};
+
+async function importAsNew(
+  batch: Batch,
+  records: readonly KeyedRecord[],
+  hasRepeats: boolean,
+): Promise<Outcome[]> {
+  const nowMs = batch.clock.realtimeMs();
+  const isGone = ({ record: { value } }: KeyedRecord): boolean =>
+    value === undefined || (value.expireTimeMs ?? Number.POSITIVE_INFINITY) <= nowMs;
+  if (batch.request.dryRun) {
+    const outcomeOf = async (keyed: KeyedRecord) =>
+      isGone(keyed) ? Outcome.GONE : predict(batch, keyed);
+    return Promise.all(windowed(records, outcomeOf));
+  }
+  const progress = progressOf(records.map((keyed) => (isGone(keyed) ? Outcome.GONE : undefined)));
+  const pending = pendingOf(records, progress, (record) => record);
+  if (!hasRepeats) {
+    await writeInBulk(batch, pending, progress, (writer, part) =>
+      writer.create(part.map(newValueOf)),
+    );
+  }
+  return writeRemaining(pending, progress, (keyed) =>
+    writeAsNew(batch, newValueOf(keyed), progress.requestIds[keyed.index]),
   );
-  return isNewer ? { ...response, warning: lowTokensWarning } : response;
+}
+
+function progressOf(outcomes: (Outcome | undefined)[]): Progress {
+  return { outcomes, requestIds: [], mayHaveApplied: false };
+}
+
+function pendingOf(
+  records: readonly KeyedRecord[],
+  { outcomes }: Progress,
+  toStored: (record: VersionedValue) => VersionedValue,
+): readonly Pending[] {
+  const pending: Pending[] = [];
+  for (const [index, { key, record }] of records.entries()) {
+    if (outcomes[index] === undefined) pending.push({ index, key, record: toStored(record) });
+  }
+  return pending;
+}
+
+function newValueOf({ key, record: { value } }: KeyedRecord): NewValue {
+  assert(value !== undefined, 'a tombstone is not written as a new value');
+  return { key, value };
+}
+
+async function writeInBulk(
+  batch: Batch,
+  pending: readonly Pending[],
+  progress: Progress,
+  write: (writer: BatchWriter, part: readonly Pending[]) => Promise<BatchResult>,
+): Promise<void> {
+  // Most of the time must remain for the records that are written one by one.
+  const endMs = batch.clock.monotonicMs() + timeLeftMs(batch) / 3;
+  for (let start = 0; start < pending.length && batch.clock.monotonicMs() < endMs; ) {
+    const part = firstMessageOf(pending.slice(start, start + bulkRecordsMax));
+    start += part.length;
+    const bytes = part.reduce((sum, { key, record }) => sum + recordBytes(key, record), 0);
+    const limits = { bytes, timeoutMs: endMs - batch.clock.monotonicMs() };
+    const result = await batch.coordinator.writeBatch(limits, (writer) => write(writer, part));
+    progress.mayHaveApplied ||= result.mayHaveApplied;
+    if (result.isStored.length > 0) reached('import: batch is stored');
+    for (const [position, { index }] of part.entries()) {
+      if (result.isStored[position]) progress.outcomes[index] = Outcome.STORED;
+      else progress.requestIds[index] = result.requestId;
+    }
+  }
 }
 
 /** Runs a task for each record, a window at a time. After a failure, no further task starts. */
@@ -106,19 +200,25 @@ async function plan(
 ): Promise<readonly PlannedRecord[]> {
   const thresholds = await thresholdsIfEmpty(batch, records);
   const { partitioner } = batch.ring.current;
+  const timeMs = batch.hybridClock.timeAt(batch.clock.realtimeMs());
+  const decide = (
+    { key, record }: KeyedRecord,
+    current: VersionedValue | undefined,
+  ): PlannedRecord => {
+    // Such a version would block writes to the key until the clocks catch up.
+    const isAhead = isTooFarAhead(laterClock(madeAt(record), record.version.clock), timeMs);
+    return { key, record, decision: isAhead ? 'ahead' : decideImport(record, current) };
+  };
+  if (thresholds !== undefined) {
+    const absenceOf = (key: Uint8Array) =>
+      thresholdTombstone(thresholdVersion(thresholds.of(partitioner.tokenOf(key))));
+    return records.map((keyed) => decide(keyed, absenceOf(keyed.key)));
+  }
   const allDeadlineMs = batch.clock.monotonicMs() + timeLeftMs(batch) / 4;
   return Promise.all(
-    windowed(records, async ({ key, record }): Promise<PlannedRecord> => {
-      // Such a version would block writes to the key until the clocks catch up.
-      const clock = laterClock(madeAt(record), record.version.clock);
-      if (isTooFarAhead(clock, batch.hybridClock.timeAt(batch.clock.realtimeMs())))
-        return { key, record, decision: 'ahead' };
-      const current =
-        thresholds === undefined
-          ? await readCurrent(batch, key, allDeadlineMs)
-          : thresholdTombstone(thresholdVersion(thresholds.of(partitioner.tokenOf(key))));
-      return { key, record, decision: decideImport(record, current) };
-    }),
+    windowed(records, async (keyed) =>
+      decide(keyed, await readCurrent(batch, keyed.key, allDeadlineMs)),
+    ),
   );
 }
 
@@ -160,13 +260,9 @@ function rejectConflicts(planned: readonly PlannedRecord[]): void {
   }
 }
 
-async function restore(batch: Batch, { key, record, decision }: PlannedRecord): Promise<Outcome> {
-  if (decision === 'ahead') return Outcome.AHEAD_OF_CLOCK;
-  if (decision === 'collected') return Outcome.BELOW_FLOOR;
-  if (decision === 'superseded') return Outcome.KEPT;
-  if (decision === 'present') return Outcome.STORED;
+async function restore(batch: Batch, { key, record }: KeyedRecord): Promise<Outcome> {
   try {
-    const { version, value } = asPlainRecord(record);
+    const { version, value } = record;
     const request = { version, value, ...quorumRequest(batch, key), isExplained: true };
     const { explanation } = await batch.coordinator.write(request);
     reached('import: record is stored');
@@ -179,40 +275,53 @@ async function restore(batch: Batch, { key, record, decision }: PlannedRecord): 
   }
 }
 
-async function writeAsNew(batch: Batch, { key, record: { value } }: KeyedRecord): Promise<Outcome> {
-  const { clock, coordinator } = batch;
-  const { overwrite, dryRun } = batch.request;
-  const { expireTimeMs = Number.POSITIVE_INFINITY } = value ?? {};
-  if (value === undefined || expireTimeMs <= clock.realtimeMs()) return Outcome.GONE;
+/** The outcome that a new write would have. */
+async function predict(batch: Batch, { key }: KeyedRecord): Promise<Outcome> {
+  if (batch.request.overwrite) return Outcome.STORED;
+  const { record } = await batch.coordinator.get(quorumRequest(batch, key));
+  return record?.value === undefined ? Outcome.STORED : Outcome.KEPT;
+}
+
+/** @param bulkId the request ID of a bulk write that may already have created the key. */
+async function writeAsNew(
+  batch: Batch,
+  { key, value }: NewValue,
+  bulkId: string | undefined,
+): Promise<Outcome> {
   const request = quorumRequest(batch, key);
-  if (overwrite) {
-    if (!dryRun) await coordinator.write({ value, ...request });
+  if (batch.request.overwrite) {
+    await batch.coordinator.write({ value, ...request });
     return Outcome.STORED;
   }
   const change = { kind: 'write', condition: { kind: 'absent' }, value } as const;
-  const isWritten = dryRun
-    ? (await coordinator.get(request)).record?.value === undefined
-    : (await coordinator.writeIf({ change, ...request })).isApplied;
-  if (isWritten) reached('import: record is stored as new');
+  const result = await batch.coordinator.writeIf({ change, ...request });
+  if (result.isApplied) reached('import: record is stored as new');
+  const isWritten =
+    result.isApplied ||
+    (bulkId !== undefined && result.current.record?.origin?.requestId === bulkId);
   return isWritten ? Outcome.STORED : Outcome.KEPT;
 }
 
 /** Waits for every write, so that an error can say whether any record may have been stored. */
-async function collect(
-  { request }: Batch,
-  writes: readonly Promise<Outcome>[],
-): Promise<ImportEntriesResponse> {
-  const outcomes: Outcome[] = [];
-  const errors: QuorateError[] = [];
-  for (const result of await Promise.allSettled(writes)) {
-    if (result.status === 'fulfilled') outcomes.push(result.value);
-    else errors.push(QuorateError.from(result.reason));
-  }
+async function writeRemaining(
+  pending: readonly Pending[],
+  progress: Progress,
+  write: (keyed: Pending) => Promise<Outcome>,
+): Promise<Outcome[]> {
+  const { outcomes } = progress;
+  const remaining = pending.filter(({ index }) => outcomes[index] === undefined);
+  const writes = windowed(remaining, async (keyed) => {
+    outcomes[keyed.index] = await write(keyed);
+  });
+  const errors = (await Promise.allSettled(writes)).flatMap((result) =>
+    result.status === 'rejected' ? QuorateError.from(result.reason) : [],
+  );
   const [first] = errors;
-  if (first === undefined) return { outcomes };
+  if (first === undefined) return outcomes.map((outcome) => outcome ?? Outcome.UNSPECIFIED);
   const mayHaveApplied =
-    !(request.asNew && request.dryRun) &&
-    (outcomes.includes(Outcome.STORED) || errors.some((error) => error.mayHaveApplied));
+    progress.mayHaveApplied ||
+    outcomes.includes(Outcome.STORED) ||
+    errors.some((error) => error.mayHaveApplied);
   throw new QuorateError(first.code, { ...first.details, mayHaveApplied }, first.message);
 }
 

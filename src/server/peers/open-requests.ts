@@ -124,6 +124,12 @@ export class OpenRequests {
 const noKey = new Uint8Array();
 
 function requestBytes(request: ReplicaRequest): number {
+  if ('keys' in request) {
+    return request.keys.reduce((bytes, key) => bytes + recordBytes(key, undefined), 0);
+  }
+  if ('records' in request) {
+    return request.records.reduce((bytes, { key, record }) => bytes + recordBytes(key, record), 0);
+  }
   if ('compared' in request) {
     return request.compared.reduce((bytes, { key }) => bytes + recordBytes(key, undefined), 0);
   }

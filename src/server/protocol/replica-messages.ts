@@ -1,3 +1,4 @@
+import type { BatchReply, BatchRequest } from './batch-messages.ts';
 import type { DataRequest, OkReply } from './data-messages.ts';
 import type { GcReply, GcRequest } from './gc-messages.ts';
 import type { AdvisoryLeaseRequest, PaxosReply, VoteRequest } from './paxos-messages.ts';
@@ -26,6 +27,7 @@ type RequestBody =
   | TopologyRequest
   | AdvisoryLeaseRequest
   | VoteRequest
+  | BatchRequest
   | GcRequest
   | {
       /** A placeholder for a request that could not be decoded or encoded. It is always refused. */
@@ -51,6 +53,7 @@ export type ReplicaReply =
   | SliceReply
   | TopologyReply
   | PaxosReply
+  | BatchReply
   | GcReply
   | {
       /** Certainly nothing was stored. */

@@ -12,6 +12,7 @@ import {
 } from '../../model/version.ts';
 import { abridged, madeAt, recordBytes, type VersionedValue } from '../../model/versioned-value.ts';
 import { isSucceededBy, mayAccept, mayPromise } from '../paxos/acceptor.ts';
+import type { BatchRequest } from '../protocol/batch-messages.ts';
 import { type HybridClock, isTooFarAhead } from '../protocol/hybrid-clock.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
 import {
@@ -48,6 +49,9 @@ export interface KeyAcceptorContext extends NodeContext {
 type PrepareRequest = Extract<VoteRequest, { readonly operation: 'prepare' }>;
 type AcceptRequest = Extract<ReplicaRequest, { readonly operation: 'accept' }>;
 export type StoreRequest = Extract<ReplicaRequest, { readonly record: VersionedValue }>;
+type PrepareBatch = Extract<BatchRequest, { readonly operation: 'prepare-batch' }>;
+type AcceptBatch = Extract<BatchRequest, { readonly operation: 'accept-batch' }>;
+type TokenOf = (key: Uint8Array) => Token | undefined;
 type ListRequest = Extract<VoteRequest, { readonly operation: 'list-proposals' }>;
 
 /** Pending proposals come from writes in progress and from failed coordinators. */
@@ -125,30 +129,15 @@ export class KeyAcceptor {
    * @throws QuorateError RECORD_DAMAGED.
    */
   accept(token: Token, request: AcceptRequest): ReplicaReply | Promise<ReplicaReply> {
-    const { arrivals, clock, floors, outcomes, promises, storage } = this.#context;
+    const { clock, outcomes, promises, storage } = this.#context;
     const { key, ballot, proposal: record } = request;
-    // Only a forged attempt has a version later than its write time. No put could overwrite it.
-    const recordClock = laterClock(record.version.clock, madeAt(record));
-    const newestClock = laterClock(ballot.clock, recordClock);
-    if (isTooFarAhead(newestClock, this.#versionTimeMs())) return refused('clock-ahead');
-    const before = storage.proposalOf(key);
-    const promised = this.#promisedOf(key, before);
-    if (!mayAccept(promised, ballot)) return { outcome: 'outvoted', promised };
-    const threshold = floors.gcThresholdOf(token);
-    const isOldChain = record.version.clock <= threshold;
-    const visible = isOldChain ? visibleVersion(storage, key, threshold) : undefined;
-    // Include unflushed versions: they may be acknowledged before this proposal is.
-    const newest = newerVersion(storage.newestVersionOf(key), visible);
-    if (compareVersions(newest, record.version) >= 0) return refused('superseded');
-    // A bootstrapping replica may not have the base yet. The old replicas, whose majority must also
-    // accept, make this check for it.
-    const isAdmitted = this.#admission.wouldAdmit(token, key, record) || !arrivals.isWhole(token);
-    if (!isAdmitted) return refused('below-floor');
     const proposal = { ballot, record };
-    if (!isSameRequest(before, proposal) && !isSucceededBy(before, proposal, byVersion)) {
-      return refused('superseded');
-    }
-    if (before === undefined && storage.proposalCount() >= proposalsMax) return refused('not-now');
+    const newestClock = newestClockOf(proposal);
+    if (isTooFarAhead(newestClock, this.#versionTimeMs())) return refused('clock-ahead');
+    const refusal = this.#refusalOf(token, key, proposal);
+    if (refusal !== undefined) return refusal;
+    if (storage.proposalCount() >= proposalsMax && storage.proposalOf(key) === undefined)
+      return refused('not-now');
     outcomes.noteAccepted(key, record, ballot.node);
     const durable = Promise.all([
       promises.promise(key, ballot),
@@ -164,6 +153,81 @@ export class KeyAcceptor {
       const isLate = clockToMs(madeAt(record)) < this.#versionTimeMs() - decisiveMsMax;
       return request.isDecisive && !isLate ? this.#storeChosen(request, accepted) : accepted;
     }, failure);
+  }
+
+  /**
+   * Promises a ballot for each key that has neither a record nor a proposal.
+   *
+   * @param tokenOf returns `undefined` for a key that this node does not own.
+   * @throws QuorateError RECORD_DAMAGED.
+   */
+  prepareBatch({ ballot, keys }: PrepareBatch, tokenOf: TokenOf): Promise<ReplicaReply> {
+    const { floors, promises, storage } = this.#context;
+    const isTimely = !isTooFarAhead(ballot.clock, this.#versionTimeMs());
+    const succeeded = new Uint8Array(keys.length);
+    for (const [index, key] of keys.entries()) {
+      if (!isTimely || tokenOf(key) === undefined) continue;
+      if (storage.newestVersionOf(key) !== undefined || storage.proposalOf(key) !== undefined)
+        continue;
+      if (!mayPromise(promises.of(key), ballot)) continue;
+      void promises.promise(key, ballot);
+      succeeded[index] = 1;
+    }
+    const reply = { outcome: 'batch', succeeded, floors: floors.durable.toBytes() } as const;
+    const durable = isTimely ? promises.cover(ballot.clock) : undefined;
+    return Promise.resolve(durable).then(() => reply, failure);
+  }
+
+  /**
+   * Accepts each proposal that {@link accept} would, with one flush. The outcome cache omits them: no
+   * retry asks about them, and they would evict the outcomes of other keys within seconds.
+   *
+   * @throws QuorateError RECORD_DAMAGED.
+   */
+  acceptBatch({ ballot, records }: AcceptBatch, tokenOf: TokenOf): Promise<ReplicaReply> {
+    const { promises, storage } = this.#context;
+    const timeMs = this.#versionTimeMs();
+    const succeeded = new Uint8Array(records.length);
+    // The other half is reserved for conditional writes of other keys.
+    const room = proposalsMax / 2 - storage.proposalCount();
+    const accepted: KeyedProposal[] = [];
+    for (const [index, { key, record }] of records.entries()) {
+      const proposal = { key, ballot, record };
+      const token = tokenOf(key);
+      if (token === undefined || accepted.length >= room) continue;
+      if (isTooFarAhead(newestClockOf(proposal), timeMs)) continue;
+      if (this.#refusalOf(token, key, proposal) !== undefined) continue;
+      void promises.promise(key, ballot);
+      accepted.push(proposal);
+      succeeded[index] = 1;
+    }
+    const durable = accepted.length > 0 && [
+      promises.cover(ballot.clock),
+      storage.proposeAll(accepted),
+    ];
+    return Promise.all(durable || []).then(() => ({ outcome: 'batch', succeeded }), failure);
+  }
+
+  /** Why the rules of Paxos or of tombstone GC forbid accepting a proposal, if they do. */
+  #refusalOf(token: Token, key: Uint8Array, proposal: Proposal): ReplicaReply | undefined {
+    const { arrivals, floors, storage } = this.#context;
+    const { ballot, record } = proposal;
+    const before = storage.proposalOf(key);
+    const promised = this.#promisedOf(key, before);
+    if (!mayAccept(promised, ballot)) return { outcome: 'outvoted', promised };
+    const threshold = floors.gcThresholdOf(token);
+    const isOldChain = record.version.clock <= threshold;
+    const visible = isOldChain ? visibleVersion(storage, key, threshold) : undefined;
+    // Include unflushed versions: they may be acknowledged before this proposal is.
+    const newest = newerVersion(storage.newestVersionOf(key), visible);
+    if (compareVersions(newest, record.version) >= 0) return refused('superseded');
+    // A bootstrapping replica may not have the base yet. The old replicas, whose majority must also
+    // accept, make this check for it.
+    const isAdmitted = this.#admission.wouldAdmit(token, key, record) || !arrivals.isWhole(token);
+    if (!isAdmitted) return refused('below-floor');
+    const mayReplace =
+      isSameRequest(before, proposal) || isSucceededBy(before, proposal, byVersion);
+    return mayReplace ? undefined : refused('superseded');
   }
 
   #versionTimeMs(): number {
@@ -242,6 +306,11 @@ function restamped(proposal: Proposal, held: Version | undefined, gcThreshold: b
   if (record.origin === undefined || record.origin.madeAt >= gcThreshold) return proposal;
   if (compareVersions(record.version, held) <= 0) return proposal;
   return { ...proposal, record: { ...record, origin: { ...record.origin, madeAt: gcThreshold } } };
+}
+
+/** Only a forged attempt has a version later than its write time. No put could overwrite it. */
+function newestClockOf({ ballot, record }: Proposal): bigint {
+  return laterClock(ballot.clock, laterClock(record.version.clock, madeAt(record)));
 }
 
 function isSameRequest(before: Proposal | undefined, { record }: Proposal): boolean {

@@ -97,6 +97,28 @@ export class ReplicaWrites {
     return outcome === 'ok' && stores.length === admitted.length;
   }
 
+  /** Stores the records of an import that a `spread` request would store at once. */
+  storeBatch(records: readonly KeyedRecord[]): ReplicaReply | Promise<ReplicaReply> {
+    const timeMs = this.#context.hybridClock.timeAt(this.#context.clock.realtimeMs());
+    const indexes: number[] = [];
+    const stores = records.filter(({ key, record }, index) => {
+      if (isThresholdVersion(record.version) || isTooFarAhead(madeAt(record), timeMs)) return false;
+      if (this.#refusal({ operation: 'spread', key, record }) !== undefined) return false;
+      return indexes.push(index);
+    });
+    const batch = { outcome: 'batch', succeeded: new Uint8Array(records.length) } as const;
+    if (stores.length === 0) return batch;
+    return new Promise((resolve) => {
+      const respond = (position: number, reply: ReplicaReply) => {
+        const held = reply.outcome === 'ok' ? reply.version : undefined;
+        const isStored = compareVersions(held, stores[position]?.record.version) === 0;
+        batch.succeeded[indexes[position] ?? 0] = Number(isStored);
+        if (position === stores.length - 1) resolve(batch);
+      };
+      this.apply(stores, respond, true);
+    });
+  }
+
   #neededByGc(records: readonly KeyedRecord[], threshold: bigint): readonly KeyedRecord[] {
     const { partitioner } = this.#context.ring.current;
     const needed = records.filter(({ key, record }) =>
@@ -212,19 +234,24 @@ export class ReplicaWrites {
     });
   }
 
-  /** Stores records in one batch, and calls `respond` with the index of each. */
+  /**
+   * Stores records in one batch, and calls `respond` with the index of each.
+   *
+   * @param isImport see `KeyAcceptor.acceptBatch` and `RecordStore.applyBatch`.
+   */
   apply(
     stores: readonly KeyedRecord[],
     respond: (index: number, reply: ReplicaReply) => void,
+    isImport = false,
   ): void {
     const realtimeMs = this.#context.clock.realtimeMs();
     for (const { key, record } of stores) {
       this.#context.hybridClock.observe(record.version.clock, realtimeMs);
       // A conditional record is stored only after Paxos has chosen it.
-      if (record.origin !== undefined) this.#context.outcomes.noteChosen(key, record);
+      if (record.origin !== undefined && !isImport) this.#context.outcomes.noteChosen(key, record);
       this.#context.leases.note(key, record);
     }
-    const batch = this.#context.storage.applyBatch(stores).then(
+    const batch = this.#context.storage.applyBatch(stores, isImport).then(
       (versions) => {
         assert(versions.length === stores.length, 'storage returns one version per record');
         const clockMs = this.#context.clock.realtimeMs();

@@ -1,6 +1,7 @@
 import type { Token } from '../../model/partitioner.ts';
 import { TokenSet } from '../../model/token-set.ts';
 import { RepeatedWarnings } from '../../runtime/repeated-warnings.ts';
+import type { BatchRequest } from '../protocol/batch-messages.ts';
 import type { GcRequest } from '../protocol/gc-messages.ts';
 import type { AdvisoryLeaseRequest, VoteRequest } from '../protocol/paxos-messages.ts';
 import {
@@ -62,6 +63,10 @@ export class RequestRouter {
       case 'prepare':
       case 'accept':
         return this.#refuseIfRebuilding() ?? this.#vote(request);
+      case 'prepare-batch':
+      case 'accept-batch':
+      case 'spread-batch':
+        return this.#refuseIfRebuilding() ?? this.#batch(request);
       case 'list-proposals':
         return this.#refuseIfRebuilding() ?? acceptor.list(request);
       case 'query-clock':
@@ -129,6 +134,21 @@ export class RequestRouter {
       return request.operation === 'prepare'
         ? this.#handlers.acceptor.prepare(token, request)
         : this.#handlers.acceptor.accept(token, request);
+    } catch (error: unknown) {
+      if (!isCorruptionError(error)) throw error;
+      return refused('damaged');
+    }
+  }
+
+  #batch(request: BatchRequest): ReplicaReply | Promise<ReplicaReply> {
+    const { acceptor, writes } = this.#handlers;
+    if (!writes.hasSpace('new')) return refused('read-only');
+    if (request.operation === 'spread-batch') return writes.storeBatch(request.records);
+    const tokenOf = (key: Uint8Array) => this.#ownedToken(key);
+    try {
+      return request.operation === 'prepare-batch'
+        ? acceptor.prepareBatch(request, tokenOf)
+        : acceptor.acceptBatch(request, tokenOf);
     } catch (error: unknown) {
       if (!isCorruptionError(error)) throw error;
       return refused('damaged');

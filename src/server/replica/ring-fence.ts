@@ -1,6 +1,7 @@
 import type { Token } from '../../model/partitioner.ts';
 import type { Ring } from '../../model/ring.ts';
 import { TokenSet } from '../../model/token-set.ts';
+import { isBatch, keysOf } from '../protocol/batch-messages.ts';
 import type { ReplicaRequest } from '../protocol/replica-messages.ts';
 
 /**
@@ -25,5 +26,6 @@ export function tokensOf(ring: Ring, request: ReplicaRequest): readonly Token[] 
   // In a GC request `key` is a cursor, and in a watch poll it is the start of a range.
   if ('round' in request || 'since' in request) return [];
   if ('key' in request) return [partitioner.tokenOf(request.key)];
+  if (isBatch(request)) return keysOf(request).map((key) => partitioner.tokenOf(key));
   return 'compared' in request ? request.compared.map(({ key }) => partitioner.tokenOf(key)) : [];
 }

@@ -24,6 +24,7 @@ describe('an import as new', () => {
     const watched = {
       get: coordinator.get.bind(coordinator),
       probeEmptyRange: coordinator.probeEmptyRange.bind(coordinator),
+      writeBatch: coordinator.writeBatch.bind(coordinator),
       writeIf: async (request: Parameters<Coordinator['writeIf']>[0]) => {
         await meanwhile();
         return coordinator.writeIf(request);

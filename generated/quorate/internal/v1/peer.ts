@@ -394,7 +394,11 @@ export interface PeerRequest {
     | number
     | undefined;
   /** Digests also cover record checksums, which reveals different values under one version. */
-  coversValues?: boolean | undefined;
+  coversValues?:
+    | boolean
+    | undefined;
+  /** The keys or records of a batch operation. */
+  batch: Batch | undefined;
 }
 
 /** Replica operations. */
@@ -486,6 +490,12 @@ export const PeerRequest_Operation = {
   COMMIT_RECLAIM: 34,
   /** ABORT_RECLAIM - Accept, under the ballot in `clock`, that a GC round aborts. */
   ABORT_RECLAIM: 35,
+  /** PREPARE_BATCH - OPERATION_PREPARE for each key of `batch` that has neither a record nor a proposal. */
+  PREPARE_BATCH: 36,
+  /** ACCEPT_BATCH - OPERATION_ACCEPT for each record of `batch`. */
+  ACCEPT_BATCH: 37,
+  /** SPREAD_BATCH - OPERATION_SPREAD for each record of `batch`. */
+  SPREAD_BATCH: 38,
 } as const;
 
 export type PeerRequest_Operation = typeof PeerRequest_Operation[keyof typeof PeerRequest_Operation];
@@ -527,6 +537,21 @@ export namespace PeerRequest_Operation {
   export type PROMISE_RECLAIM = typeof PeerRequest_Operation.PROMISE_RECLAIM;
   export type COMMIT_RECLAIM = typeof PeerRequest_Operation.COMMIT_RECLAIM;
   export type ABORT_RECLAIM = typeof PeerRequest_Operation.ABORT_RECLAIM;
+  export type PREPARE_BATCH = typeof PeerRequest_Operation.PREPARE_BATCH;
+  export type ACCEPT_BATCH = typeof PeerRequest_Operation.ACCEPT_BATCH;
+  export type SPREAD_BATCH = typeof PeerRequest_Operation.SPREAD_BATCH;
+}
+
+/** Part of an import. Sent only to nodes with the `import-batches` capability. */
+export interface Batch {
+  /** The Paxos ballot of a prepare or an accept. */
+  ballot:
+    | Version
+    | undefined;
+  /** The keys to prepare. */
+  keys: Buffer[];
+  /** The records to accept or store, encoded as in Slice. */
+  records: Buffer;
 }
 
 /** A Paxos prepare or accept for the next ring, or a previously accepted proposal. */
@@ -768,6 +793,8 @@ export interface PeerReply {
   tokens: Buffer;
   /** Digests of contiguous key ranges, in order. */
   digests: RangeDigest[];
+  /** One byte for each key of a batch: 1 if the operation succeeded for it, otherwise 0. */
+  succeeded: Buffer;
 }
 
 /** Reply types. */
@@ -828,6 +855,8 @@ export const PeerReply_Outcome = {
   GC_COMMIT: 26,
   /** GC_ABORT - The replica last accepted that the GC round aborts; with ballot 0, it accepted no outcome. */
   GC_ABORT: 27,
+  /** BATCH - The result of a batch operation is in `succeeded`. A prepare also returns `floors`. */
+  BATCH: 28,
 } as const;
 
 export type PeerReply_Outcome = typeof PeerReply_Outcome[keyof typeof PeerReply_Outcome];
@@ -861,6 +890,7 @@ export namespace PeerReply_Outcome {
   export type UNREADABLE = typeof PeerReply_Outcome.UNREADABLE;
   export type GC_COMMIT = typeof PeerReply_Outcome.GC_COMMIT;
   export type GC_ABORT = typeof PeerReply_Outcome.GC_ABORT;
+  export type BATCH = typeof PeerReply_Outcome.BATCH;
 }
 
 /** A digest of the keys and versions in a range. */
@@ -2819,6 +2849,7 @@ function createBasePeerRequest(): PeerRequest {
     partKeys: 0,
     firstNumber: undefined,
     coversValues: undefined,
+    batch: undefined,
   };
 }
 
@@ -2889,6 +2920,9 @@ export const PeerRequest: MessageFns<PeerRequest> = {
     }
     if (message.coversValues !== undefined) {
       writer.uint32(240).bool(message.coversValues);
+    }
+    if (message.batch !== undefined) {
+      Batch.encode(message.batch, writer.uint32(250).fork()).join();
     }
     return writer;
   },
@@ -3066,6 +3100,14 @@ export const PeerRequest: MessageFns<PeerRequest> = {
             message.coversValues = reader.bool();
             continue;
           }
+          case 31: {
+            if (tag !== 250) {
+              break;
+            }
+
+            message.batch = Batch.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3111,6 +3153,88 @@ export const PeerRequest: MessageFns<PeerRequest> = {
     message.partKeys = object.partKeys ?? 0;
     message.firstNumber = object.firstNumber ?? undefined;
     message.coversValues = object.coversValues ?? undefined;
+    message.batch = (object.batch !== undefined && object.batch !== null) ? Batch.fromPartial(object.batch) : undefined;
+    return message;
+  },
+};
+
+function createBaseBatch(): Batch {
+  return { ballot: undefined, keys: [], records: Buffer.alloc(0) };
+}
+
+export const Batch: MessageFns<Batch> = {
+  encode(message: Batch, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.ballot !== undefined) {
+      Version.encode(message.ballot, writer.uint32(10).fork()).join();
+    }
+    for (const v of message.keys) {
+      writer.uint32(18).bytes(v!);
+    }
+    if (message.records.length !== 0) {
+      writer.uint32(26).bytes(message.records);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Batch {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseBatch();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.ballot = Version.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.keys.push(Buffer.from(reader.bytes()));
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.records = Buffer.from(reader.bytes());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<Batch>): Batch {
+    return Batch.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<Batch>): Batch {
+    const message = createBaseBatch();
+    message.ballot = (object.ballot !== undefined && object.ballot !== null)
+      ? Version.fromPartial(object.ballot)
+      : undefined;
+    message.keys = object.keys?.map((e) => e) || [];
+    message.records = object.records ?? Buffer.alloc(0);
     return message;
   },
 };
@@ -4131,6 +4255,7 @@ function createBasePeerReply(): PeerReply {
     ringVote: undefined,
     tokens: Buffer.alloc(0),
     digests: [],
+    succeeded: Buffer.alloc(0),
   };
 }
 
@@ -4195,6 +4320,9 @@ export const PeerReply: MessageFns<PeerReply> = {
     }
     for (const v of message.digests) {
       RangeDigest.encode(v!, writer.uint32(146).fork()).join();
+    }
+    if (message.succeeded.length !== 0) {
+      writer.uint32(154).bytes(message.succeeded);
     }
     return writer;
   },
@@ -4356,6 +4484,14 @@ export const PeerReply: MessageFns<PeerReply> = {
             message.digests.push(RangeDigest.decode(reader, reader.uint32()));
             continue;
           }
+          case 19: {
+            if (tag !== 154) {
+              break;
+            }
+
+            message.succeeded = Buffer.from(reader.bytes());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4403,6 +4539,7 @@ export const PeerReply: MessageFns<PeerReply> = {
       : undefined;
     message.tokens = object.tokens ?? Buffer.alloc(0);
     message.digests = object.digests?.map((e) => RangeDigest.fromPartial(e)) || [];
+    message.succeeded = object.succeeded ?? Buffer.alloc(0);
     return message;
   },
 };

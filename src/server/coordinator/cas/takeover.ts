@@ -8,7 +8,7 @@ import type { Base } from './prepare-core.ts';
 
 /** The write time of a request's record, which also holds the duration if the record may be a lease. */
 export function writeTimeOf(
-  { key, change }: ConditionalRequest,
+  { key, change }: Pick<ConditionalRequest, 'key' | 'change'>,
   clock: bigint,
   realtimeMs: number,
 ): bigint {

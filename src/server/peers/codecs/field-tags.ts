@@ -24,6 +24,7 @@ export const requestTags = {
   partKeys: varint(18),
   firstNumber: varint(19),
   coversValues: varint(30),
+  batch: bytes(31),
 } as const;
 
 /** PeerReply. `id` has the same tag as in PeerRequest, which `readId` relies on. */
@@ -46,6 +47,7 @@ export const replyTags = {
   ringVote: bytes(16),
   tokens: bytes(17),
   digests: bytes(18),
+  succeeded: bytes(19),
 } as const;
 
 export const recordTags = {

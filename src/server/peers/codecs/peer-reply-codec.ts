@@ -77,7 +77,10 @@ function writeRare(writer: BinaryWriter, reply: ReplicaReply): void {
   if (reply.outcome === 'slice') writeSlice(writer.uint32(replyTags.slice), reply);
   else if (reply.outcome === 'gc-vote') writer.uint32(replyTags.versionClock).fixed64(reply.ballot);
   else if (reply.outcome === 'digested') writeDigests(writer, reply.digests);
-  else if (reply.outcome === 'compared') {
+  else if (reply.outcome === 'batch') {
+    writer.uint32(replyTags.succeeded).bytes(reply.succeeded);
+    if (reply.floors !== undefined) writer.uint32(replyTags.floors).bytes(reply.floors);
+  } else if (reply.outcome === 'compared') {
     for (const difference of reply.differences) {
       writeDifference(writer.uint32(replyTags.differences), difference);
     }
@@ -194,6 +197,7 @@ interface RareReply {
   slice: SliceReply | undefined;
   accepted: RingVote | undefined;
   tokens: Uint8Array;
+  succeeded: Uint8Array;
   readonly digests: RangeDigest[];
 }
 
@@ -210,6 +214,7 @@ function noRareReply(): RareReply {
     slice: undefined,
     accepted: undefined,
     tokens: noBytes,
+    succeeded: noBytes,
     digests: [],
   };
 }
@@ -226,6 +231,7 @@ function readRareReplyPart(tag: number, reader: PeerReader, rare: RareReply): vo
   else if (tag === replyTags.slice) rare.slice = readSlice(reader);
   else if (tag === replyTags.ringVote) rare.accepted = readRingVote(reader);
   else if (tag === replyTags.tokens) rare.tokens = reader.bytes();
+  else if (tag === replyTags.succeeded) rare.succeeded = reader.bytes();
   else if (tag === replyTags.digests) rare.digests.push(readDigest(reader));
   else reader.skip(tag & 7, tag >>> 3);
 }
@@ -238,6 +244,10 @@ function rareReplyOf(outcome: number, clock: bigint, rare: RareReply): ReplicaRe
     case PeerReply_Outcome.FLOORS:
       check(floors.length === thresholdsBytes, 'floors of invalid length');
       return { outcome: 'floors', floors };
+    case PeerReply_Outcome.BATCH:
+      if (floors.length === 0) return { outcome: 'batch', succeeded: rare.succeeded };
+      check(floors.length === thresholdsBytes, 'floors of invalid length');
+      return { outcome: 'batch', succeeded: rare.succeeded, floors };
     case PeerReply_Outcome.COMPARED:
       return { outcome: 'compared', differences };
     case PeerReply_Outcome.CHANGES:
@@ -290,6 +300,7 @@ const outcomes = {
   arrived: PeerReply_Outcome.ARRIVED,
   'ring-promised': PeerReply_Outcome.RING_PROMISED,
   digested: PeerReply_Outcome.DIGESTED,
+  batch: PeerReply_Outcome.BATCH,
 } as const;
 
 function outcomeOf(reply: ReplicaReply): number {

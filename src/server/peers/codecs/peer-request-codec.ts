@@ -7,15 +7,17 @@
  */
 
 import type { BinaryWriter } from '@bufbuild/protobuf/wire';
-import { PeerRequest_Operation } from '../../../../generated/quorate/internal/v1/peer.ts';
+import { Batch, PeerRequest_Operation } from '../../../../generated/quorate/internal/v1/peer.ts';
 import { keyBytesMax } from '../../../base/limits.ts';
 import { tokenSetBytes } from '../../../model/token-set.ts';
 import type { VersionedValue } from '../../../model/versioned-value.ts';
 import { enumWords } from '../../../wire/enum-words.ts';
+import { type BatchRequest, isBatch } from '../../protocol/batch-messages.ts';
 import { thresholdsBytes } from '../../protocol/gc-thresholds.ts';
 import type { ComparedVersion } from '../../protocol/repair-messages.ts';
 import type { ReplicaRequest } from '../../protocol/replica-messages.ts';
 import type { RingVote } from '../../protocol/topology-messages.ts';
+import { batchRequestOf, writeBatch } from './batch-codec.ts';
 import { requestTags } from './field-tags.ts';
 import type { LinkRequest } from './frames.ts';
 import { readVote, type VoteParts, writeVote } from './paxos-codec.ts';
@@ -60,7 +62,8 @@ export function writeRequest(writer: BinaryWriter, { id, timeoutMs, request }: L
       writeKeyedVersion(writer.uint32(requestTags.compared), compared);
     }
   }
-  if ('ballot' in request) writeVote(writer.uint32(requestTags.vote), request);
+  if (isBatch(request)) writeBatch(writer.uint32(requestTags.batch), request);
+  else if ('ballot' in request) writeVote(writer.uint32(requestTags.vote), request);
   if ('proposal' in request) writeRecord(writer.uint32(requestTags.record), request.proposal);
   if ('since' in request) writeWatched(writer.uint32(requestTags.watched), request);
   if ('groups' in request) writeSliceRequest(writer.uint32(requestTags.slice), request);
@@ -148,6 +151,7 @@ interface RareParts {
   watched: WatchedParts | undefined;
   slice: SliceParts | undefined;
   ringVote: RingVote | undefined;
+  batch: Batch | undefined;
   end: Uint8Array | undefined;
   partKeys: number;
   coversValues: boolean;
@@ -165,6 +169,7 @@ function noRareParts(): RareParts {
     watched: undefined,
     slice: undefined,
     ringVote: undefined,
+    batch: undefined,
     end: undefined,
     partKeys: 0,
     coversValues: false,
@@ -182,6 +187,7 @@ function readRarePart(tag: number, reader: PeerReader, rare: RareParts): void {
   else if (tag === requestTags.watched) rare.watched = readWatched(reader);
   else if (tag === requestTags.slice) rare.slice = readSliceRequest(reader);
   else if (tag === requestTags.ringVote) rare.ringVote = readRingVote(reader);
+  else if (tag === requestTags.batch) rare.batch = Batch.decode(reader, reader.uint32());
   else if (tag === requestTags.endKey) rare.end = reader.bytes();
   else if (tag === requestTags.partKeys) rare.partKeys = reader.uint32();
   else if (tag === requestTags.coversValues) rare.coversValues = reader.bool();
@@ -213,6 +219,10 @@ function requestOf(
       checkKey(key);
       check(rare?.vote !== undefined, 'a vote without a ballot');
       return voteOf(operation, epoch, key, record, rare.vote);
+    case 'prepare-batch':
+    case 'accept-batch':
+    case 'spread-batch':
+      return { epoch, ...batchRequestOf(operation, rare?.batch) };
     default:
       return { epoch, ...rareRequestOf(operation, key, rare ?? noRareParts()) };
   }
@@ -307,4 +317,5 @@ type CallOperation =
   | 'store'
   | 'spread'
   | 'prepare'
-  | 'accept';
+  | 'accept'
+  | BatchRequest['operation'];

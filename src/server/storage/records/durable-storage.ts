@@ -1,7 +1,7 @@
 import { bytesToMapKey, mapKeyToBytes } from '../../../base/bytes.ts';
 import { QuorateError } from '../../../base/quorate-error.ts';
 import { isWithin, type KeyRange } from '../../../model/key-range.ts';
-import { compareVersions, type Version } from '../../../model/version.ts';
+import { compareVersions, laterClock, type Version } from '../../../model/version.ts';
 import {
   dropped,
   type KeyedRecord,
@@ -10,7 +10,7 @@ import {
   type VersionedValue,
 } from '../../../model/versioned-value.ts';
 import type { KeyedVersion } from '../../protocol/data-messages.ts';
-import type { Proposal } from '../../protocol/paxos-messages.ts';
+import type { KeyedProposal, Proposal } from '../../protocol/paxos-messages.ts';
 import type { Entry, RangeSlice, Tables } from '../tables/tables.ts';
 import { CorruptKeys } from './corrupt-keys.ts';
 import { NewestClock } from './newest-clock.ts';
@@ -87,8 +87,8 @@ export class DurableStorage implements Storage {
     return this.#corrupt.size === 0 ? this.#newestClock.clock : undefined;
   }
 
-  applyBatch(records: readonly KeyedRecord[]): Promise<readonly Version[]> {
-    return this.#writer.applyBatch(records);
+  applyBatch(records: readonly KeyedRecord[], isFlushed = false): Promise<readonly Version[]> {
+    return this.#writer.applyBatch(records, isFlushed);
   }
 
   range(slice: RangeSlice): readonly KeyedRecord[] {
@@ -182,11 +182,16 @@ export class DurableStorage implements Storage {
     return isStored ? undefined : proposal;
   }
 
-  async propose(key: Uint8Array, proposal: Proposal): Promise<void> {
-    // Cover the clock now: once chosen, the proposal is served before it is applied.
-    const mark = this.#newestClock.cover(madeAt(proposal.record));
+  propose(key: Uint8Array, { ballot, record }: Proposal): Promise<void> {
+    return this.proposeAll([{ key, ballot, record }]);
+  }
+
+  async proposeAll(proposals: readonly KeyedProposal[]): Promise<void> {
+    // Cover the clock now: once chosen, a proposal is served before it is applied.
+    const newest = proposals.reduce((clock, { record }) => laterClock(clock, madeAt(record)), 0n);
+    const mark = this.#newestClock.cover(newest);
     try {
-      await this.#proposals.keep(key, proposal, mark && [mark]);
+      await this.#proposals.keep(proposals, mark && [mark]);
     } catch (error: unknown) {
       this.#newestClock.forgetMark();
       throw error;

@@ -1,5 +1,6 @@
 import { asBuffer } from '../../../base/bytes.ts';
 import { nodeNameAt, nodeNameBytes } from '../../../model/node-names.ts';
+import { writeUint64 } from '../../../model/record-layout.ts';
 import type { Proposal } from '../../protocol/paxos-messages.ts';
 import { recordChecksum } from '../tables/checksum.ts';
 import { decodeRecord, encodeRecord } from './record-format.ts';
@@ -21,7 +22,7 @@ export function encodeProposal(key: Uint8Array, { ballot, record }: Proposal): U
   const encoded = encodeRecord(key, record);
   const bytes = Buffer.allocUnsafe(recordOffset + encoded.length);
   bytes[formatOffset] = format;
-  bytes.writeBigUInt64BE(ballot.clock, clockOffset);
+  writeUint64(bytes, clockOffset, ballot.clock);
   bytes[nameOffset - 1] = name.length;
   bytes.set(name, nameOffset);
   bytes.writeUInt32BE(recordChecksum(key, bytes.subarray(formatOffset, recordOffset)), 0);

@@ -1,7 +1,7 @@
 import { bytesToMapKey, keyAfter, mapKeyToBytes } from '../../../base/bytes.ts';
 import { compareVersions, type Version } from '../../../model/version.ts';
 import { isSucceededBy } from '../../paxos/acceptor.ts';
-import { byVersion, type Proposal } from '../../protocol/paxos-messages.ts';
+import { byVersion, type KeyedProposal, type Proposal } from '../../protocol/paxos-messages.ts';
 import type { TableChange, Tables } from '../tables/tables.ts';
 import { decodeProposal, encodeProposal } from './proposal-row.ts';
 import type { ProposalSlice } from './storage.ts';
@@ -91,23 +91,31 @@ export class Proposals {
     return { found, next: last && keyAfter(last) };
   }
 
-  /** Durably replaces the key's proposal, in one transaction with `others`. */
+  /** Durably replaces the proposals of some keys, in one transaction with `others`. */
   async keep(
-    key: Uint8Array,
-    proposal: Proposal,
+    proposals: readonly KeyedProposal[],
     others: readonly TableChange[] = [],
   ): Promise<void> {
-    const mapKey = bytesToMapKey(key);
-    const value = encodeProposal(key, proposal);
-    const flushed = this.#tables.write([...others, { table: 'proposals', key, value }]);
-    const entry: IndexEntry = { version: proposal.record.version, unflushed: proposal, flushed };
-    this.#index.set(mapKey, entry);
+    const changes = [...others];
+    for (const proposal of proposals) {
+      const { key } = proposal;
+      changes.push({ table: 'proposals', key, value: encodeProposal(key, proposal) });
+    }
+    const flushed = this.#tables.write(changes);
+    const kept = proposals.map(({ key, ballot, record }) => {
+      const entry: IndexEntry = { version: record.version, unflushed: { ballot, record }, flushed };
+      const mapKey = bytesToMapKey(key);
+      this.#index.set(mapKey, entry);
+      return { key, mapKey, entry };
+    });
     try {
       await flushed;
-      entry.unflushed = undefined;
+      for (const { entry } of kept) entry.unflushed = undefined;
     } catch (error: unknown) {
-      // Roll the index back to the proposal on disk.
-      if (this.#index.get(mapKey) === entry) this.#reload(key, mapKey);
+      // Roll the index back to the proposals on disk.
+      for (const { key, mapKey, entry } of kept) {
+        if (this.#index.get(mapKey) === entry) this.#reload(key, mapKey);
+      }
       throw error;
     }
   }

@@ -72,7 +72,10 @@ export class RecordWriter {
   }
 
   /** See {@link RecordStore.applyBatch}. */
-  async applyBatch(records: readonly KeyedRecord[]): Promise<readonly Version[]> {
+  async applyBatch(
+    records: readonly KeyedRecord[],
+    isFlushed: boolean,
+  ): Promise<readonly Version[]> {
     const changes: TableChange[] = [];
     const staged: InFlight[] = [];
     const flushes = new Set<Promise<void>>();
@@ -86,7 +89,7 @@ export class RecordWriter {
           held.push(current);
         } else {
           held.push(record.version);
-          this.#add(key, record, known, changes, staged);
+          this.#add({ key, record, isFlushed }, known, changes, staged);
         }
         const flight = this.isUnapplied(key, known.flight?.version) ? undefined : known.flight;
         if (flight?.flushed !== undefined) flushes.add(flight.flushed);
@@ -166,15 +169,14 @@ export class RecordWriter {
 
   /** Adds a newer record to the batch, unless it is already durable as a proposal. */
   #add(
-    key: Uint8Array,
-    record: VersionedValue,
+    { key, record, isFlushed }: KeyedRecord & { readonly isFlushed: boolean },
     known: KnownKey,
     changes: TableChange[],
     staged: InFlight[],
   ): void {
     const isCorrupt = this.#corrupt.has(key);
     if (isCorrupt) changes.push(corruptionMarker(key));
-    const isAccepted = this.#proposals.hasAccepted(key, record.version) === true;
+    const isAccepted = !isFlushed && this.#proposals.hasAccepted(key, record.version) === true;
     if (isAccepted && !isCorrupt) this.#applyInBackground(key, record, known);
     else this.#stage(key, record, known, changes, staged);
   }

@@ -37,9 +37,10 @@ export interface RecordStore {
    * atomically. The batch shares one flush; a record that is already durable as a proposal does
    * not wait for it.
    *
+   * @param isFlushed makes such records wait too, which is cheaper for a large batch.
    * @returns the version that each key now has, which is durable and visible to reads.
    */
-  applyBatch(records: readonly KeyedRecord[]): Promise<readonly Version[]>;
+  applyBatch(records: readonly KeyedRecord[], isFlushed?: boolean): Promise<readonly Version[]>;
   /**
    * Returns one slice of a scan, skipping corrupt keys. Checksums are verified, so a full scan is a
    * scrub. Conditional writes may appear here up to 100 ms late.
@@ -90,6 +91,8 @@ export interface ProposalStore {
    * @throws StorageError if the write fails; the previous proposal then remains.
    */
   propose(key: Uint8Array, proposal: Proposal): Promise<void>;
+  /** As {@link propose}, for several keys in one transaction. */
+  proposeAll(proposals: readonly KeyedProposal[]): Promise<void>;
   /** Returns the pending flush of the proposal for this version, if there is one. */
   accepting(key: Uint8Array, version: Version): Promise<void> | undefined;
   /**

@@ -43,6 +43,11 @@ export class GcThresholdStore {
     return this.#newest;
   }
 
+  /** The GC thresholds that reads report. */
+  get durable(): GcThresholds {
+    return this.#thresholds;
+  }
+
   get seals(): GcThresholds {
     return this.#closedTimestamps;
   }

@@ -12,6 +12,8 @@ import {
   type Record as WireRecord,
 } from '../../../../generated/quorate/internal/v1/peer.ts';
 import { asBuffer } from '../../../../src/base/bytes.ts';
+import { RecordPacker } from '../../../../src/model/packed-records.ts';
+import { serializeRecord } from '../../../../src/model/record-layout.ts';
 import type { Version } from '../../../../src/model/version.ts';
 import type { VersionedValue } from '../../../../src/model/versioned-value.ts';
 import {
@@ -26,6 +28,7 @@ import type {
   RequestFrame,
   ResponseFrame,
 } from '../../../../src/server/peers/codecs/frames.ts';
+import { isBatch } from '../../../../src/server/protocol/batch-messages.ts';
 import type { ComparedVersion } from '../../../../src/server/protocol/repair-messages.ts';
 import type {
   ReplicaReply,
@@ -81,6 +84,9 @@ const operations = {
   'promise-reclaim': 33,
   'commit-reclaim': 34,
   'abort-reclaim': 35,
+  'prepare-batch': 36,
+  'accept-batch': 37,
+  'spread-batch': 38,
   unreadable: 0,
 } as const;
 const refusals = {
@@ -125,7 +131,7 @@ function wireVersion(version: Version | undefined) {
 }
 
 function wireVote(request: ReplicaRequest): Vote | undefined {
-  if (!('ballot' in request)) return undefined;
+  if (!('ballot' in request) || isBatch(request)) return undefined;
   const { condition, judgedAtMs, isValueWanted, attempt } =
     request.operation === 'prepare' ? request : {};
   return {
@@ -180,6 +186,18 @@ function wireSlice(reply: ReplicaReply) {
   };
 }
 
+function wireBatch(request: ReplicaRequest) {
+  if (!isBatch(request)) return undefined;
+  const packer = new RecordPacker();
+  for (const { key, record } of 'records' in request ? request.records : [])
+    packer.add(key, serializeRecord(record));
+  return {
+    ballot: 'ballot' in request ? wireVersion(request.ballot) : undefined,
+    keys: 'keys' in request ? request.keys.map(asBuffer) : [],
+    records: packer.copy(),
+  };
+}
+
 function wireRequest({ id, timeoutMs, request }: LinkRequest) {
   const stored = 'record' in request ? request.record : undefined;
   const accepted = 'proposal' in request ? request.proposal : stored;
@@ -202,7 +220,7 @@ function wireRequest({ id, timeoutMs, request }: LinkRequest) {
   const endKey = Buffer.from((isRange ? request.end : undefined) ?? []);
   const partKeys = 'partKeys' in request ? request.partKeys : 0;
   const firstNumber = 'firstNumber' in request ? request.firstNumber : undefined;
-  const range = { endKey, partKeys, firstNumber };
+  const range = { endKey, partKeys, firstNumber, batch: wireBatch(request) };
   return { id, operation, timeoutMs, epoch, key, record, isHeld, ...range, ...rare };
 }
 
@@ -234,6 +252,7 @@ function outcomeOf({ reply }: LinkReply): PeerReply_Outcome {
   if (reply.outcome === 'arrived') return 23;
   if (reply.outcome === 'digested') return 24;
   if (reply.outcome === 'gc-vote') return reply.isCommit ? 26 : 27;
+  if (reply.outcome === 'batch') return 28;
   return refusals[reply.reason];
 }
 
@@ -266,7 +285,8 @@ function wireReply(linkReply: LinkReply) {
       ballot: wireVersion(proposal.ballot),
       record: wireRecord(proposal.record),
     })),
-    floors: Buffer.from(reply.outcome === 'floors' ? reply.floors : []),
+    floors: Buffer.from(('floors' in reply && reply.floors) || []),
+    succeeded: Buffer.from('succeeded' in reply ? reply.succeeded : []),
     ringVote: reply.outcome === 'ring-promised' ? wireRingVote(reply.accepted) : undefined,
     tokens: Buffer.from(reply.outcome === 'arrived' ? reply.tokens : []),
     digests: (reply.outcome === 'digested' ? reply.digests : []).map(({ end, sum, number }) => {
@@ -361,6 +381,7 @@ function sentRequest(change: Readonly<Record<string, unknown>>): PeerRequest {
     watched: undefined,
     slice: undefined,
     ringVote: undefined,
+    batch: undefined,
     record,
     ...change,
   };

@@ -19,7 +19,7 @@ describe('a proposal', () => {
     const time = new SimulatedTime();
     const tables = new MemoryTables({ clock: new SimulatedHost(time) });
     const proposals = new Proposals(tables);
-    await time.settle(proposals.keep(key, proposal));
+    await time.settle(proposals.keep([{ key, ...proposal }]));
     assert.deepEqual(proposals.of(key), proposal);
     // LMDB exposes a commit to readers before it runs the callback.
     await time.settle(tables.write([{ table: 'proposals', key, value: undefined }]));

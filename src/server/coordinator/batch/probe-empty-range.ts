@@ -1,6 +1,7 @@
 import type { KeyRange } from '../../../model/key-range.ts';
 import { GcThresholds, noThresholds } from '../../protocol/gc-thresholds.ts';
-import type { ReplicaReply, ReplicaRequest } from '../../protocol/replica-messages.ts';
+import type { ReplicaRequest } from '../../protocol/replica-messages.ts';
+import { askPromptly, healthyRing } from '../batch/healthy-ring.ts';
 import type { CoordinatorContext } from '../plan/context.ts';
 
 /**
@@ -11,30 +12,16 @@ import type { CoordinatorContext } from '../plan/context.ts';
  * during a ring change.
  */
 export async function probeEmptyRange(
-  {
-    clock,
-    replicas,
-    ring: { current: ring },
-  }: Pick<CoordinatorContext, 'clock' | 'replicas' | 'ring'>,
+  context: Pick<CoordinatorContext, 'clock' | 'replicas' | 'ring'>,
   range: KeyRange,
   timeoutMs: number,
 ): Promise<GcThresholds | undefined> {
-  // A replica defers requests that name a token it is still preparing.
-  if (ring.change !== undefined) return undefined;
-  const holders = ring.nodes.filter((node) => !ring.tokensHeld(node).isEmpty);
-  if (!holders.every((node) => replicas.servesReads(node))) return undefined;
-  const deadlineMs = clock.monotonicMs() + timeoutMs;
-  const ask = (node: string, request: ReplicaRequest): Promise<ReplicaReply> =>
-    new Promise((resolve) => {
-      // Links check deadlines only at heartbeats, and the local replica never does.
-      const timer = clock.schedule(deadlineMs - clock.monotonicMs(), () =>
-        resolve({ outcome: 'unknown', reason: 'timed-out' }),
-      );
-      replicas.clientOf(node).send(request, deadlineMs, (reply) => {
-        timer.cancel();
-        resolve(reply);
-      });
-    });
+  const healthy = healthyRing(context);
+  if (healthy === undefined) return undefined;
+  const { ring, owners } = healthy;
+  const deadlineMs = context.clock.monotonicMs() + timeoutMs;
+  const ask = (node: string, request: ReplicaRequest) =>
+    askPromptly(context, node, request, deadlineMs);
   const probe = async (node: string): Promise<GcThresholds | undefined> => {
     const tokens = ring.tokensHeld(node).toBytes();
     const slice = await ask(node, {
@@ -48,7 +35,7 @@ export async function probeEmptyRange(
     const reply = await ask(node, { operation: 'read-floors' });
     return reply.outcome === 'floors' ? GcThresholds.fromBytes(reply.floors) : undefined;
   };
-  const found = await Promise.all(holders.map(probe));
+  const found = await Promise.all(owners.map(probe));
   if (!found.every((thresholds) => thresholds !== undefined)) return undefined;
   return found.reduce((highest, thresholds) => highest.latest(thresholds), noThresholds);
 }

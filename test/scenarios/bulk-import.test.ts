@@ -1,0 +1,192 @@
+import assert from 'node:assert/strict';
+import { describe, it, type TestContext } from 'node:test';
+import { ImportEntriesResponse_Outcome as Outcome } from '../../generated/quorate/v1/cluster.ts';
+import { encodeText } from '../../src/base/bytes.ts';
+import { QuorateError } from '../../src/base/quorate-error.ts';
+import { clockAtMs } from '../../src/model/version.ts';
+import { importEntries } from '../../src/server/handlers/import-handler.ts';
+import { NodeReplicaDirectory } from '../../src/server/node/replica-directory.ts';
+import type { ReplicaClient } from '../../src/server/protocol/ports.ts';
+import type { ReplicaRequest } from '../../src/server/protocol/replica-messages.ts';
+import { entryToWire } from '../../src/wire/entry-proto.ts';
+import { SimulatedCluster, textOf, textValue } from '../support/simulated-cluster.ts';
+
+type Operation = ReplicaRequest['operation'];
+const phases = ['prepare-batch', 'accept-batch', 'spread-batch'] as const;
+const keys = ['a', 'b', 'c'];
+const nodes = ['replica0', 'replica1', 'replica2'];
+const absent = { kind: 'absent' } as const;
+
+async function setUp(options: Parameters<typeof SimulatedCluster.start>[0] = {}) {
+  const cluster = await SimulatedCluster.start({ nodes: 3, ...options });
+  const engine = cluster.engine('replica0');
+  const clock = cluster.host('replica0');
+  const version = { clock: clockAtMs(clock.realtimeMs() - 1_000), node: 'replica9' };
+  const start = async (names: readonly string[], mode: object = { asNew: true }) => {
+    const entries = names.map((name, index) => {
+      const record = { version, value: textValue(`imported ${index}`) };
+      return entryToWire({ key: encodeText(name), record }, engine.ring.current);
+    });
+    const request = { entries, asNew: false, overwrite: false, dryRun: false, ...mode };
+    return (await importEntries({ ...engine, clock }, request, { timeoutMs: 9_000 })).outcomes;
+  };
+  const run = (...args: Parameters<typeof start>) => cluster.time.settle(start(...args));
+  const textAt = async (name: string, by = 'replica1') => {
+    const { record } = await cluster.read(by, name.charCodeAt(0));
+    return record?.value && textOf(record.value);
+  };
+  return { cluster, engine, start, run, textAt };
+}
+
+/** Delays one operation that the importing node sends to some replicas until `gate` resolves. */
+function intercept(
+  context: TestContext,
+  { operation, at }: { operation: Operation; at: readonly string[] },
+  gate: () => Promise<unknown>,
+): void {
+  const { prototype } = NodeReplicaDirectory;
+  const { clientOf } = prototype;
+  context.mock.method(
+    prototype,
+    'clientOf',
+    function (this: NodeReplicaDirectory, node: string): ReplicaClient {
+      const client = clientOf.call(this, node);
+      return {
+        hasCapacity: (bytes) => client.hasCapacity(bytes),
+        send(...args) {
+          if (args[0].operation !== operation || !at.includes(node)) return client.send(...args);
+          void gate().then(() => client.send(...args));
+        },
+      };
+    },
+  );
+}
+
+const never = () => new Promise(() => undefined);
+
+describe('a bulk import', () => {
+  for (const [name, mode] of Object.entries({
+    'new values': { asNew: true },
+    'new values with overwrite': { asNew: true, overwrite: true },
+    'an export': {},
+  })) {
+    it(`stores ${name} on every replica without single-key writes`, async (context) => {
+      const { cluster, engine, run } = await setUp({ nodes: 5 });
+      const mocks = (['write', 'writeIf'] as const).map((method) =>
+        context.mock.method(engine.coordinator, method),
+      );
+      const many = Array.from({ length: 1_100 }, (_, index) => `key${index}`);
+      assert.deepEqual(await run(many, mode), Array(many.length).fill(Outcome.STORED));
+      assert.deepEqual(
+        mocks.map(({ mock }) => mock.callCount()),
+        [0, 0],
+      );
+      for (const [index, key] of many.map(encodeText).entries()) {
+        for (const node of cluster.replicasOf(key)) {
+          const { value } = cluster.engine(node).storage.get(key) ?? {};
+          assert.equal(value && textOf(value), `imported ${index}`);
+        }
+      }
+      for (const node of cluster.names)
+        assert.equal(cluster.engine(node).storage.proposalCount(), 0);
+    });
+  }
+
+  it('keeps a value that one replica has missed, whatever its version', async () => {
+    const { cluster, run, textAt } = await setUp();
+    const record = { version: { clock: 1n, node: 'replica9' }, value: textValue('old') };
+    for (const node of ['replica1', 'replica2']) await cluster.give(node, encodeText('b'), record);
+    assert.deepEqual(await run(keys), [Outcome.STORED, Outcome.KEPT, Outcome.STORED]);
+    await cluster.time.advance(60_000);
+    assert.equal(await textAt('b'), 'old');
+  });
+
+  it('stores one value of a repeated key', async () => {
+    const { run, textAt } = await setUp();
+    assert.deepEqual(await run(['a', 'a']), [Outcome.STORED, Outcome.KEPT]);
+    assert.equal(await textAt('a'), 'imported 0');
+  });
+
+  for (const operation of phases) {
+    it(`keeps a put that is acknowledged before ${operation}`, async (context) => {
+      const { cluster, run, textAt } = await setUp();
+      let put: Promise<unknown> | undefined;
+      intercept(context, { operation, at: nodes }, () => {
+        put ??= cluster.startWrite(
+          'replica1',
+          'b'.charCodeAt(0),
+          textValue('client'),
+          'QUORUM',
+          2_000,
+        );
+        return put;
+      });
+      await run(keys);
+      assert.deepEqual([await textAt('a'), await textAt('b')], ['imported 0', 'client']);
+    });
+
+    it(`creates a key once if a client tries to before ${operation}`, async (context) => {
+      const { cluster, run, textAt } = await setUp();
+      const change = { kind: 'write', condition: absent, value: textValue('client') } as const;
+      let create: ReturnType<typeof cluster.startWriteIf> | undefined;
+      intercept(context, { operation, at: nodes }, () => {
+        create ??= cluster.startWriteIf('replica1', 'b'.charCodeAt(0), change);
+        return create;
+      });
+      const [, outcome] = await run(keys);
+      const found = [outcome, (await create)?.isApplied, await textAt('b')];
+      const isChosen = operation === 'spread-batch';
+      assert.deepEqual(
+        found,
+        isChosen ? [Outcome.STORED, false, 'imported 1'] : [Outcome.KEPT, true, 'client'],
+      );
+    });
+
+    it(`stores every key if a replica never answers ${operation}`, async (context) => {
+      const { run, textAt } = await setUp();
+      intercept(context, { operation, at: ['replica2'] }, never);
+      assert.deepEqual(await run(keys), Array(3).fill(Outcome.STORED));
+      assert.equal(await textAt('c'), 'imported 2');
+    });
+  }
+
+  it('is completed by the replicas if the coordinator dies before the commit', async (context) => {
+    const { cluster, start, textAt } = await setUp();
+    intercept(context, { operation: 'spread-batch', at: nodes }, never);
+    start(keys).catch(() => undefined);
+    await cluster.time.advance(500);
+    cluster.kill('replica0');
+    await cluster.time.advance(60_000);
+    assert.equal(await textAt('c'), 'imported 2');
+    assert.equal(cluster.engine('replica1').storage.proposalCount(), 0);
+  });
+
+  it('reports that records may be stored if the replicas fail after accepting', async (context) => {
+    const { cluster, run } = await setUp();
+    intercept(context, { operation: 'spread-batch', at: nodes }, () => {
+      cluster.network.isolate('replica0');
+      return never();
+    });
+    await assert.rejects(run(keys), (error) => QuorateError.from(error).mayHaveApplied);
+  });
+
+  it('keeps a hint for a replica that misses the records of an export', async (context) => {
+    const { cluster, run } = await setUp({ mode: 'HINTED-HANDOFF' });
+    intercept(context, { operation: 'spread-batch', at: ['replica2'] }, async () => {
+      cluster.network.isolate('replica2');
+      await never();
+    });
+    assert.deepEqual(await run(keys, {}), Array(3).fill(Outcome.STORED));
+    await cluster.time.advance(1_000);
+    assert.equal(cluster.hints('replica0', 'replica2'), 3);
+  });
+
+  it('sends no batch while a node runs an earlier release', async (context) => {
+    const releaseOf = (node: string) =>
+      node === 'replica2' ? { version: '0.2.0', capabilities: ['version-baseline'] } : undefined;
+    const { run } = await setUp({ releaseOf });
+    for (const operation of phases)
+      intercept(context, { operation, at: nodes }, () => assert.fail(operation));
+    assert.deepEqual(await run(keys), Array(3).fill(Outcome.STORED));
+  });
+});
