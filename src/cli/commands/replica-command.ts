@@ -19,8 +19,8 @@ export const replicaCommand = defineCommand({
   positionals: replicaArguments,
   flags: replicaFlags,
   examples: [
-    ['$0 replica replica0 9090 replicas.txt BOTH', ''],
-    ['$0 replica replica4 --join 10.0.0.1:9090', ''],
+    ['$0 replica replica0 9090 replicas.txt BOTH', 'a node that is listed in replicas.txt'],
+    ['$0 replica replica4 --join 10.0.0.1:9090', 'a new node for a running cluster'],
   ],
   notes: 'The node logs to stderr. SIGTERM and Ctrl-C drain and stop it.',
   ignoredSettings: {

@@ -16,8 +16,11 @@ export const rpcCommand = defineCommand({
   },
   flags: targetFlags,
   examples: [
-    [`$0 rpc KeyValueService/Put '{"key": 7, "value": "hello"}'`, ''],
-    [`$0 rpc KeyValueService/Get '{"text_key": "ada", "explain": true}'`, ''],
+    [`$0 rpc KeyValueService/Put '{"key": 7, "value": "hello"}'`, 'write the key 7'],
+    [
+      `$0 rpc KeyValueService/Get '{"text_key": "ada", "explain": true}'`,
+      "read a key and show each replica's response",
+    ],
     ['$0 rpc ClusterService/ListEntries', 'a stream: one JSON document per message'],
   ],
   notes: () => ['Methods:', ...dynamicMethods().map((name) => `  ${name}`)].join('\n'),
