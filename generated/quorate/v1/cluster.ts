@@ -57,8 +57,8 @@ export interface DescribeClusterResponse {
   /** How nodes discover each other: "static" or "zookeeper". */
   membership: string;
   /**
-   * The node elected to run cluster-wide tasks; empty if there is none. Requests do not depend on
-   * the leader.
+   * The node elected through ZooKeeper to declare a new cluster ready; empty if there is none.
+   * Requests do not depend on the leader.
    */
   leader: string;
   /** The node next in line to become leader. */

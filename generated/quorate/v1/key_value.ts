@@ -201,8 +201,7 @@ export interface PutRequest {
   attempt: string;
   /**
    * Absolute expiry time, in the years 2000 to 9999, rounded up to whole milliseconds. With a time
-   * in the past, the write succeeds and leaves the key absent. It takes precedence over `ttl`. Nodes
-   * up to 0.2.0 ignore it, so also send the remaining time as `ttl` until all nodes are upgraded.
+   * in the past, the write succeeds and leaves the key absent. It takes precedence over `ttl`.
    */
   expireTime?: Timestamp | undefined;
 }
@@ -518,10 +517,7 @@ export interface WatchRequest {
   /** The keys to watch. Defaults to all keys. */
   keys:
     | //
-    /**
-     * One key, as a number that is treated as its decimal text: 7 is the key "7". A node of an
-     * earlier release ignores this field and watches all keys, so use `text_key` during an upgrade.
-     */
+    /** One key, as a number that is treated as its decimal text: 7 is the key "7". */
     { $case: "key"; value: number }
     | //
     /** One key, as text. */
@@ -592,7 +588,7 @@ export interface PipelineCall {
     /** Adds to a counter. */
     { $case: "increment"; value: IncrementRequest }
     | //
-    /** Sets or removes a TTL. Nodes up to 0.2.0 respond with INVALID_ARGUMENT. */
+    /** Sets or removes a TTL. */
     { $case: "expire"; value: ExpireRequest }
     | undefined;
   /**
@@ -3849,7 +3845,7 @@ export const KeyValueServiceService = {
    * Atomically sets or removes the TTL of a key. The value keeps its exact bytes and gets a new
    * version, and no concurrent write is lost. An absent or expired key stays absent: the response
    * has `found: false`. A call that fails with mayHaveApplied=true may take effect later, and a
-   * retry is a second write. Nodes up to 0.2.0 respond with UNIMPLEMENTED.
+   * retry is a second write.
    */
   expire: {
     path: "/quorate.v1.KeyValueService/Expire" as const,
@@ -3937,7 +3933,7 @@ export interface KeyValueServiceServer extends UntypedServiceImplementation {
    * Atomically sets or removes the TTL of a key. The value keeps its exact bytes and gets a new
    * version, and no concurrent write is lost. An absent or expired key stays absent: the response
    * has `found: false`. A call that fails with mayHaveApplied=true may take effect later, and a
-   * retry is a second write. Nodes up to 0.2.0 respond with UNIMPLEMENTED.
+   * retry is a second write.
    */
   expire: handleUnaryCall<ExpireRequest, ExpireResponse>;
   /**
@@ -4043,7 +4039,7 @@ export interface KeyValueServiceClient extends Client {
    * Atomically sets or removes the TTL of a key. The value keeps its exact bytes and gets a new
    * version, and no concurrent write is lost. An absent or expired key stays absent: the response
    * has `found: false`. A call that fails with mayHaveApplied=true may take effect later, and a
-   * retry is a second write. Nodes up to 0.2.0 respond with UNIMPLEMENTED.
+   * retry is a second write.
    */
   expire(
     request: ExpireRequest,

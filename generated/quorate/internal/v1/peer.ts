@@ -23,8 +23,11 @@ import {
 import { NodeHealth } from "../../v1/cluster.ts";
 
 /**
- * The internal protocol between Quorate nodes. It is not a public API and may change without
- * notice. The handshake rejects a node that uses a different protocol version.
+ * The internal protocol between Quorate nodes. It is not an API for clients, but nodes of different
+ * releases use it during a rolling upgrade, so it may only grow: never remove, renumber or redefine
+ * a field or an operation. The handshake rejects a node with a different protocol version, so that
+ * version stays fixed and new features are gated on capabilities. See
+ * docs/adr/0021-capability-negotiation.md.
  *
  * Terms used in names and comments:
  * - reclaim: tombstone garbage collection (GC), which runs in rounds.
