@@ -57,11 +57,11 @@ it('adds a user with an API token', { skip }, async () => {
 
 it('rotates an API token and removes the old user', { skip }, async () => {
   const get = `curl -fsS --cacert certificates/authority.crt -H "Authorization: Bearer $token" \\
-    https://10.0.0.3:9090/v1/keys/price:tea`;
+    https://10.0.0.1:9090/v1/keys/price:tea`;
   const commands = `${script('Rotate an API token', 'Remove a user')}sleep 2\n${get}`;
   assert.match(await asOperator(commands), /^4$/m);
   assert.match(
-    await machines.run("ssh root@db3 'cat /var/lib/quorate.log'"),
+    await machines.run("ssh root@db1 'cat /var/lib/quorate.log'"),
     /"removed":"checkout"/,
   );
 });
