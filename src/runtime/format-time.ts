@@ -4,10 +4,14 @@ export function formatTime(realtimeMs: number): string {
   return Number.isNaN(date.getTime()) ? String(realtimeMs) : date.toISOString();
 }
 
+/** A time on a day that every month has. Other times are checked by formatting, which is slow. */
+const alwaysValidTime =
+  /^\d{4}-(?:0[1-9]|1[0-2])-(?:0[1-9]|1\d|2[0-8])T(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d\.\d{3}Z$/;
+
 /** Parses an ISO 8601 time as {@link formatTime} writes it; `undefined` for any other text. */
 export function parseTime(text: string): number | undefined {
   const realtimeMs = Date.parse(text);
-  return formatTime(realtimeMs) === text ? realtimeMs : undefined;
+  return alwaysValidTime.test(text) || formatTime(realtimeMs) === text ? realtimeMs : undefined;
 }
 
 /** Parses an ISO 8601 time with a zone, such as `2030-01-31T12:00:00Z`; `undefined` if invalid. */

@@ -15,9 +15,11 @@ export async function readImport(
   const said: string[] = [];
   const report = new ImportReport((line) => said.push(line));
   const entries: ImportedEntry[] = [];
-  for await (const item of new ImportSource(path, { nowMs: 1_000, ...options }, report).items()) {
-    if ('problem' in item) report.reject(item.line, item.problem);
-    else entries.push(item.entry);
+  for await (const items of new ImportSource(path, { nowMs: 1_000, ...options }, report).items()) {
+    for (const item of items) {
+      if ('problem' in item) report.reject(item.line, item.problem);
+      else entries.push(item.entry);
+    }
   }
   const values = Object.fromEntries(
     entries.map(({ key, value }) => [formatKey(key), value && textOf(value)]),

@@ -137,21 +137,23 @@ async function scan(path: string): Promise<{ written: Written; isComplete: boole
   const all = new ExportTotals();
   const corrupt = (reason: string) => refused(path, `cannot be resumed, because ${reason}`);
   let hasTotal = false;
-  for await (const { bytes, isComplete, nextOffset, number } of linesOf(createReadStream(path))) {
-    if (!isComplete) return { written, isComplete };
-    if (isBlank(bytes)) continue;
-    const fields = parseRecord(bytes);
-    if (typeof fields === 'string') throw corrupt(`line ${number} is damaged: ${fields}`);
-    all.add(fields);
-    hasTotal ||= 'total' in fields;
-    if (hasTotal) continue;
-    const entry = verifiedEntry(fields);
-    if (typeof entry === 'string') throw corrupt(`line ${number} is damaged: ${entry}`);
-    written.totals.add(fields);
-    written.lines++;
-    written.bytes = nextOffset;
-    written.lastLine = `${bytes}\n`;
-    written.lastKey = entry.key;
+  for await (const lines of linesOf(createReadStream(path))) {
+    for (const { bytes, isComplete, nextOffset, number } of lines) {
+      if (!isComplete) return { written, isComplete };
+      if (isBlank(bytes)) continue;
+      const fields = parseRecord(bytes);
+      if (typeof fields === 'string') throw corrupt(`line ${number} is damaged: ${fields}`);
+      all.add(fields);
+      hasTotal ||= 'total' in fields;
+      if (hasTotal) continue;
+      const entry = verifiedEntry(fields);
+      if (typeof entry === 'string') throw corrupt(`line ${number} is damaged: ${entry}`);
+      written.totals.add(fields);
+      written.lines++;
+      written.bytes = nextOffset;
+      written.lastLine = `${bytes}\n`;
+      written.lastKey = entry.key;
+    }
   }
   if (hasTotal && all.problem !== undefined) throw corrupt(all.problem);
   // Exports of earlier releases have no total.

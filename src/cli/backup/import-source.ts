@@ -1,5 +1,6 @@
 import { compareBytes } from '../../base/bytes.ts';
 import { checkEntry } from '../../client/transport/check-entry.ts';
+import type { Chunked } from './formats/chunked.ts';
 import { readCsv } from './formats/csv.ts';
 import { type CsvDialect, detectDialect } from './formats/csv-dialect.ts';
 import { type ColumnOptions, chooseLayout } from './formats/csv-layout.ts';
@@ -33,6 +34,13 @@ export interface SourceOptions extends ColumnOptions, LegacyOptions {
   readonly nowMs: number;
 }
 
+/** Formats that are read into memory before they are parsed. */
+const wholeFormats: ReadonlySet<ImportFormat | undefined> = new Set([
+  'json',
+  'etcd',
+  'consul',
+  'env',
+] as const);
 const documentMebibytesMax = 256;
 const envMebibytesMax = 4;
 
@@ -44,6 +52,8 @@ export class ImportSource {
   readonly #options: SourceOptions;
   readonly #report: ImportReport;
   readonly #context: ReadContext;
+  /** The error that ended a chunk early. */
+  #unreadable: UnreadableInput | undefined;
 
   /** @throws QuorateError CONFIGURATION if there is no such file. */
   constructor(path: string, options: SourceOptions, report: ImportReport) {
@@ -60,8 +70,7 @@ export class ImportSource {
 
   /** The fraction of the input that has been read, if known. */
   get progress(): number | undefined {
-    const isReadWhole = ['json', 'etcd', 'consul', 'env'].some((format) => format === this.format);
-    return isReadWhole ? undefined : this.#input.progress;
+    return wholeFormats.has(this.format) ? undefined : this.#input.progress;
   }
 
   /** After reading: whether no record is missing; `undefined` if the input has no checksums. */
@@ -72,13 +81,14 @@ export class ImportSource {
   }
 
   /** Reads the input once. Problems with the input as a whole go to the report. */
-  async *items(): AsyncIterable<ImportItem> {
+  async *items(): Chunked<ImportItem> {
     const input = this.#input;
     try {
       await input.open();
       if (input.isBlank) return this.#reportIncomplete('it is empty');
-      for await (const item of await this.#read()) {
-        if (this.#isSelected(item)) yield validate(item);
+      for await (const items of await this.#read()) {
+        yield this.#select(items);
+        if (this.#unreadable !== undefined) throw this.#unreadable;
       }
       this.#reportIncomplete(this.#context.totals.problem);
     } catch (error: unknown) {
@@ -89,7 +99,17 @@ export class ImportSource {
     }
   }
 
-  async #read(): Promise<AsyncIterable<ImportItem> | Iterable<ImportItem>> {
+  /** Runs in the consumer's loop, so it leaves an unreadable input for {@link items} to report. */
+  *#select(items: Iterable<ImportItem>): Iterable<ImportItem> {
+    try {
+      for (const item of items) if (this.#isSelected(item)) yield validate(item);
+    } catch (error: unknown) {
+      if (!(error instanceof UnreadableInput)) throw error;
+      this.#unreadable = error;
+    }
+  }
+
+  async #read(): Promise<Chunked<ImportItem> | [Iterable<ImportItem>]> {
     const [input, options, context] = [this.#input, this.#options, this.#context];
     const format: ImportFormat = options.format ?? detectFormat(input.head, input.name, options);
     this.format = format;
@@ -97,13 +117,13 @@ export class ImportSource {
       case 'jsonl':
         return readJsonLines(input, options, context);
       case 'json':
-        return readJson(await input.readAll(documentMebibytesMax), !options.format, context);
+        return [readJson(await input.readAll(documentMebibytesMax), !options.format, context)];
       case 'etcd':
-        return readEtcd(await input.readAll(documentMebibytesMax), context);
+        return [readEtcd(await input.readAll(documentMebibytesMax), context)];
       case 'consul':
-        return readConsul(await input.readAll(documentMebibytesMax), context);
+        return [readConsul(await input.readAll(documentMebibytesMax), context)];
       case 'env':
-        return readEnv(await input.readAll(envMebibytesMax), !options.format, context);
+        return [readEnv(await input.readAll(envMebibytesMax), !options.format, context)];
       case 'list':
         return readListOutput(input.chunks(), context);
       case 'csv':
@@ -116,7 +136,7 @@ export class ImportSource {
   }
 
   /** @param dialect `undefined` to detect it. */
-  async #readDelimited(dialect: CsvDialect | undefined): Promise<AsyncIterable<ImportItem>> {
+  async #readDelimited(dialect: CsvDialect | undefined): Promise<Chunked<ImportItem>> {
     const input = this.#input;
     const layout = chooseLayout(input.head, this.#options, this.#options.format);
     const chosen = dialect ?? (await detectDialect(input, layout));

@@ -2,8 +2,9 @@ import { bytesToMapKey } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { ImportMode, NodeClient } from '../../client/transport/node-client.ts';
 import { type Clock, sleep } from '../../runtime/clock.ts';
-import { formatKey } from '../../server/config/key-spelling.ts';
+import { formatKey, type KeySpelling } from '../../server/config/key-spelling.ts';
 import { describeError, type ExitCode, exitCodes, usageError } from '../framework/exit-code.ts';
+import type { Chunked } from './formats/chunked.ts';
 import { type ImportItem, type ImportRecord, keyBytes, noVersion } from './formats/import-item.ts';
 import type { ImportReport } from './import-report.ts';
 
@@ -59,13 +60,18 @@ export class Importer {
   }
 
   /** Imports the items. If the cluster fails, it stops early and sets `problem`. */
-  async run(items: AsyncIterable<ImportItem>, onItem: () => void): Promise<void> {
-    for await (const item of items) {
-      this.#line = item.line;
-      if ('problem' in item) this.#components.report.reject(item.line, item.problem);
-      else await this.#add(item);
-      if (this.#failure !== undefined) break;
-      onItem();
+  async run(chunks: Chunked<ImportItem>, onItem: () => void): Promise<void> {
+    reading: for await (const items of chunks) {
+      for (const item of items) {
+        this.#line = item.line;
+        if ('problem' in item) this.#components.report.reject(item.line, item.problem);
+        else {
+          const waiting = this.#add(item);
+          if (waiting !== undefined) await waiting;
+        }
+        if (this.#failure !== undefined) break reading;
+        onItem();
+      }
     }
     await this.#flush();
     if (this.#failure !== undefined) this.#reportFailure(this.#failure);
@@ -85,24 +91,35 @@ export class Importer {
     return first?.line ?? this.#line;
   }
 
-  async #add(record: ImportRecord): Promise<void> {
+  /** @returns a promise only if the caller must wait, which few records require. */
+  #add(record: ImportRecord): Promise<void> | undefined {
     const { key, value } = record.entry;
     const asNew = this.#isNew(record);
-    const id = bytesToMapKey(keyBytes(key));
-    // Concurrent writes of one key would be applied in any order.
-    if (this.#isPending(id)) {
-      if (asNew) this.#warnOfRepeat(record);
-      await this.#flush();
-    }
+    const id = idOf(key);
     const content = value?.kind === 'bytes' ? value.bytes : value?.text;
     const bytes = id.length + Buffer.byteLength(content ?? '');
-    if (this.#batch.asNew !== asNew || this.#batch.bytes + bytes > batchBytesMax)
-      await this.#send();
-    this.#batch.records.set(id, record);
-    this.#batch.bytes += bytes;
-    this.#batch.asNew = asNew;
-    if (this.#batch.records.size >= (asNew ? batchNewRecordsMax : batchRecordsMax))
-      await this.#send();
+    // Concurrent writes of one key would be applied in any order.
+    const isRepeat = this.#isPending(id);
+    const isFitting = this.#batch.asNew === asNew && this.#batch.bytes + bytes <= batchBytesMax;
+    if (isFitting && !isRepeat) return this.#append(id, record, bytes, asNew);
+    if (isRepeat && asNew) this.#warnOfRepeat(record);
+    const room = isRepeat ? this.#flush() : this.#send();
+    return room.then(() => this.#append(id, record, bytes, asNew));
+  }
+
+  #append(
+    id: string,
+    record: ImportRecord,
+    bytes: number,
+    asNew: boolean,
+  ): Promise<void> | undefined {
+    const batch = this.#batch;
+    batch.records.set(id, record);
+    batch.bytes += bytes;
+    batch.asNew = asNew;
+    return batch.records.size >= (asNew ? batchNewRecordsMax : batchRecordsMax)
+      ? this.#send()
+      : undefined;
   }
 
   #isPending(id: string): boolean {
@@ -201,6 +218,12 @@ export class Importer {
     this.problem =
       error.retryable || error.mayHaveApplied ? exitCodes.retryable : exitCodes.refused;
   }
+}
+
+/** The bytes of a key as a map key. ASCII text needs no conversion. */
+function idOf(key: KeySpelling): string {
+  const isAscii = typeof key === 'string' && !/[\u0080-\uffff]/.test(key);
+  return isAscii ? key : bytesToMapKey(keyBytes(key));
 }
 
 function emptyBatch(): Batch {

@@ -79,11 +79,13 @@ async function verify({ clock, session, source }: Job, report: ImportReport): Pr
   const progress = new ProgressLine({ clock, stream: process.stderr }, 'verify');
   let records = 0;
   try {
-    for await (const item of source.items()) {
-      session.interruption.throwIfAborted();
-      if ('problem' in item) report.reject(item.line, item.problem);
-      else if (!item.isAlias) records++;
-      progress.show(records, 'records', source.progress);
+    for await (const items of source.items()) {
+      for (const item of items) {
+        session.interruption.throwIfAborted();
+        if ('problem' in item) report.reject(item.line, item.problem);
+        else if (!item.isAlias) records++;
+        progress.show(records, 'records', source.progress);
+      }
     }
   } finally {
     progress.close();

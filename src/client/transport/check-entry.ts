@@ -1,4 +1,6 @@
+import { keyBytesMax, valueBytesMax } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
+import { isThresholdVersion, parseVersion } from '../../model/version.ts';
 import { entryFromWire } from '../../wire/entry-proto.ts';
 import { checkEncodedJson } from '../../wire/value-size.ts';
 import { type ImportedEntry, importedEntry } from './responses.ts';
@@ -11,10 +13,10 @@ import { type ImportedEntry, importedEntry } from './responses.ts';
  */
 export function checkEntry(entry: ImportedEntry, isNewValue: boolean): string | undefined {
   const { key, value } = entry;
-  const texts = [key, value?.kind === 'text' && value.text];
-  if (texts.some((text) => typeof text === 'string' && !text.isWellFormed())) {
+  if (!isEncodable(key) || (value?.kind === 'text' && !isEncodable(value.text))) {
     return 'it has an unpaired surrogate, which UTF-8 cannot encode';
   }
+  if (isPlainlyValid(entry)) return undefined;
   try {
     entryFromWire(importedEntry(entry));
     if (isNewValue && value?.kind === 'json') checkEncodedJson(value.json);
@@ -22,4 +24,19 @@ export function checkEntry(entry: ImportedEntry, isNewValue: boolean): string | 
   } catch (error: unknown) {
     return QuorateError.from(error).message;
   }
+}
+
+function isEncodable(content: string | Uint8Array): boolean {
+  return typeof content !== 'string' || content.isWellFormed();
+}
+
+/** Accepts the common entry, short text that never expires, without converting it to bytes. */
+function isPlainlyValid(entry: ImportedEntry): boolean {
+  const { key, value, writeTimeMs = -1, expireTimeMs } = entry;
+  if (value?.kind !== 'text' || expireTimeMs !== undefined || key.length === 0) return false;
+  // A UTF-16 code unit takes at most three bytes in UTF-8.
+  if (key.length * 3 > keyBytesMax || value.text.length * 3 > valueBytesMax) return false;
+  const version = parseVersion(entry.version);
+  if (version === undefined || isThresholdVersion(version)) return false;
+  return version.number === undefined || writeTimeMs >= 0;
 }

@@ -1,7 +1,8 @@
 /** Splits delimited text into rows, in bounded memory. */
-import { CsvError, type Options, parse } from 'csv-parse';
-import { decodeText } from '../../../base/bytes.ts';
+import { CsvError, type Options, Parser } from 'csv-parse';
+import { asBuffer, decodeText } from '../../../base/bytes.ts';
 import { quote } from '../../../base/quote.ts';
+import type { Chunked } from './chunked.ts';
 import { type CsvLayout, csvOptions } from './csv-layout.ts';
 import { tooLong, UnreadableInput } from './import-item.ts';
 import { recordBytesMax } from './lines.ts';
@@ -17,16 +18,35 @@ export interface Row {
 /** The width of a spreadsheet. The limit keeps a line of delimiters from filling the heap. */
 const columnsMax = 16_384;
 
+/**
+ * Passes each record to a callback, because a failing stream discards the records that it has
+ * buffered. The `onRecord` option would do the same, but builds an info object for every record.
+ */
+class UnbufferedParser extends Parser {
+  readonly #onRecord: (record: readonly Uint8Array[]) => void;
+
+  constructor(options: Options, onRecord: (record: readonly Uint8Array[]) => void) {
+    super(options);
+    this.#onRecord = onRecord;
+  }
+
+  override push(record: readonly Uint8Array[] | null): boolean {
+    if (record === null) return super.push(record);
+    this.#onRecord(record);
+    return true;
+  }
+}
+
 /** Yields the rows that are not blank. @throws UnreadableInput naming the line. */
 export async function* rowsOf(
   chunks: AsyncIterable<Buffer>,
   { delimiter, header, skippedRows }: CsvLayout,
   quoting: Pick<Options, 'quote' | 'relaxQuotes'>,
-): AsyncIterable<Row> {
+): Chunked<Row> {
   const rows: Row[] = [];
   let line = 1;
   let count = 0;
-  const parser = parse({
+  const options = {
     ...csvOptions,
     ...quoting,
     delimiter,
@@ -35,25 +55,34 @@ export async function* rowsOf(
     ltrim: delimiter !== '\t' && header?.some((name) => name.startsWith(' ')) === true,
     ignore_last_delimiters: columnsMax,
     maxRecordSize: recordBytesMax,
-    // Rows are collected here because a failing stream discards the rows that it has buffered.
-    onRecord: (record: readonly (string | Uint8Array)[]) => {
-      const bytes = record.map((cell) => Buffer.from(cell));
-      const cells = bytes.map(decodeText);
-      count++;
-      const role = count > skippedRows ? 'data' : count === skippedRows ? 'header' : 'title';
-      if (cells.some((cell) => cell?.trim() !== '')) rows.push({ line, cells, role });
-      line += bytes.join().split(/\r\n|\r|\n/).length;
-      return null;
-    },
+  };
+  const parser = new UnbufferedParser(options, (record) => {
+    const cells = record.map(decodeText);
+    count++;
+    const role = count > skippedRows ? 'data' : count === skippedRows ? 'header' : 'title';
+    if (cells.some((cell) => cell?.trim() !== '')) rows.push({ line, cells, role });
+    line++;
+    for (const [index, bytes] of record.entries()) {
+      line += countLineBreaks(cells[index] ?? asBuffer(bytes).toString('latin1'));
+    }
   });
   parser.on('error', () => undefined).resume();
-  function* drain(error: unknown): Iterable<Row> {
-    yield* rows.splice(0);
+  function* drain(error: unknown): Iterable<readonly Row[]> {
+    yield rows.splice(0);
     if (error) throw new UnreadableInput(`line ${line}: ${describe(error)}`);
   }
   for await (const chunk of chunks)
     yield* drain(await new Promise((resolve) => parser.write(chunk, resolve)));
   yield* drain(await new Promise((resolve) => parser.end(resolve)));
+}
+
+/** Whether a cell spans several lines. */
+export function hasLineBreak(cell: string): boolean {
+  return cell.includes('\n') || cell.includes('\r');
+}
+
+function countLineBreaks(cell: string): number {
+  return hasLineBreak(cell) ? cell.split(/\r\n|\r|\n/).length - 1 : 0;
 }
 
 /** Why the cells of a row do not match the columns, if they do not. */

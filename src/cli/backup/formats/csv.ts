@@ -1,20 +1,31 @@
 /** Reads delimited text, such as CSV and TSV. Every value is text. */
 import { quote } from '../../../base/quote.ts';
 import type { ImportedEntry } from '../../../client/transport/responses.ts';
+import { type Chunked, mapChunks } from './chunked.ts';
 import { type CsvDialect, escapedNull, unescapeCell } from './csv-dialect.ts';
 import type { CsvLayout } from './csv-layout.ts';
-import { columnProblem, type Row, rowsOf } from './csv-rows.ts';
+import { columnProblem, hasLineBreak, type Row, rowsOf } from './csv-rows.ts';
 import { expiryFields, readExpiry } from './expiry.ts';
 import { type ImportItem, itemOf, newEntry, notUtf8, type ReadContext } from './import-item.ts';
 
-export async function* readCsv(
+export function readCsv(
   chunks: AsyncIterable<Buffer>,
   layout: CsvLayout,
   dialect: CsvDialect,
   context: ReadContext,
-): AsyncIterable<ImportItem> {
+): Chunked<ImportItem> {
   warnOfColumns(layout, context);
-  for await (const row of rowsOf(chunks, layout, dialect === 'quoted' ? {} : { quote: false })) {
+  const rows = rowsOf(chunks, layout, dialect === 'quoted' ? {} : { quote: false });
+  return mapChunks(rows, (chunk) => readRows(chunk, layout, dialect, context));
+}
+
+function* readRows(
+  rows: Iterable<Row>,
+  layout: CsvLayout,
+  dialect: CsvDialect,
+  context: ReadContext,
+): Iterable<ImportItem> {
+  for (const row of rows) {
     if (row.role === 'title') context.warn('the lines above the header row are ignored');
     if (row.role !== 'data') continue;
     if (row.cells.some((cell = '') => mayHideRows(cell, layout.delimiter))) {
@@ -49,8 +60,9 @@ function warnOfColumns(
 
 /** Whether a cell of several lines may result from a stray quote. */
 function mayHideRows(cell: string, delimiter: string): boolean {
+  if (!hasLineBreak(cell)) return false;
   const [, ...later] = cell.split(/[\r\n]+/);
-  return later.length > 0 && later.every((line) => line.includes(delimiter));
+  return later.every((line) => line.includes(delimiter));
 }
 
 function unescapeRow(row: Row, { valueIndex }: CsvLayout): Row | string {

@@ -6,7 +6,7 @@
  * releases can import the file, and it stays valid when sorted or concatenated with another export.
  * The export of an empty cluster is one line with only `format` and `total`.
  */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import type { EntryResult } from '../../../client/transport/responses.ts';
 import { entryFields, type Fields } from '../../framework/entry-line.ts';
 import { countOf } from '../../framework/progress-line.ts';
@@ -46,7 +46,7 @@ export function isEdited(fields: Fields): boolean {
 
 function checksumOf(fields: Fields): string {
   const covered = JSON.stringify(coveredFields.map((name) => fields[name]));
-  return createHash('sha256').update(covered).digest('hex').slice(0, checksumDigits);
+  return hash('sha256', covered).slice(0, checksumDigits);
 }
 
 /** Tracks the records of an export while it is written or read. */

@@ -1,3 +1,4 @@
+import { type Chunked, mapChunks } from './chunked.ts';
 import type { ImportInput } from './import-input.ts';
 import { type ImportItem, itemOf, type ReadContext, tooLong } from './import-item.ts';
 import { isJsonArray, parseRecord, readRecord, readTuple } from './json-record.ts';
@@ -9,7 +10,7 @@ export async function* readJsonLines(
   input: ImportInput,
   options: LegacyOptions,
   context: ReadContext,
-): AsyncIterable<ImportItem> {
+): Chunked<ImportItem> {
   const mapLegacy = await legacyMapperFor(input, options, context);
   const read = (bytes: Buffer, line: number): readonly ImportItem[] => {
     if (isJsonArray(bytes)) return [itemOf(line, readTuple({ bytes, line }))];
@@ -20,8 +21,10 @@ export async function* readJsonLines(
     if (typeof entry === 'string' || mapLegacy === undefined) return [itemOf(line, entry)];
     return mapLegacy(fields, { line, entry });
   };
-  for await (const { bytes, number: line } of recordsOf(input.chunks())) {
-    if (bytes === undefined) yield { line, problem: tooLong };
-    else if (!isBlank(bytes)) for (const item of read(bytes, line)) yield item;
-  }
+  yield* mapChunks(recordsOf(input.chunks()), function* (records) {
+    for (const { bytes, number: line } of records) {
+      if (bytes === undefined) yield { line, problem: tooLong };
+      else if (!isBlank(bytes)) for (const item of read(bytes, line)) yield item;
+    }
+  });
 }

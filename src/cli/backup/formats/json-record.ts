@@ -125,7 +125,7 @@ function readExported(
       `line ${line} has export format ${format}, which needs a newer release`,
     );
   }
-  const entry = entryFromFields({ ...fields, version });
+  const entry = entryFromFields(version === fields['version'] ? fields : { ...fields, version });
   if (typeof entry === 'string') return entry;
   for (const name of Object.keys(fields)) {
     if (quorateFields.includes(name) || fields[name] === null) continue;

@@ -66,11 +66,13 @@ function mayBeLegacy(head: string): boolean {
 async function surveyKeys(input: ImportInput, prefixes: readonly Uint8Array[]): Promise<KeySurvey> {
   await input.allowRereading();
   const survey = new KeySurvey(prefixes);
-  for await (const { bytes } of recordsOf(input.chunks())) {
-    const fields = parseRecord(bytes);
-    if (typeof fields === 'string') continue;
-    const entry = entryFromFields(fields);
-    if (typeof entry !== 'string') survey.add(fields, entry);
+  for await (const records of recordsOf(input.chunks())) {
+    for (const { bytes } of records) {
+      const fields = parseRecord(bytes);
+      if (typeof fields === 'string') continue;
+      const entry = entryFromFields(fields);
+      if (typeof entry !== 'string') survey.add(fields, entry);
+    }
   }
   return survey;
 }

@@ -1,3 +1,5 @@
+import { type Chunked, mapChunks } from './chunked.ts';
+
 /** One line of input, without its line feed. */
 export interface FileLine {
   /** Counted from 1. */
@@ -19,7 +21,7 @@ export const lineFeed = 0x0a;
  * Splits a stream into lines in bounded memory. Only a line feed ends a line, whereas Node's
  * readline also splits at characters that JSON does not escape.
  */
-export async function* linesOf(chunks: AsyncIterable<Buffer>): AsyncIterable<FileLine> {
+export async function* linesOf(chunks: AsyncIterable<Buffer>): Chunked<FileLine> {
   let parts: Buffer[] = [];
   let length = 0;
   let number = 0;
@@ -29,13 +31,13 @@ export async function* linesOf(chunks: AsyncIterable<Buffer>): AsyncIterable<Fil
     if (length <= recordBytesMax) parts.push(part);
   };
   const take = (isComplete: boolean): FileLine => {
-    const bytes = length <= recordBytesMax ? Buffer.concat(parts) : undefined;
+    const bytes = length <= recordBytesMax ? join(parts) : undefined;
     nextOffset += length + (isComplete ? 1 : 0);
     parts = [];
     length = 0;
     return { number: ++number, bytes, nextOffset, isComplete };
   };
-  for await (const chunk of chunks) {
+  yield* mapChunks(chunks, function* (chunk) {
     let start = 0;
     for (let end = chunk.indexOf(lineFeed); end !== -1; end = chunk.indexOf(lineFeed, start)) {
       add(chunk.subarray(start, end));
@@ -43,8 +45,13 @@ export async function* linesOf(chunks: AsyncIterable<Buffer>): AsyncIterable<Fil
       start = end + 1;
     }
     add(chunk.subarray(start));
-  }
-  if (length > 0) yield take(false);
+  });
+  if (length > 0) yield [take(false)];
+}
+
+/** Concatenates buffers, without copying a single one. */
+function join(parts: readonly Buffer[]): Buffer {
+  return (parts.length === 1 ? parts[0] : undefined) ?? Buffer.concat(parts);
 }
 
 /** The text of one JSON record, and its first line. */
@@ -54,21 +61,23 @@ type RecordText = Pick<FileLine, 'number' | 'bytes'>;
  * Splits a stream into JSON records: one on each line, or indented as `jq` prints them. An indented
  * record runs from a bracket alone on its line to the next bracket in the first column.
  */
-export async function* recordsOf(chunks: AsyncIterable<Buffer>): AsyncIterable<RecordText> {
+export async function* recordsOf(chunks: AsyncIterable<Buffer>): Chunked<RecordText> {
   let open: IndentedRecord | undefined;
-  for await (const line of linesOf(chunks)) {
-    const first = String.fromCharCode(line.bytes?.[0] ?? 0);
-    if ('{['.includes(first)) {
-      // The previous record lacks its closing bracket.
-      if (open) yield open;
-      open = isBlank(line.bytes?.subarray(1)) ? new IndentedRecord(line.number) : undefined;
+  yield* mapChunks(linesOf(chunks), function* (lines) {
+    for (const line of lines) {
+      const first = String.fromCharCode(line.bytes?.[0] ?? 0);
+      if (first === '{' || first === '[') {
+        // The previous record lacks its closing bracket.
+        if (open) yield open;
+        open = isBlank(line.bytes, 1) ? new IndentedRecord(line.number) : undefined;
+      }
+      open?.add(line.bytes);
+      if (open && !'}]'.includes(first)) continue;
+      yield open ?? line;
+      open = undefined;
     }
-    open?.add(line.bytes);
-    if (open && !'}]'.includes(first)) continue;
-    yield open ?? line;
-    open = undefined;
-  }
-  if (open) yield open;
+  });
+  if (open) yield [open];
 }
 
 class IndentedRecord implements RecordText {
@@ -90,9 +99,11 @@ class IndentedRecord implements RecordText {
   }
 }
 
-/** Whether a line has only whitespace. */
-export function isBlank(bytes: Buffer | undefined): boolean {
-  return bytes?.every(isWhitespace) === true;
+/** Whether a line has only whitespace from `start` on. */
+export function isBlank(bytes: Buffer | undefined, start = 0): boolean {
+  if (bytes === undefined) return false;
+  for (let at = start; at < bytes.length; at++) if (!isWhitespace(bytes[at])) return false;
+  return true;
 }
 
 export function isWhitespace(byte: number | undefined): boolean {

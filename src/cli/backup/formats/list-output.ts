@@ -4,6 +4,7 @@
  */
 import { decodeText } from '../../../base/bytes.ts';
 import type { ImportedEntry } from '../../../client/transport/responses.ts';
+import { type Chunked, mapChunks } from './chunked.ts';
 import {
   type ImportItem,
   itemOf,
@@ -21,14 +22,16 @@ export const tableRow = /^(\S.{23,}?) {2}(.*)$/s;
 export const alteredValue =
   /\\[ntr]|\\x[0-9a-f]{2}|(^|\t)hex:[0-9a-f]*(\t|$)|… \(\d+ characters\)$/m;
 
-export async function* readListOutput(
+export function readListOutput(
   chunks: AsyncIterable<Buffer>,
   { warn }: ReadContext,
-): AsyncIterable<ImportItem> {
+): Chunked<ImportItem> {
   warn('every value is imported as text without expiry; list -o json preserves both');
-  for await (const { bytes, number } of linesOf(chunks)) {
-    if (!isBlank(bytes)) yield itemOf(number, bytes === undefined ? tooLong : readRow(bytes));
-  }
+  return mapChunks(linesOf(chunks), function* (lines) {
+    for (const { bytes, number } of lines) {
+      if (!isBlank(bytes)) yield itemOf(number, bytes === undefined ? tooLong : readRow(bytes));
+    }
+  });
 }
 
 function readRow(bytes: Buffer): ImportedEntry | string {
