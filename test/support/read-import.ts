@@ -1,4 +1,5 @@
 import { writeFileSync } from 'node:fs';
+import { elementsOf } from '../../src/cli/backup/formats/chunked.ts';
 import { ImportReport } from '../../src/cli/backup/import-report.ts';
 import { ImportSource, type SourceOptions } from '../../src/cli/backup/import-source.ts';
 import { textOf } from '../../src/cli/framework/key-value-output.ts';
@@ -15,11 +16,10 @@ export async function readImport(
   const said: string[] = [];
   const report = new ImportReport((line) => said.push(line));
   const entries: ImportedEntry[] = [];
-  for await (const items of new ImportSource(path, { nowMs: 1_000, ...options }, report).items()) {
-    for (const item of items) {
-      if ('problem' in item) report.reject(item.line, item.problem);
-      else entries.push(item.entry);
-    }
+  const source = new ImportSource(path, { nowMs: 1_000, ...options }, report);
+  for await (const item of elementsOf(source.items())) {
+    if ('problem' in item) report.reject(item.line, item.problem);
+    else entries.push(item.entry);
   }
   const values = Object.fromEntries(
     entries.map(({ key, value }) => [formatKey(key), value && textOf(value)]),

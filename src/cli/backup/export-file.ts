@@ -14,6 +14,7 @@ import type { EntryResult, ImportedEntry } from '../../client/transport/response
 import type { KeySpelling } from '../../server/config/key-spelling.ts';
 import { entryFromFields, type Fields } from '../framework/entry-line.ts';
 import { usageError } from '../framework/exit-code.ts';
+import { elementsOf } from './formats/chunked.ts';
 import { ExportTotals, isEdited } from './formats/export-format.ts';
 import { parseRecord } from './formats/json-record.ts';
 import { isBlank, linesOf } from './formats/lines.ts';
@@ -137,23 +138,22 @@ async function scan(path: string): Promise<{ written: Written; isComplete: boole
   const all = new ExportTotals();
   const corrupt = (reason: string) => refused(path, `cannot be resumed, because ${reason}`);
   let hasTotal = false;
-  for await (const lines of linesOf(createReadStream(path))) {
-    for (const { bytes, isComplete, nextOffset, number } of lines) {
-      if (!isComplete) return { written, isComplete };
-      if (isBlank(bytes)) continue;
-      const fields = parseRecord(bytes);
-      if (typeof fields === 'string') throw corrupt(`line ${number} is damaged: ${fields}`);
-      all.add(fields);
-      hasTotal ||= 'total' in fields;
-      if (hasTotal) continue;
-      const entry = verifiedEntry(fields);
-      if (typeof entry === 'string') throw corrupt(`line ${number} is damaged: ${entry}`);
-      written.totals.add(fields);
-      written.lines++;
-      written.bytes = nextOffset;
-      written.lastLine = `${bytes}\n`;
-      written.lastKey = entry.key;
-    }
+  const lines = elementsOf(linesOf(createReadStream(path)));
+  for await (const { bytes, isComplete, nextOffset, number } of lines) {
+    if (!isComplete) return { written, isComplete };
+    if (isBlank(bytes)) continue;
+    const fields = parseRecord(bytes);
+    if (typeof fields === 'string') throw corrupt(`line ${number} is damaged: ${fields}`);
+    all.add(fields);
+    hasTotal ||= 'total' in fields;
+    if (hasTotal) continue;
+    const entry = verifiedEntry(fields);
+    if (typeof entry === 'string') throw corrupt(`line ${number} is damaged: ${entry}`);
+    written.totals.add(fields);
+    written.lines++;
+    written.bytes = nextOffset;
+    written.lastLine = `${bytes}\n`;
+    written.lastKey = entry.key;
   }
   if (hasTotal && all.problem !== undefined) throw corrupt(all.problem);
   // Exports of earlier releases have no total.

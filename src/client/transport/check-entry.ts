@@ -1,6 +1,5 @@
 import { keyBytesMax, valueBytesMax } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
-import { isThresholdVersion, parseVersion } from '../../model/version.ts';
 import { entryFromWire } from '../../wire/entry-proto.ts';
 import { checkEncodedJson } from '../../wire/value-size.ts';
 import { type ImportedEntry, importedEntry } from './responses.ts';
@@ -8,6 +7,7 @@ import { type ImportedEntry, importedEntry } from './responses.ts';
 /**
  * Applies a node's checks to an entry without a cluster.
  *
+ * @param entry its version must be one that `parseVersion` accepts.
  * @param isNewValue whether the limits of a put apply, which are stricter than those of a restore.
  * @returns why a node would reject the entry, if it would.
  */
@@ -32,11 +32,10 @@ function isEncodable(content: string | Uint8Array): boolean {
 
 /** Accepts the common entry, short text that never expires, without converting it to bytes. */
 function isPlainlyValid(entry: ImportedEntry): boolean {
-  const { key, value, writeTimeMs = -1, expireTimeMs } = entry;
+  const { key, value, version, writeTimeMs = -1, expireTimeMs } = entry;
   if (value?.kind !== 'text' || expireTimeMs !== undefined || key.length === 0) return false;
   // A UTF-16 code unit takes at most three bytes in UTF-8.
   if (key.length * 3 > keyBytesMax || value.text.length * 3 > valueBytesMax) return false;
-  const version = parseVersion(entry.version);
-  if (version === undefined || isThresholdVersion(version)) return false;
-  return version.number === undefined || writeTimeMs >= 0;
+  // A `!` ends the version of a GC threshold, or precedes the number of a conditional write.
+  return !version.includes('!') || (!version.endsWith('!') && writeTimeMs >= 0);
 }

@@ -14,3 +14,8 @@ export async function* mapChunks<Chunk, Element>(
 ): Chunked<Element> {
   for await (const chunk of chunks) yield map(chunk);
 }
+
+/** Yields one element at a time, for code that favors simplicity over speed. */
+export async function* elementsOf<Element>(chunks: Chunked<Element>): AsyncIterable<Element> {
+  for await (const chunk of chunks) for (const element of chunk) yield element;
+}

@@ -4,6 +4,7 @@
  * A wrong guess would alter values or merge rows, so the whole input is examined before any of it is
  * imported, and is refused if it fits two dialects that give different results.
  */
+import { elementsOf } from './chunked.ts';
 import { type CsvLayout, isQuotingOptional } from './csv-layout.ts';
 import { columnProblem, rowsOf } from './csv-rows.ts';
 import type { ImportInput } from './import-input.ts';
@@ -70,19 +71,17 @@ async function survey(input: ImportInput, layout: CsvLayout): Promise<Survey | u
   let quoteLine: number | undefined;
   let backslashLine: number | undefined;
   let listLine: number | undefined;
-  for await (const rows of rowsOf(input.chunks(), layout, { quote: false })) {
-    for (const row of rows) {
-      const { line, role, cells } = row;
-      const pair = [cells[keyIndex], cells[valueIndex]];
-      if (role === 'header' && pair.every(startsWithQuote)) return undefined;
-      if (role !== 'data') continue;
-      const text = pair.join('\t');
-      fitsColumns &&= columnProblem(row, layout) === undefined;
-      hasValidEscapes &&= cells.every((cell = '') => unescapeCell(cell) !== undefined);
-      if (cells.some(startsWithQuote)) quoteLine ??= line;
-      if (text.includes('\\')) backslashLine ??= line;
-      if (alteredValue.test(text)) listLine ??= line;
-    }
+  for await (const row of elementsOf(rowsOf(input.chunks(), layout, { quote: false }))) {
+    const { line, role, cells } = row;
+    const pair = [cells[keyIndex], cells[valueIndex]];
+    if (role === 'header' && pair.every(startsWithQuote)) return undefined;
+    if (role !== 'data') continue;
+    const text = pair.join('\t');
+    fitsColumns &&= columnProblem(row, layout) === undefined;
+    hasValidEscapes &&= cells.every((cell = '') => unescapeCell(cell) !== undefined);
+    if (cells.some(startsWithQuote)) quoteLine ??= line;
+    if (text.includes('\\')) backslashLine ??= line;
+    if (alteredValue.test(text)) listLine ??= line;
   }
   const escapeLine = hasValidEscapes ? backslashLine : undefined;
   // `quorate list -o raw` has no header, and escapes control characters but not backslashes.
@@ -96,10 +95,8 @@ function startsWithQuote(cell = ''): boolean {
 /** Whether every row follows RFC 4180 and matches the columns. */
 async function fitsQuoted(input: ImportInput, layout: CsvLayout): Promise<boolean> {
   try {
-    for await (const rows of rowsOf(input.chunks(), layout, { relaxQuotes: false })) {
-      for (const row of rows) {
-        if (row.role === 'data' && columnProblem(row, layout) !== undefined) return false;
-      }
+    for await (const row of elementsOf(rowsOf(input.chunks(), layout, { relaxQuotes: false }))) {
+      if (row.role === 'data' && columnProblem(row, layout) !== undefined) return false;
     }
     return true;
   } catch (error: unknown) {

@@ -62,9 +62,11 @@ export async function* rowsOf(
     const role = count > skippedRows ? 'data' : count === skippedRows ? 'header' : 'title';
     if (cells.some((cell) => cell?.trim() !== '')) rows.push({ line, cells, role });
     line++;
-    for (const [index, bytes] of record.entries()) {
-      line += countLineBreaks(cells[index] ?? asBuffer(bytes).toString('latin1'));
-    }
+    // Line breaks survive the lossy decoding of a cell that is not UTF-8.
+    const texts = cells.includes(undefined)
+      ? record.map((cell) => asBuffer(cell).toString())
+      : cells;
+    for (const text of texts) line += countLineBreaks(text);
   });
   parser.on('error', () => undefined).resume();
   function* drain(error: unknown): Iterable<readonly Row[]> {
@@ -81,7 +83,7 @@ export function hasLineBreak(cell: string): boolean {
   return cell.includes('\n') || cell.includes('\r');
 }
 
-function countLineBreaks(cell: string): number {
+function countLineBreaks(cell = ''): number {
   return hasLineBreak(cell) ? cell.split(/\r\n|\r|\n/).length - 1 : 0;
 }
 

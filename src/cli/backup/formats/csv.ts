@@ -25,6 +25,7 @@ function* readRows(
   dialect: CsvDialect,
   context: ReadContext,
 ): Iterable<ImportItem> {
+  const hasExpiry = layout.names.some((name) => expiryFields.includes(name));
   for (const row of rows) {
     if (row.role === 'title') context.warn('the lines above the header row are ignored');
     if (row.role !== 'data') continue;
@@ -37,7 +38,7 @@ function* readRows(
     const decoded = dialect === 'escaped' ? unescapeRow(row, layout) : row;
     yield itemOf(
       row.line,
-      typeof decoded === 'string' ? decoded : readRow(decoded, layout, context),
+      typeof decoded === 'string' ? decoded : readRow(decoded, layout, hasExpiry, context),
     );
   }
 }
@@ -72,7 +73,12 @@ function unescapeRow(row: Row, { valueIndex }: CsvLayout): Row | string {
   return cells.includes(undefined) ? 'it has an unknown backslash escape' : { ...row, cells };
 }
 
-function readRow(row: Row, layout: CsvLayout, context: ReadContext): ImportedEntry | string {
+function readRow(
+  row: Row,
+  layout: CsvLayout,
+  hasExpiry: boolean,
+  context: ReadContext,
+): ImportedEntry | string {
   const { cells, line } = row;
   const { header, names, keyIndex, valueIndex } = layout;
   const problem = cells.includes(undefined) ? notUtf8 : columnProblem(row, layout);
@@ -83,6 +89,6 @@ function readRow(row: Row, layout: CsvLayout, context: ReadContext): ImportedEnt
   if (key !== key.trim() || text !== text.trim()) {
     context.warn(`spaces around keys and values are kept, the first on line ${line}`, 'spaces');
   }
-  const expiry = readExpiry((name) => cells[names.indexOf(name)], context);
+  const expiry = hasExpiry ? readExpiry((name) => cells[names.indexOf(name)], context) : undefined;
   return typeof expiry === 'string' ? expiry : newEntry(key, { kind: 'text', text }, expiry);
 }

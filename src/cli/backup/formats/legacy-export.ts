@@ -11,6 +11,7 @@ import { byteOrderedPartitioner, hashPartitioner } from '../../../model/partitio
 import { formatKey } from '../../../server/config/key-spelling.ts';
 import { mapLegacyKey } from '../../../server/config/legacy-keys.ts';
 import { entryFromFields, type Fields, formerTextPrefix } from '../../framework/entry-line.ts';
+import { elementsOf } from './chunked.ts';
 import { hasChecksum } from './export-format.ts';
 import type { ImportInput } from './import-input.ts';
 import { type ImportRecord, keyBytes, type ReadContext } from './import-item.ts';
@@ -66,13 +67,11 @@ function mayBeLegacy(head: string): boolean {
 async function surveyKeys(input: ImportInput, prefixes: readonly Uint8Array[]): Promise<KeySurvey> {
   await input.allowRereading();
   const survey = new KeySurvey(prefixes);
-  for await (const records of recordsOf(input.chunks())) {
-    for (const { bytes } of records) {
-      const fields = parseRecord(bytes);
-      if (typeof fields === 'string') continue;
-      const entry = entryFromFields(fields);
-      if (typeof entry !== 'string') survey.add(fields, entry);
-    }
+  for await (const { bytes } of elementsOf(recordsOf(input.chunks()))) {
+    const fields = parseRecord(bytes);
+    if (typeof fields === 'string') continue;
+    const entry = entryFromFields(fields);
+    if (typeof entry !== 'string') survey.add(fields, entry);
   }
   return survey;
 }

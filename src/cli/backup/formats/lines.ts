@@ -63,21 +63,26 @@ type RecordText = Pick<FileLine, 'number' | 'bytes'>;
  */
 export async function* recordsOf(chunks: AsyncIterable<Buffer>): Chunked<RecordText> {
   let open: IndentedRecord | undefined;
-  yield* mapChunks(linesOf(chunks), function* (lines) {
+  function* group(lines: Iterable<FileLine>): Iterable<RecordText> {
     for (const line of lines) {
       const first = String.fromCharCode(line.bytes?.[0] ?? 0);
-      if (first === '{' || first === '[') {
-        // The previous record lacks its closing bracket.
-        if (open) yield open;
-        open = isBlank(line.bytes, 1) ? new IndentedRecord(line.number) : undefined;
-      }
+      const isOpening = '{['.includes(first);
+      // The previous record lacks its closing bracket.
+      if (isOpening && open) yield open;
+      if (isOpening) open = indentedRecordAt(line);
       open?.add(line.bytes);
       if (open && !'}]'.includes(first)) continue;
       yield open ?? line;
       open = undefined;
     }
-  });
+  }
+  yield* mapChunks(linesOf(chunks), group);
   if (open) yield [open];
+}
+
+/** Starts an indented record if the line's opening bracket stands alone. */
+function indentedRecordAt({ bytes, number }: FileLine): IndentedRecord | undefined {
+  return isBlank(bytes, 1) ? new IndentedRecord(number) : undefined;
 }
 
 class IndentedRecord implements RecordText {
