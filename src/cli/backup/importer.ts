@@ -4,6 +4,7 @@ import type { ImportMode, NodeClient } from '../../client/transport/node-client.
 import { type Clock, sleep } from '../../runtime/clock.ts';
 import { formatKey, type KeySpelling } from '../../server/config/key-spelling.ts';
 import { describeError, type ExitCode, exitCodes, usageError } from '../framework/exit-code.ts';
+import { BatchSize } from './batch-size.ts';
 import type { Chunked } from './formats/chunked.ts';
 import { type ImportItem, type ImportRecord, keyBytes, noVersion } from './formats/import-item.ts';
 import type { ImportReport } from './import-report.ts';
@@ -22,10 +23,8 @@ interface Batch {
   asNew: boolean;
 }
 
-const batchRecordsMax = 256;
-/** A new write may need a Paxos round, and larger bursts delay a busy node's heartbeats. */
-const batchNewRecordsMax = 64;
 const batchBytesMax = 512 * 1024;
+/** Over all coordinators. With the largest batches, this is 4,096 records. */
 const batchesInFlightMax = 4;
 const retryMsMax = 15_000;
 const retryDelayMs = 500;
@@ -38,7 +37,7 @@ const accessRemedies: Readonly<Partial<Record<QuorateError['code'], string>>> = 
 };
 
 /**
- * Sends records to a node, a few batches at a time. Records that keep their versions are idempotent,
+ * Sends records to the cluster, a few batches at a time. Records that keep their versions are idempotent,
  * so temporary failures are retried. A batch of new writes is retried only if none was applied.
  */
 export class Importer {
@@ -48,6 +47,7 @@ export class Importer {
   readonly #mode: ImportMode;
   /** Batches that are in flight or have failed, in input order. The promises never reject. */
   readonly #sent = new Map<Batch, Promise<void>>();
+  readonly #batchSize = new BatchSize();
   #batch: Batch = emptyBatch();
   #failure: QuorateError | undefined;
   /** The line of the latest item. More records may follow on the same line. */
@@ -117,9 +117,7 @@ export class Importer {
     batch.records.set(id, record);
     batch.bytes += bytes;
     batch.asNew = asNew;
-    return batch.records.size >= (asNew ? batchNewRecordsMax : batchRecordsMax)
-      ? this.#send()
-      : undefined;
+    return batch.records.size >= this.#batchSize.records ? this.#send() : undefined;
   }
 
   #isPending(id: string): boolean {
@@ -169,18 +167,21 @@ export class Importer {
     const entries = records.map(({ entry }) => entry);
     const endMs = clock.monotonicMs() + retryMsMax;
     for (;;) {
+      const startMs = clock.monotonicMs();
       try {
         const outcomes = await client.importEntries(
           entries,
           { asNew, overwrite, dryRun },
           (warning) => this.#warnOnce(warning),
         );
+        this.#batchSize.addSuccess(records.length, clock.monotonicMs() - startMs);
         for (const [index, record] of records.entries()) {
           report.count(record, outcomes[index] ?? 'ahead-of-clock');
         }
         return;
       } catch (thrown: unknown) {
         const error = QuorateError.from(thrown);
+        this.#batchSize.addFailure(error);
         const mayRetry = error.mayHaveApplied ? !asNew : error.retryable;
         if (!mayRetry || clock.monotonicMs() >= endMs) return this.#bisect(records, asNew, error);
         await sleep(clock, retryDelayMs);

@@ -16,6 +16,7 @@ import { ImportSource, type SourceOptions } from '../../../src/cli/backup/import
 import { Importer } from '../../../src/cli/backup/importer.ts';
 import type { ImportMode, ImportOutcome } from '../../../src/client/transport/node-client.ts';
 import type { EntryResult, ImportedEntry } from '../../../src/client/transport/responses.ts';
+import { sleep } from '../../../src/runtime/clock.ts';
 import { temporaryFolder } from '../../support/processes.ts';
 import { SimulatedHost, SimulatedTime } from '../../support/simulated-time.ts';
 
@@ -181,6 +182,42 @@ describe('an import', () => {
       sent.map(({ key }) => key),
       keys,
     );
+  });
+
+  it('grows its batches to 1,024 records, with at most 4,096 in flight', async () => {
+    await exported(12_000);
+    const sizes: number[] = [];
+    let [inFlight, inFlightMax] = [0, 0];
+    answer = async (entries) => {
+      sizes.push(entries.length);
+      inFlight += entries.length;
+      inFlightMax = Math.max(inFlightMax, inFlight);
+      await sleep(new SimulatedHost(time), 100);
+      inFlight -= entries.length;
+      return entries.map(() => 'stored');
+    };
+    assert.equal((await run()).counts.stored, 12_000);
+    assert.deepEqual([sizes[0], Math.max(...sizes)], [64, 1_024]);
+    assert.ok(inFlightMax <= 4_096, String(inFlightMax));
+  });
+
+  it('keeps its batches small while the node is slow', async () => {
+    await exported(1_000);
+    answer = async (entries) => {
+      assert.ok(entries.length <= 64);
+      await sleep(new SimulatedHost(time), 600);
+      return entries.map(() => 'stored');
+    };
+    assert.equal((await run()).counts.stored, 1_000);
+  });
+
+  it('treats the text and the bytes of a key as the same key', async () => {
+    const keys = ['é', 'hex:e9', 'hex:c3a9'];
+    const record = { tombstone: false, kind: 'text', value: 'v' };
+    writeFileSync(path, keys.map((key) => JSON.stringify({ key, ...record })).join('\n'));
+    await run();
+    assert.equal(modes.length, 2);
+    assert.match(said.join(), /line 3 repeats the key é/);
   });
 
   it('reports invalid lines by number and stores the others', async () => {

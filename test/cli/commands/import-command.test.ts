@@ -18,8 +18,10 @@ it('quorate import reports where to resume when interrupted in a console', async
   );
   writeFileSync(path, lines.join('\n'));
   const interruption = new AbortController();
+  let linesDone = 0;
   const importEntries = async (entries: readonly ImportedEntry[]) => {
-    if (entries[0]?.key === 'k1024') interruption.abort();
+    if (entries.some(({ key }) => key === 'k1024')) interruption.abort();
+    if (!interruption.signal.aborted) linesDone += entries.length;
     return entries.map(() => 'stored');
   };
   const said: string[] = [];
@@ -34,8 +36,6 @@ it('quorate import reports where to resume when interrupted in a console', async
   const init = { commands: [importCommand], hints: [], session, settings: {}, isConsole: true };
   await assert.rejects(runWords(words, init));
   folder.remove();
-  assert.match(
-    said.at(-1) ?? '',
-    /^quorate: interrupted; lines up to 1024 are done: .* --from-line 1025 /,
-  );
+  const advice = `lines up to ${linesDone} are done: .* --from-line ${linesDone + 1} `;
+  assert.match(said.at(-1) ?? '', new RegExp(`^quorate: interrupted; ${advice}`));
 });
