@@ -230,6 +230,12 @@ export class Channel {
     this.#client.close();
   }
 
+  /** Closes the socket too, so that a call to an unresponsive node cannot keep the process alive. */
+  destroy(): void {
+    this.close();
+    this.#watchdog.destroySocket();
+  }
+
   /** A disconnected gRPC channel stays idle until a call makes it reconnect. */
   get #isSpent(): boolean {
     if (!this.#isSingleUse) return false;

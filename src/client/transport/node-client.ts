@@ -326,6 +326,11 @@ export class NodeClient {
     this.#channel.close();
   }
 
+  /** As {@link close}, but does not wait for the node to end the calls in flight. */
+  destroy(): void {
+    this.#channel.destroy();
+  }
+
   async #callForKey<Result extends KeyCallResult>(
     kind: OutgoingRequest['kind'],
     key: WireKeySpelling,

@@ -41,6 +41,11 @@ export class SocketWatchdog {
     if (this.#openCalls > 0) this.#scheduleCheck(0);
   }
 
+  /** Closes the connection without waiting for its calls. */
+  destroySocket(): void {
+    this.#socket?.destroy();
+  }
+
   /** Monitors the connection until the gRPC call reports its status. */
   watch(call: EventEmitter): void {
     if (this.#openCalls++ === 0) this.#scheduleCheck(0);
