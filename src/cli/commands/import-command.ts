@@ -1,5 +1,7 @@
+import { NodeClient } from '../../client/transport/node-client.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
+import { CoordinatorPool } from '../backup/coordinator-pool.ts';
 import { inputFlags } from '../backup/formats/import-flags.ts';
 import { ImportReport } from '../backup/import-report.ts';
 import type { ImportSource } from '../backup/import-source.ts';
@@ -50,9 +52,19 @@ export const importCommand = defineCommand({
       printRows(session, args.output, await verify(job, report));
       return report.exitCode;
     }
-    return session.askOne(args, async (client) => {
+    return session.askOne(args, async (first, otherAddresses = []) => {
+      const open = (address: string): NodeClient =>
+        new NodeClient(address, {
+          ...first.credentials,
+          timeoutMs: args.timeout,
+          isSingleUse: true,
+        });
+      const client = new CoordinatorPool(
+        { clock, first, open },
+        session.isConsole ? [] : otherAddresses,
+      );
       const importer = new Importer({ clock, client, report, say }, args);
-      await store(job, importer);
+      await store(job, importer).finally(() => client.close());
       const isNew = args.asNew || report.isUnversioned;
       printRows(
         session,

@@ -66,6 +66,12 @@ export class CoordinatorSelector<Client extends Connectable = NodeClient> {
     return this.#nodes.length > 1;
   }
 
+  /** The addresses of the target's nodes other than the coordinator. */
+  get otherAddresses(): readonly string[] {
+    const addresses = new Set(this.#nodes.map(({ address }) => address));
+    return [...addresses].filter((address) => address !== this.#current?.node.address);
+  }
+
   /**
    * Runs a request on the coordinator. Retries on another node only if the error is specific to the
    * coordinator and the request was definitely not applied.

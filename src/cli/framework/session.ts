@@ -34,7 +34,7 @@ export interface Session {
    * Runs a request on one node without retrying, for node-local data or a stream. The CLI names the
    * node if the target has several.
    */
-  askOne<Result>(args: ClientArgs, call: NodeAction<Result>): Promise<Result>;
+  askOne<Result>(args: ClientArgs, call: SingleNodeAction<Result>): Promise<Result>;
 }
 
 /** Starts every warning on stderr. */
@@ -51,6 +51,12 @@ export interface ClientArgs extends TargetArgs {
 }
 
 export type NodeAction<Result> = (client: NodeClient) => Promise<Result>;
+
+/** An action that may also receive the addresses of the target's other nodes. */
+type SingleNodeAction<Result> = (
+  client: NodeClient,
+  otherAddresses?: readonly string[],
+) => Promise<Result>;
 
 /** The CLI's session, in which each command opens its own connection. */
 export const commandLineSession: Session = {
@@ -73,9 +79,10 @@ export const commandLineSession: Session = {
       if (hasOtherNodes && failed.length === 0) say(`quorate: asking ${nameOf(to)}`);
       else reportFailover(failed, to, hasOtherNodes);
     };
-    return withCoordinator(args, reportNode, async (coordinator) =>
-      call((await coordinator.connect(args.timeout)).within(args.timeout)),
-    );
+    return withCoordinator(args, reportNode, async (coordinator) => {
+      const client = await coordinator.connect(args.timeout);
+      return call(client.within(args.timeout), coordinator.otherAddresses);
+    });
   },
 };
 
