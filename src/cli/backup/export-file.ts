@@ -14,6 +14,7 @@ import type { EntryResult, ImportedEntry } from '../../client/transport/response
 import type { KeySpelling } from '../../server/config/key-spelling.ts';
 import { entryFromFields, type Fields } from '../framework/entry-line.ts';
 import { usageError } from '../framework/exit-code.ts';
+import { elementsOf } from './formats/chunked.ts';
 import { ExportTotals, isEdited } from './formats/export-format.ts';
 import { parseRecord } from './formats/json-record.ts';
 import { isBlank, linesOf } from './formats/lines.ts';
@@ -137,7 +138,8 @@ async function scan(path: string): Promise<{ written: Written; isComplete: boole
   const all = new ExportTotals();
   const corrupt = (reason: string) => refused(path, `cannot be resumed, because ${reason}`);
   let hasTotal = false;
-  for await (const { bytes, isComplete, nextOffset, number } of linesOf(createReadStream(path))) {
+  const lines = elementsOf(linesOf(createReadStream(path)));
+  for await (const { bytes, isComplete, nextOffset, number } of lines) {
     if (!isComplete) return { written, isComplete };
     if (isBlank(bytes)) continue;
     const fields = parseRecord(bytes);

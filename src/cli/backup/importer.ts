@@ -2,8 +2,10 @@ import { bytesToMapKey } from '../../base/bytes.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { ImportMode, NodeClient } from '../../client/transport/node-client.ts';
 import { type Clock, sleep } from '../../runtime/clock.ts';
-import { formatKey } from '../../server/config/key-spelling.ts';
+import { formatKey, type KeySpelling } from '../../server/config/key-spelling.ts';
 import { describeError, type ExitCode, exitCodes, usageError } from '../framework/exit-code.ts';
+import { BatchSize } from './batch-size.ts';
+import type { Chunked } from './formats/chunked.ts';
 import { type ImportItem, type ImportRecord, keyBytes, noVersion } from './formats/import-item.ts';
 import type { ImportReport } from './import-report.ts';
 
@@ -21,10 +23,8 @@ interface Batch {
   asNew: boolean;
 }
 
-const batchRecordsMax = 256;
-/** A new write may need a Paxos round, and larger bursts delay a busy node's heartbeats. */
-const batchNewRecordsMax = 64;
 const batchBytesMax = 512 * 1024;
+/** Over all coordinators. With the largest batches, this is 4,096 records. */
 const batchesInFlightMax = 4;
 const retryMsMax = 15_000;
 const retryDelayMs = 500;
@@ -37,7 +37,7 @@ const accessRemedies: Readonly<Partial<Record<QuorateError['code'], string>>> = 
 };
 
 /**
- * Sends records to a node, a few batches at a time. Records that keep their versions are idempotent,
+ * Sends records to the cluster, a few batches at a time. Records that keep their versions are idempotent,
  * so temporary failures are retried. A batch of new writes is retried only if none was applied.
  */
 export class Importer {
@@ -47,6 +47,7 @@ export class Importer {
   readonly #mode: ImportMode;
   /** Batches that are in flight or have failed, in input order. The promises never reject. */
   readonly #sent = new Map<Batch, Promise<void>>();
+  readonly #batchSize = new BatchSize();
   #batch: Batch = emptyBatch();
   #failure: QuorateError | undefined;
   /** The line of the latest item. More records may follow on the same line. */
@@ -59,13 +60,18 @@ export class Importer {
   }
 
   /** Imports the items. If the cluster fails, it stops early and sets `problem`. */
-  async run(items: AsyncIterable<ImportItem>, onItem: () => void): Promise<void> {
-    for await (const item of items) {
-      this.#line = item.line;
-      if ('problem' in item) this.#components.report.reject(item.line, item.problem);
-      else await this.#add(item);
-      if (this.#failure !== undefined) break;
-      onItem();
+  async run(chunks: Chunked<ImportItem>, onItem: () => void): Promise<void> {
+    reading: for await (const items of chunks) {
+      for (const item of items) {
+        this.#line = item.line;
+        if ('problem' in item) this.#components.report.reject(item.line, item.problem);
+        else {
+          const waiting = this.#add(item);
+          if (waiting !== undefined) await waiting;
+        }
+        if (this.#failure !== undefined) break reading;
+        onItem();
+      }
     }
     await this.#flush();
     if (this.#failure !== undefined) this.#reportFailure(this.#failure);
@@ -85,24 +91,33 @@ export class Importer {
     return first?.line ?? this.#line;
   }
 
-  async #add(record: ImportRecord): Promise<void> {
+  /** @returns a promise only if the caller must wait, which few records require. */
+  #add(record: ImportRecord): Promise<void> | undefined {
     const { key, value } = record.entry;
     const asNew = this.#isNew(record);
-    const id = bytesToMapKey(keyBytes(key));
-    // Concurrent writes of one key would be applied in any order.
-    if (this.#isPending(id)) {
-      if (asNew) this.#warnOfRepeat(record);
-      await this.#flush();
-    }
+    const id = idOf(key);
     const content = value?.kind === 'bytes' ? value.bytes : value?.text;
     const bytes = id.length + Buffer.byteLength(content ?? '');
-    if (this.#batch.asNew !== asNew || this.#batch.bytes + bytes > batchBytesMax)
-      await this.#send();
-    this.#batch.records.set(id, record);
-    this.#batch.bytes += bytes;
-    this.#batch.asNew = asNew;
-    if (this.#batch.records.size >= (asNew ? batchNewRecordsMax : batchRecordsMax))
-      await this.#send();
+    // Concurrent writes of one key would be applied in any order.
+    const isRepeat = this.#isPending(id);
+    const isFitting = this.#batch.asNew === asNew && this.#batch.bytes + bytes <= batchBytesMax;
+    if (isFitting && !isRepeat) return this.#append(id, record, bytes, asNew);
+    if (isRepeat && asNew) this.#warnOfRepeat(record);
+    const room = isRepeat ? this.#flush() : this.#send();
+    return room.then(() => this.#append(id, record, bytes, asNew));
+  }
+
+  #append(
+    id: string,
+    record: ImportRecord,
+    bytes: number,
+    asNew: boolean,
+  ): Promise<void> | undefined {
+    const batch = this.#batch;
+    batch.records.set(id, record);
+    batch.bytes += bytes;
+    batch.asNew = asNew;
+    return batch.records.size >= this.#batchSize.records ? this.#send() : undefined;
   }
 
   #isPending(id: string): boolean {
@@ -152,18 +167,21 @@ export class Importer {
     const entries = records.map(({ entry }) => entry);
     const endMs = clock.monotonicMs() + retryMsMax;
     for (;;) {
+      const startMs = clock.monotonicMs();
       try {
         const outcomes = await client.importEntries(
           entries,
           { asNew, overwrite, dryRun },
           (warning) => this.#warnOnce(warning),
         );
+        this.#batchSize.addSuccess(records.length, clock.monotonicMs() - startMs);
         for (const [index, record] of records.entries()) {
           report.count(record, outcomes[index] ?? 'ahead-of-clock');
         }
         return;
       } catch (thrown: unknown) {
         const error = QuorateError.from(thrown);
+        this.#batchSize.addFailure(error);
         const mayRetry = error.mayHaveApplied ? !asNew : error.retryable;
         if (!mayRetry || clock.monotonicMs() >= endMs) return this.#bisect(records, asNew, error);
         await sleep(clock, retryDelayMs);
@@ -201,6 +219,12 @@ export class Importer {
     this.problem =
       error.retryable || error.mayHaveApplied ? exitCodes.retryable : exitCodes.refused;
   }
+}
+
+/** The bytes of a key as a map key. ASCII text needs no conversion. */
+function idOf(key: KeySpelling): string {
+  const isAscii = typeof key === 'string' && !/[\u0080-\uffff]/.test(key);
+  return isAscii ? key : bytesToMapKey(keyBytes(key));
 }
 
 function emptyBatch(): Batch {

@@ -1,5 +1,7 @@
+import { NodeClient } from '../../client/transport/node-client.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { SystemClock } from '../../runtime/system-clock.ts';
+import { CoordinatorPool } from '../backup/coordinator-pool.ts';
 import { inputFlags } from '../backup/formats/import-flags.ts';
 import { ImportReport } from '../backup/import-report.ts';
 import type { ImportSource } from '../backup/import-source.ts';
@@ -50,9 +52,19 @@ export const importCommand = defineCommand({
       printRows(session, args.output, await verify(job, report));
       return report.exitCode;
     }
-    return session.askOne(args, async (client) => {
+    return session.askOne(args, async (first, otherAddresses = []) => {
+      const open = (address: string): NodeClient =>
+        new NodeClient(address, {
+          ...first.credentials,
+          timeoutMs: args.timeout,
+          isSingleUse: true,
+        });
+      const client = new CoordinatorPool(
+        { clock, first, open },
+        session.isConsole ? [] : otherAddresses,
+      );
       const importer = new Importer({ clock, client, report, say }, args);
-      await store(job, importer);
+      await store(job, importer).finally(() => client.close());
       const isNew = args.asNew || report.isUnversioned;
       printRows(
         session,
@@ -79,11 +91,13 @@ async function verify({ clock, session, source }: Job, report: ImportReport): Pr
   const progress = new ProgressLine({ clock, stream: process.stderr }, 'verify');
   let records = 0;
   try {
-    for await (const item of source.items()) {
-      session.interruption.throwIfAborted();
-      if ('problem' in item) report.reject(item.line, item.problem);
-      else if (!item.isAlias) records++;
-      progress.show(records, 'records', source.progress);
+    for await (const items of source.items()) {
+      for (const item of items) {
+        session.interruption.throwIfAborted();
+        if ('problem' in item) report.reject(item.line, item.problem);
+        else if (!item.isAlias) records++;
+        progress.show(records, 'records', source.progress);
+      }
     }
   } finally {
     progress.close();

@@ -1,3 +1,4 @@
+import { keyBytesMax, valueBytesMax } from '../../base/limits.ts';
 import { QuorateError } from '../../base/quorate-error.ts';
 import { entryFromWire } from '../../wire/entry-proto.ts';
 import { checkEncodedJson } from '../../wire/value-size.ts';
@@ -6,15 +7,16 @@ import { type ImportedEntry, importedEntry } from './responses.ts';
 /**
  * Applies a node's checks to an entry without a cluster.
  *
+ * @param entry its version must be one that `parseVersion` accepts.
  * @param isNewValue whether the limits of a put apply, which are stricter than those of a restore.
  * @returns why a node would reject the entry, if it would.
  */
 export function checkEntry(entry: ImportedEntry, isNewValue: boolean): string | undefined {
   const { key, value } = entry;
-  const texts = [key, value?.kind === 'text' && value.text];
-  if (texts.some((text) => typeof text === 'string' && !text.isWellFormed())) {
+  if (!isEncodable(key) || (value?.kind === 'text' && !isEncodable(value.text))) {
     return 'it has an unpaired surrogate, which UTF-8 cannot encode';
   }
+  if (isPlainlyValid(entry)) return undefined;
   try {
     entryFromWire(importedEntry(entry));
     if (isNewValue && value?.kind === 'json') checkEncodedJson(value.json);
@@ -22,4 +24,18 @@ export function checkEntry(entry: ImportedEntry, isNewValue: boolean): string | 
   } catch (error: unknown) {
     return QuorateError.from(error).message;
   }
+}
+
+function isEncodable(content: string | Uint8Array): boolean {
+  return typeof content !== 'string' || content.isWellFormed();
+}
+
+/** Accepts the common entry, short text that never expires, without converting it to bytes. */
+function isPlainlyValid(entry: ImportedEntry): boolean {
+  const { key, value, version, writeTimeMs = -1, expireTimeMs } = entry;
+  if (value?.kind !== 'text' || expireTimeMs !== undefined || key.length === 0) return false;
+  // A UTF-16 code unit takes at most three bytes in UTF-8.
+  if (key.length * 3 > keyBytesMax || value.text.length * 3 > valueBytesMax) return false;
+  // A `!` ends the version of a GC threshold, or precedes the number of a conditional write.
+  return !version.includes('!') || (!version.endsWith('!') && writeTimeMs >= 0);
 }

@@ -4,6 +4,7 @@
  * A wrong guess would alter values or merge rows, so the whole input is examined before any of it is
  * imported, and is refused if it fits two dialects that give different results.
  */
+import { elementsOf } from './chunked.ts';
 import { type CsvLayout, isQuotingOptional } from './csv-layout.ts';
 import { columnProblem, rowsOf } from './csv-rows.ts';
 import type { ImportInput } from './import-input.ts';
@@ -70,7 +71,7 @@ async function survey(input: ImportInput, layout: CsvLayout): Promise<Survey | u
   let quoteLine: number | undefined;
   let backslashLine: number | undefined;
   let listLine: number | undefined;
-  for await (const row of rowsOf(input.chunks(), layout, { quote: false })) {
+  for await (const row of elementsOf(rowsOf(input.chunks(), layout, { quote: false }))) {
     const { line, role, cells } = row;
     const pair = [cells[keyIndex], cells[valueIndex]];
     if (role === 'header' && pair.every(startsWithQuote)) return undefined;
@@ -94,7 +95,7 @@ function startsWithQuote(cell = ''): boolean {
 /** Whether every row follows RFC 4180 and matches the columns. */
 async function fitsQuoted(input: ImportInput, layout: CsvLayout): Promise<boolean> {
   try {
-    for await (const row of rowsOf(input.chunks(), layout, { relaxQuotes: false })) {
+    for await (const row of elementsOf(rowsOf(input.chunks(), layout, { relaxQuotes: false }))) {
       if (row.role === 'data' && columnProblem(row, layout) !== undefined) return false;
     }
     return true;

@@ -1,20 +1,32 @@
 /** Reads delimited text, such as CSV and TSV. Every value is text. */
 import { quote } from '../../../base/quote.ts';
 import type { ImportedEntry } from '../../../client/transport/responses.ts';
+import { type Chunked, mapChunks } from './chunked.ts';
 import { type CsvDialect, escapedNull, unescapeCell } from './csv-dialect.ts';
 import type { CsvLayout } from './csv-layout.ts';
-import { columnProblem, type Row, rowsOf } from './csv-rows.ts';
+import { columnProblem, hasLineBreak, type Row, rowsOf } from './csv-rows.ts';
 import { expiryFields, readExpiry } from './expiry.ts';
 import { type ImportItem, itemOf, newEntry, notUtf8, type ReadContext } from './import-item.ts';
 
-export async function* readCsv(
+export function readCsv(
   chunks: AsyncIterable<Buffer>,
   layout: CsvLayout,
   dialect: CsvDialect,
   context: ReadContext,
-): AsyncIterable<ImportItem> {
+): Chunked<ImportItem> {
   warnOfColumns(layout, context);
-  for await (const row of rowsOf(chunks, layout, dialect === 'quoted' ? {} : { quote: false })) {
+  const rows = rowsOf(chunks, layout, dialect === 'quoted' ? {} : { quote: false });
+  return mapChunks(rows, (chunk) => readRows(chunk, layout, dialect, context));
+}
+
+function* readRows(
+  rows: Iterable<Row>,
+  layout: CsvLayout,
+  dialect: CsvDialect,
+  context: ReadContext,
+): Iterable<ImportItem> {
+  const hasExpiry = layout.names.some((name) => expiryFields.includes(name));
+  for (const row of rows) {
     if (row.role === 'title') context.warn('the lines above the header row are ignored');
     if (row.role !== 'data') continue;
     if (row.cells.some((cell = '') => mayHideRows(cell, layout.delimiter))) {
@@ -26,7 +38,7 @@ export async function* readCsv(
     const decoded = dialect === 'escaped' ? unescapeRow(row, layout) : row;
     yield itemOf(
       row.line,
-      typeof decoded === 'string' ? decoded : readRow(decoded, layout, context),
+      typeof decoded === 'string' ? decoded : readRow(decoded, layout, hasExpiry, context),
     );
   }
 }
@@ -49,8 +61,9 @@ function warnOfColumns(
 
 /** Whether a cell of several lines may result from a stray quote. */
 function mayHideRows(cell: string, delimiter: string): boolean {
+  if (!hasLineBreak(cell)) return false;
   const [, ...later] = cell.split(/[\r\n]+/);
-  return later.length > 0 && later.every((line) => line.includes(delimiter));
+  return later.every((line) => line.includes(delimiter));
 }
 
 function unescapeRow(row: Row, { valueIndex }: CsvLayout): Row | string {
@@ -60,7 +73,12 @@ function unescapeRow(row: Row, { valueIndex }: CsvLayout): Row | string {
   return cells.includes(undefined) ? 'it has an unknown backslash escape' : { ...row, cells };
 }
 
-function readRow(row: Row, layout: CsvLayout, context: ReadContext): ImportedEntry | string {
+function readRow(
+  row: Row,
+  layout: CsvLayout,
+  hasExpiry: boolean,
+  context: ReadContext,
+): ImportedEntry | string {
   const { cells, line } = row;
   const { header, names, keyIndex, valueIndex } = layout;
   const problem = cells.includes(undefined) ? notUtf8 : columnProblem(row, layout);
@@ -71,6 +89,6 @@ function readRow(row: Row, layout: CsvLayout, context: ReadContext): ImportedEnt
   if (key !== key.trim() || text !== text.trim()) {
     context.warn(`spaces around keys and values are kept, the first on line ${line}`, 'spaces');
   }
-  const expiry = readExpiry((name) => cells[names.indexOf(name)], context);
+  const expiry = hasExpiry ? readExpiry((name) => cells[names.indexOf(name)], context) : undefined;
   return typeof expiry === 'string' ? expiry : newEntry(key, { kind: 'text', text }, expiry);
 }
