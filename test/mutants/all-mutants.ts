@@ -7,7 +7,7 @@ import {
   type ScenarioPlant,
   scenarioPlants,
 } from './mutants.ts';
-import { procedureMutants } from './procedure-mutants.ts';
+import { importMutants, procedureMutants } from './procedure-mutants.ts';
 import { ringMutants } from './ring-mutants.ts';
 import { storageMutants, storageScenarioMutants } from './storage-mutants.ts';
 import { watchMutants, watchScenarioPlants } from './watch-mutants.ts';
@@ -30,6 +30,7 @@ export const scenarioMutants: readonly ScenarioPlant[] = [
   ...scenarioPlants,
   ...watchScenarioPlants,
   ...ringMutants,
+  ...importMutants,
   ...listScenarioPlants,
   ...livenessScenarioMutants,
   ...storageScenarioMutants,

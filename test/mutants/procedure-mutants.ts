@@ -1,4 +1,4 @@
-import type { Mutant } from './mutants.ts';
+import type { Mutant, ScenarioPlant } from './mutants.ts';
 
 const procedures = { mode: 'procedures', profile: {} } as const;
 const bulkImport = 'test/scenarios/bulk-import.test.js';
@@ -94,6 +94,10 @@ export const procedureMutants: readonly Mutant[] = [
       },
     ],
   },
+];
+
+/** Bugs in batched imports. */
+export const importMutants: readonly ScenarioPlant[] = [
   {
     name: 'promises a batch ballot for a key that has a record',
     edits: [

@@ -4,7 +4,7 @@
  * The first node is the one that the user was told about, and its errors are the import's errors.
  * Additional nodes only add speed. They are probed in the background, used once they are known to
  * be equivalent to the first node, and dropped after their first failure. Their batch then goes to
- * the first node, unless it has new writes that may have been applied.
+ * the first node. Overwrites are not safe to repeat, so they use only the first node.
  */
 import { QuorateError } from '../../base/quorate-error.ts';
 import type { ImportMode, ImportOutcome, NodeClient } from '../../client/transport/node-client.ts';
@@ -33,6 +33,8 @@ interface Member {
 const additionalNodesMax = 7;
 /** How long an idempotent batch waits for an additional node before it goes to the first node. */
 const responseMsMax = 2_000;
+const repeatWarning =
+  'a node failed and its batch was sent again, so keys that it had written count as already there';
 
 export class CoordinatorPool {
   readonly #components: PoolComponents;
@@ -59,7 +61,8 @@ export class CoordinatorPool {
     onWarning?: (warning: string) => void,
   ): Promise<readonly ImportOutcome[]> {
     // An import of one batch needs no other node. A failed probe only leaves its node unused.
-    if (++this.#batches === 2 && this.#addresses.length > 0)
+    const mayRepeat = !mode.overwrite || mode.dryRun;
+    if (++this.#batches === 2 && this.#addresses.length > 0 && mayRepeat)
       this.#discover().catch(() => undefined);
     const send = async (member: Member): Promise<readonly ImportOutcome[]> => {
       member.batchesInFlight++;
@@ -76,7 +79,8 @@ export class CoordinatorPool {
       return await (isIdempotent ? this.#limitWait(send(member)) : send(member));
     } catch (error: unknown) {
       this.#members.delete(member);
-      if (this.#isClosed || (!isIdempotent && QuorateError.from(error).mayHaveApplied)) throw error;
+      if (this.#isClosed) throw error;
+      if (!isIdempotent && QuorateError.from(error).mayHaveApplied) onWarning?.(repeatWarning);
       return send(this.#first);
     }
   }
@@ -131,7 +135,7 @@ function isEquivalent(other: ClusterAnswer, reference: ClusterAnswer): boolean {
     releaseOf(other) === releaseOf(reference) &&
     other.status === 'ready' &&
     other.clock === 'agrees' &&
-    // A partitioned node would time out, which leaves the outcome of new writes unknown.
+    // A partitioned node would delay its batches until they time out.
     reachableFrom(reference).every((name) => reachable.includes(name))
   );
 }

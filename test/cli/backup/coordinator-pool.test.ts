@@ -23,7 +23,10 @@ function answerOf(node: string, changes: object = {}, member: object = {}): Clus
 }
 
 /** A pool of the nodes a, b and c whose probes have had time to finish. */
-async function openPool(overrides: Readonly<Record<string, Partial<PoolClient>>> = {}) {
+async function openPool(
+  overrides: Readonly<Record<string, Partial<PoolClient>>> = {},
+  firstMode = restore,
+) {
   const time = new SimulatedTime();
   const stored: string[] = [];
   const closed: string[] = [];
@@ -44,7 +47,7 @@ async function openPool(overrides: Readonly<Record<string, Partial<PoolClient>>>
     for (let batch = 0; batch < batches; batch++) await pool.importEntries([], mode);
     return stored.splice(0).sort().join('');
   };
-  await send(2);
+  await send(2, firstMode);
   await new Promise((resolve) => setImmediate(resolve));
   return { pool, send, closed, time };
 }
@@ -93,10 +96,22 @@ describe('the coordinators of an import', () => {
     assert.equal(await send(4, asNew), 'aacc');
   });
 
-  it('resend a batch that may have been applied only if it is idempotent', async () => {
-    const b = { importEntries: fail(true) };
-    assert.equal(await (await openPool({ b })).send(3, restore), 'aac');
-    await assert.rejects((await openPool({ b })).send(3, asNew), { mayHaveApplied: true });
+  it('resend a batch that may have been applied, and warn if that affects the counts', async () => {
+    for (const [mode, warningCount] of [
+      [restore, 0],
+      [asNew, 1],
+    ] as const) {
+      const { pool, send } = await openPool({ b: { importEntries: fail(true) } });
+      const warnings: string[] = [];
+      for (let batch = 0; batch < 3; batch++)
+        await pool.importEntries([], mode, (warning) => warnings.push(warning));
+      assert.deepEqual([await send(0), warnings.length], ['aac', warningCount]);
+    }
+  });
+
+  it('are only the first node for overwrites, which cannot be repeated', async () => {
+    const overwrite = { ...asNew, overwrite: true };
+    assert.equal(await (await openPool({}, overwrite)).send(4, overwrite), 'aaaa');
   });
 
   it('resend an idempotent batch to the first node if its node stops responding', async () => {
@@ -107,7 +122,7 @@ describe('the coordinators of an import', () => {
     assert.equal(await send(0), 'aac');
   });
 
-  it('avoid a node that is still busy, and never resend its new writes', async () => {
+  it('avoid a node that is still busy, and wait for its new writes', async () => {
     const { pool, send, time } = await openPool({ b: { importEntries: hang } });
     for (let batch = 0; batch < 3; batch++) void pool.importEntries([], asNew);
     await time.advance(60_000);
