@@ -8,6 +8,8 @@ import { promisify } from 'node:util';
 import { QuorateError } from '../src/base/quorate-error.ts';
 import type { QuorateClient } from '../src/client/index.ts';
 import { sleep } from '../src/runtime/clock.ts';
+import type { Certificates } from './certificates.ts';
+import { parseVariant } from './flags.ts';
 import { freePorts, host } from './free-ports.ts';
 import { withWorkers } from './node-usage.ts';
 import type { RunScope } from './run-scope.ts';
@@ -17,6 +19,8 @@ export interface BuildCluster {
   readonly client: QuorateClient;
   /** Process ids of the nodes and their workers. */
   readonly pids: () => readonly number[];
+  /** Process ids of the nodes alone. */
+  readonly mainPids: () => readonly number[];
   /** Runs a client command of this build. @returns its output. */
   readonly run: (words: readonly string[]) => Promise<string>;
   /** Starts another node, which owns no tokens yet. @returns its name. */
@@ -33,8 +37,10 @@ interface NodeProcess {
 interface BuildOptions {
   readonly directory: string;
   readonly nodes: number;
-  /** Extra node flags, separated by spaces. */
+  /** Extra node flags, optionally after environment assignments; see {@link parseVariant}. */
   readonly flags: string;
+  /** Enables mutual TLS on both ports. */
+  readonly certificates?: Certificates | undefined;
 }
 
 /** The root directory of this checkout. */
@@ -55,10 +61,13 @@ export async function startBuild(scope: RunScope, options: BuildOptions): Promis
   const ports = await freePorts(options.nodes);
   const lines = ports.map((port, index) => `n${index} ${host} ${port}\n`);
   writeFileSync(join(folder, 'replicas.txt'), lines.join(''));
+  const { certificates } = options;
+  const { env, flags } = parseVariant(options.flags);
   const start = (index: number, port: number | undefined, ...more: readonly string[]) =>
-    startNode(scope, folder, [
+    startNode(scope, folder, env, [
       ...[program, 'replica', `n${index}`, String(port), ...more, `--data-dir=n${index}`],
-      ...(options.flags.match(/\S+/g) ?? []),
+      ...(certificates ? [`--certificate=${certificates.node(index)}`] : []),
+      ...flags,
     ]);
   const nodes = await Promise.all(ports.map((port, index) => start(index, port, 'replicas.txt')));
   const addresses = ports.map((port) => `${host}:${port}`);
@@ -66,15 +75,20 @@ export async function startBuild(scope: RunScope, options: BuildOptions): Promis
   const require = createRequire(resolve(options.directory, 'package.json'));
   const url = pathToFileURL(require.resolve('quorate/client'));
   const library: { QuorateClient: typeof QuorateClient } = await import(url.href);
-  const client = await library.QuorateClient.connect(`quorate://${addresses.join(',')}`);
+  const client = await library.QuorateClient.connect(`quorate://${addresses.join(',')}`, {
+    ...(certificates && { certificate: certificates.client }),
+  });
   scope.defer(() => client.close());
   await waitForReplicas(scope, client);
+  const mainPids = () => nodes.map(({ pid }) => pid);
   return {
     addresses,
     client,
-    pids: () => withWorkers(nodes.map(({ pid }) => pid)),
+    pids: () => withWorkers(mainPids()),
+    mainPids,
     async run(words) {
       const args = [program, ...words, '-s', addresses.join()];
+      if (certificates) args.push(`--certificate=${certificates.client}`);
       return (await promisify(execFile)(process.execPath, args, { signal: scope.signal })).stdout;
     },
     async addNode() {
@@ -89,12 +103,17 @@ export async function startBuild(scope: RunScope, options: BuildOptions): Promis
   };
 }
 
-function startNode(scope: RunScope, cwd: string, args: readonly string[]): Promise<NodeProcess> {
+function startNode(
+  scope: RunScope,
+  cwd: string,
+  env: Readonly<Record<string, string>>,
+  args: readonly string[],
+): Promise<NodeProcess> {
   // Settings in the caller's environment would silently replace the defaults being measured.
   const variables = Object.entries(process.env).filter(([name]) => !name.startsWith('QUORATE_'));
   const child = spawn(process.execPath, args, {
     cwd,
-    env: Object.fromEntries(variables),
+    env: { ...Object.fromEntries(variables), ...env },
     detached: true,
     // The node reports readiness over IPC, and exits when the channel closes.
     stdio: ['ignore', 'ignore', 'pipe', 'ipc'],

@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { type Clock, sleep } from '../src/runtime/clock.ts';
+import type { Certificates } from './certificates.ts';
 import { freePorts, host } from './free-ports.ts';
 
 /** Nodes of the `etcd` on the path, with default settings, each with its own directory. */
@@ -24,15 +25,20 @@ export async function startEtcd(
   clock: Clock,
   folder: string,
   nodes = 3,
+  certificates?: Certificates,
 ): Promise<EtcdCluster | string> {
-  const ports = await freePorts(2 * nodes);
-  const urlOf = (index: number) => `http://${host}:${ports[index]}`;
+  const ports = await freePorts(3 * nodes);
+  const urlOf = (index: number) => `${certificates ? 'https' : 'http'}://${host}:${ports[index]}`;
+  const httpUrlOf = (index: number) =>
+    certificates ? `http://${host}:${ports[2 * nodes + index]}` : urlOf(index);
   const names = Array.from({ length: nodes }, (_none, index) => `etcd${index}`);
   const cluster = names.map((name, index) => `${name}=${urlOf(nodes + index)}`).join(',');
   const running = new Set<ChildProcess>();
   let failure: string | undefined;
   const exits = names.map((name, index) => {
-    const child = spawn('etcd', argsOf(name, urlOf(index), urlOf(nodes + index), cluster, folder), {
+    const args = argsOf(name, urlOf(index), urlOf(nodes + index), cluster, folder);
+    if (certificates) args.push(...tlsArgsOf(certificates, index, httpUrlOf(index)));
+    const child = spawn('etcd', args, {
       stdio: 'ignore',
       // Ctrl-C is meant for the bench, which stops the servers itself.
       detached: true,
@@ -56,7 +62,7 @@ export async function startEtcd(
   };
   const untilMs = clock.monotonicMs() + startMsMax;
   while (failure === undefined && clock.monotonicMs() < untilMs) {
-    const states = await Promise.all(names.map((_name, index) => stateOf(urlOf(index))));
+    const states = await Promise.all(names.map((_name, index) => stateOf(httpUrlOf(index))));
     const leader = states.findIndex((state) => state?.leads);
     if (leader !== -1 && !states.includes(undefined)) {
       const pids = () => [...running].flatMap(({ pid }) => pid ?? []);
@@ -81,6 +87,20 @@ function argsOf(name: string, client: string, peer: string, cluster: string, fol
     `--initial-cluster=${cluster}`,
     `--quota-backend-bytes=${quotaBytes}`,
     ...['--logger=zap', '--log-level=error'],
+  ];
+}
+
+/** Mutual TLS on the client and peer ports. */
+function tlsArgsOf({ node, authority }: Certificates, index: number, httpUrl: string) {
+  return [
+    ...['--', '--peer-'].flatMap((prefix) => [
+      `${prefix}cert-file=${node(index)}`,
+      `${prefix}key-file=${node(index)}`,
+      `${prefix}trusted-ca-file=${authority}`,
+      `${prefix}client-cert-auth`,
+    ]),
+    // On a TLS port shared with HTTP, etcd would serve gRPC through Go's slower HTTP server.
+    `--listen-client-http-urls=${httpUrl}`,
   ];
 }
 

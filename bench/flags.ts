@@ -81,6 +81,26 @@ export function readIntensities(given: {
   return [...closed.map((inFlight) => ({ kind: 'closed', inFlight }) as const), ...rates];
 }
 
+/**
+ * Splits `NAME=value --flag` into leading environment assignments and flags. As in a shell, quotes
+ * keep spaces within a word.
+ */
+export function parseVariant(given: string): {
+  readonly env: Readonly<Record<string, string>>;
+  readonly flags: readonly string[];
+} {
+  const flags = (given.match(/(?:'[^']*'|"[^"]*"|\S)+/g) ?? []).map((word) =>
+    word.replace(/(['"])(.*?)\1/g, '$2'),
+  );
+  const env: Record<string, string> = {};
+  for (const [index, word] of flags.entries()) {
+    const [, name, value = ''] = /^(\w+)=(.*)$/.exec(word) ?? [];
+    if (name === undefined) return { env, flags: flags.slice(index) };
+    env[name] = value;
+  }
+  return { env, flags: [] };
+}
+
 function partsOf(given: string, flag: string): readonly string[] {
   const parts = different(given.split(','));
   if (parts.length <= numbersMax) return parts;

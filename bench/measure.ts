@@ -4,7 +4,7 @@ import { formatCount } from '../src/cli/framework/progress-line.ts';
 import { type KillFigures, medianKill } from './kill-figures.ts';
 import type { ThreadOutcome } from './load-spec.ts';
 import { median, medianOf } from './median.ts';
-import { usageOf } from './node-usage.ts';
+import { mainThreadCpuMsOf, usageOf } from './node-usage.ts';
 
 /**
  * Measures all phases in rounds. Machine speed drifts, so each round runs the phases back to back
@@ -12,7 +12,7 @@ import { usageOf } from './node-usage.ts';
  */
 export async function measure<Phase>(
   phases: readonly Phase[],
-  { rounds, signal, say, describe, pidsOf, load, reversesEvenRounds }: Measuring<Phase>,
+  { rounds, signal, say, describe, pidsOf, mainPidsOf, load, reversesEvenRounds }: Measuring<Phase>,
 ): Promise<readonly Row<Phase>[]> {
   const rows = phases.map((phase) => ({ phase, samples: [] as Sample[], absent: 'interrupted' }));
   for (let round = 1; round <= rounds; round++) {
@@ -20,9 +20,12 @@ export async function measure<Phase>(
     const ordered = reversesEvenRounds && round % 2 === 0 ? [...rows].reverse() : rows;
     for (const [index, row] of ordered.entries()) {
       const pids = pidsOf(row.phase);
+      const mainPids = mainPidsOf?.(row.phase) ?? [];
+      const mainBeforeMs = mainThreadCpuMsOf(mainPids);
       const [clientBefore, serversBefore] = [process.cpuUsage(), usageOf(pids)];
       const figures = await load(row.phase, sofar);
       const [client, servers] = [process.cpuUsage(clientBefore), usageOf(pids)];
+      const mainMs = mainThreadCpuMsOf(mainPids);
       if (signal.aborted) return rows;
       const what = `${(round - 1) * phases.length + index + 1}/${rounds * phases.length}`;
       if (typeof figures === 'string') {
@@ -33,6 +36,7 @@ export async function measure<Phase>(
         ...figures,
         clientCpuMs: (client.user + client.system) / 1_000,
         serverCpuMs: servers && serversBefore && servers.cpuMs - serversBefore.cpuMs,
+        mainThreadCpuMs: mainMs && mainBeforeMs && mainMs - mainBeforeMs,
         bytesMax: servers?.bytesMax,
         ownBytes: servers?.ownBytes,
         ownBytesTotal: servers?.ownBytesTotal,
@@ -54,6 +58,8 @@ interface Measuring<Phase> {
   readonly describe: (phase: Phase) => string;
   /** The process ids of the servers. */
   readonly pidsOf: (phase: Phase) => readonly number[];
+  /** The processes whose main threads are also measured on their own. */
+  readonly mainPidsOf?: (phase: Phase) => readonly number[];
   /**
    * Makes the load of a phase. @param sofar samples of this round. @returns the reason if it
    * cannot.
@@ -85,6 +91,8 @@ export interface Sample extends Figures {
   /** Processor time of the load threads, and of all servers that were called. */
   readonly clientCpuMs: number;
   readonly serverCpuMs: number | undefined;
+  /** The part of `serverCpuMs` that the nodes' main threads used. */
+  readonly mainThreadCpuMs?: number | undefined;
   /** Memory of the server that uses the most; see NodeUsage. */
   readonly bytesMax: number | undefined;
   readonly ownBytes: number | undefined;
@@ -123,6 +131,9 @@ export function summarize({ samples, absent }: Row<unknown>) {
     p999Ms: of(({ p999Ms }) => p999Ms),
     clientCpuMicros: of(({ clientCpuMs, answers }) => (clientCpuMs * 1_000) / answers),
     nodeCpuMicros: of(({ serverCpuMs, answers }) => serverCpuMs && (serverCpuMs * 1_000) / answers),
+    mainThreadCpuMicros: of(
+      ({ mainThreadCpuMs, answers }) => mainThreadCpuMs && (mainThreadCpuMs * 1_000) / answers,
+    ),
     nodeMebibytesMax: of(({ bytesMax }) => bytesMax && bytesMax / 2 ** 20),
     nodeOwnMebibytes: of(({ ownBytes }) => ownBytes && ownBytes / 2 ** 20),
     clusterOwnMebibytes: of(({ ownBytesTotal }) => ownBytesTotal && ownBytesTotal / 2 ** 20),

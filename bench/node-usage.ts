@@ -49,16 +49,31 @@ export function usageOf(
   }
 }
 
+/** Total processor time of the processes' main threads; `undefined` as for {@link usageOf}. */
+export function mainThreadCpuMsOf(pids: readonly number[]): number | undefined {
+  if (pids.length === 0) return undefined;
+  try {
+    const stats = pids.map((pid) => readFileSync(`/proc/${pid}/task/${pid}/stat`, 'latin1'));
+    return stats.reduce((sum, stat) => sum + parseCpuMs(stat), 0);
+  } catch {
+    return undefined;
+  }
+}
+
 /** Reads `/proc/<pid>/stat` and `/proc/<pid>/status`. */
 export function parseUsage(stat: string, status: string): NodeUsage {
-  // The second field is the name in parentheses, which may contain anything.
-  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  const [userTicks, systemTicks] = [Number(fields[11]), Number(fields[12])];
   return {
-    cpuMs: (userTicks + systemTicks) * msPerTick,
+    cpuMs: parseCpuMs(stat),
     bytesMax: bytesOf(status, /^VmHWM:\s+(\d+) kB$/m),
     ownBytes: bytesOf(status, /^RssAnon:\s+(\d+) kB$/m),
   };
+}
+
+function parseCpuMs(stat: string): number {
+  // The second field is the name in parentheses, which may contain anything.
+  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+  const [userTicks, systemTicks] = [Number(fields[11]), Number(fields[12])];
+  return (userTicks + systemTicks) * msPerTick;
 }
 
 function bytesOf(status: string, line: RegExp): number {

@@ -16,6 +16,7 @@ import {
   keyWorkloadNames,
   workloadNames,
   workloads,
+  workloadsOf,
 } from './workloads/workload.ts';
 
 const help = `npm run bench:workloads -- [options]: compares Quorate with etcd on many keys
@@ -28,15 +29,18 @@ const help = `npm run bench:workloads -- [options]: compares Quorate with etcd o
   --workloads A,B    ${keyWorkloadNames.join(', ')}; all of these
                      With grpc-go, all callers can also acquire and release one lock: lock (each
                      keeps to one node), lock-any-node (random nodes), lock-one-node (the same node)
-  --clients A,B      grpc-go, node (the typed client and the etcd3 package); both
+  --clients A,B      grpc-go (unary calls), grpc-go-pipeline (Pipeline streams to Quorate; put and
+                     get only), node (the typed client and the etcd3 package); all
+  --tls              use mutual TLS for the clients and peers of both stores
   --variant="FLAGS"  also measure a Quorate cluster with these node flags, such as
-                     --variant="--workers 2"; repeatable
+                     --variant="--workers 2". Environment assignments may come first, as in
+                     --variant="MALLOC_ARENA_MAX=1 --workers 2"; repeatable
   --baseline DIR     also measure the built checkout in DIR; repeatable
   --out DIR          write DIR/benchmark.md and DIR/images/benchmark.svg
   --json             print the result as JSON
 
-Requires "etcd" on the path, and "go" for the grpc-go client. Data is stored under TMPDIR.
-Takes about 12 minutes, or 5 with --rounds 3 --seconds 1.
+Requires "etcd" on the path, and "go" for the grpc-go clients. Data is stored under TMPDIR.
+Takes about 15 minutes, or 6 with --rounds 3 --seconds 1.
 `;
 
 await runMain(process.argv.includes('--help') ? help : undefined, async (signal) => {
@@ -49,23 +53,29 @@ await runMain(process.argv.includes('--help') ? help : undefined, async (signal)
       callers: { type: 'string', default: '1,16,256' },
       workloads: { type: 'string', default: keyWorkloadNames.join(',') },
       clients: { type: 'string', default: clientNames.join(',') },
+      tls: { type: 'boolean', default: false },
       variant: { type: 'string', multiple: true },
       baseline: { type: 'string', multiple: true },
       out: { type: 'string' },
       json: { type: 'boolean' },
     },
   });
+  const chosen = readChoices(values.workloads, workloadNames, '--workloads');
+  const clients = readChoices(values.clients, clientNames, '--clients');
   const settings: WorkloadSettings = {
     keys: readWholeNumber(values.keys, '--keys', 1, keysMax),
     nodes: readWholeNumber(values.nodes, '--nodes', 3, 9),
     rounds: readWholeNumber(values.rounds, '--rounds', 1, 20),
     seconds: readNumber(values.seconds, '--seconds', 0.1, 60),
     callers: readNumbers(values.callers, '--callers', 4_096),
-    workloads: readChoices(values.workloads, workloadNames, '--workloads'),
-    clients: readChoices(values.clients, clientNames, '--clients'),
+    workloads: chosen,
+    clients: clients.filter((client) => workloadsOf(client, chosen).length > 0),
+    tls: values.tls,
     variants: values.variant ?? [],
     baselines: values.baseline ?? [],
   };
+  if (settings.clients.length === 0)
+    throw new QuorateError('CONFIGURATION', {}, 'grpc-go-pipeline runs only put and get');
   if (settings.clients.includes('node') && settings.workloads.some((name) => workloads[name].lock))
     throw new QuorateError('CONFIGURATION', {}, 'the lock workloads need --clients grpc-go');
   const { out } = values;

@@ -1,13 +1,15 @@
 /** Starts equally sized Quorate and etcd clusters, loads the same keys, and measures them in turns. */
+import { readFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { Etcd3 } from 'etcd3';
 import { QuorateError } from '../../src/base/quorate-error.ts';
 import { say } from '../../src/cli/framework/terminal.ts';
 import { startBuild, thisBuild } from '../build-cluster.ts';
+import { type Certificates, issueCertificates } from '../certificates.ts';
 import { startEtcd } from '../etcd-cluster.ts';
 import { measure } from '../measure.ts';
 import type { RunScope } from '../run-scope.ts';
-import { goDriver } from './go-driver.ts';
+import { goDrivers } from './go-driver.ts';
 import { nodeDriver } from './node-driver.ts';
 import { type WorkloadResult, type WorkloadSettings, workloadResults } from './report.ts';
 import {
@@ -17,6 +19,7 @@ import {
   type Job,
   scatteredKeys,
   workloads,
+  workloadsOf,
 } from './workload.ts';
 
 /** Runs the comparison. @throws QuorateError */
@@ -28,13 +31,15 @@ export async function compareWorkloads(
   const { keys, seconds, rounds } = settings;
   say('bench: preparing the clients');
   const node = nodeDriver(scope);
-  const go = settings.clients.includes('grpc-go') ? await goDriver(scope) : undefined;
+  const certificates = settings.tls ? issueCertificates(scope, settings.nodes) : undefined;
+  const needsGo = settings.clients.some((client) => client !== 'node');
+  const go = needsGo ? await goDrivers(scope, certificates?.client) : undefined;
   say('bench: starting the clusters');
-  const contenders = await startContenders(scope, settings);
-  for (const contender of contenders) await fill(go ?? node, contender, keys, signal);
+  const contenders = await startContenders(scope, settings, certificates);
+  for (const contender of contenders) await fill(go?.['grpc-go'] ?? node, contender, keys, signal);
   const drivers = settings.clients.map((client) => ({
     client,
-    driver: client === 'grpc-go' && go ? go : node,
+    driver: client !== 'node' && go ? go[client] : node,
   }));
   const choosers = {
     uniform: scatteredKeys(random, 'uniform', keys),
@@ -59,7 +64,7 @@ export async function compareWorkloads(
     for (const contender of contenders) await warmUp(driver, contender, warmUps, signal);
   }
   const phases = drivers.flatMap((driver) =>
-    settings.workloads.flatMap((workload) =>
+    workloadsOf(driver.client, settings.workloads).flatMap((workload) =>
       settings.callers.flatMap((callers) =>
         contenders.map((contender) => ({ ...driver, workload, callers, contender })),
       ),
@@ -70,6 +75,7 @@ export async function compareWorkloads(
     describe: ({ contender, client, workload, callers }) =>
       `${contender.name}, ${client}, ${workload}, ${callers} in flight`,
     pidsOf: ({ contender }) => contender.pids(),
+    mainPidsOf: ({ contender }) => contender.mainPids?.() ?? [],
     load: ({ driver, contender, workload: name, callers }) => {
       const workload = workloads[name];
       const nextKey = choosers[workload.distribution];
@@ -91,19 +97,20 @@ async function warmUp(
 async function startContenders(
   scope: RunScope,
   { nodes, variants, baselines }: WorkloadSettings,
+  certificates: Certificates | undefined,
 ): Promise<readonly Contender[]> {
-  const etcd = await startEtcd(scope.clock, scope.folder, nodes);
+  const etcd = await startEtcd(scope.clock, scope.folder, nodes, certificates);
   if (typeof etcd === 'string') throw new QuorateError('CONFIGURATION', {}, etcd);
   scope.defer(() => etcd.stop());
-  const etcd3 = new Etcd3({ hosts: [...etcd.addresses] });
+  const etcd3 = connectEtcd(etcd.addresses, certificates);
   scope.defer(() => etcd3.close());
   const contenders: Contender[] = [];
   for (const flags of new Set(['', ...variants])) {
-    const cluster = await startBuild(scope, { directory: thisBuild, nodes, flags });
+    const cluster = await startBuild(scope, { directory: thisBuild, nodes, flags, certificates });
     contenders.push({ ...cluster, name: `Quorate ${flags}`.trim(), store: 'quorate' });
   }
   for (const directory of baselines) {
-    const cluster = await startBuild(scope, { directory, nodes, flags: '' });
+    const cluster = await startBuild(scope, { directory, nodes, flags: '', certificates });
     contenders.push({ ...cluster, name: `Quorate ${basename(directory)}`, store: 'quorate' });
   }
   const client = {
@@ -111,4 +118,14 @@ async function startContenders(
     put: (key: string, value: string) => etcd3.put(key).value(value).exec(),
   };
   return [...contenders, { ...etcd, name: `etcd ${etcd.version}`, store: 'etcd', client }];
+}
+
+function connectEtcd(addresses: readonly string[], certificates: Certificates | undefined): Etcd3 {
+  if (certificates === undefined) return new Etcd3({ hosts: [...addresses] });
+  const own = readFileSync(certificates.client);
+  const rootCertificate = readFileSync(certificates.authority);
+  return new Etcd3({
+    hosts: addresses.map((address) => `https://${address}`),
+    credentials: { rootCertificate, privateKey: own, certChain: own },
+  });
 }

@@ -9,14 +9,24 @@ import { sleep } from '../../src/runtime/clock.ts';
 import { thisBuild } from '../build-cluster.ts';
 import type { Figures } from '../measure.ts';
 import type { RunScope } from '../run-scope.ts';
-import { type Contender, type Driver, fillCallers, value, workloads } from './workload.ts';
+import {
+  type ClientName,
+  type Contender,
+  type Driver,
+  fillCallers,
+  value,
+  workloads,
+} from './workload.ts';
 
 const keysDrawnPerSecond = 100_000;
 const fillAttemptsMax = 5;
 const fillBackoffMs = 1_000;
 
-/** Starts the generator. @throws QuorateError if it cannot be built. */
-export async function goDriver(scope: RunScope): Promise<Driver> {
+/** Starts the generator, which serves both Go clients. @throws QuorateError if it cannot be built. */
+export async function goDrivers(
+  scope: RunScope,
+  certificate: string | undefined,
+): Promise<Record<Exclude<ClientName, 'node'>, Driver>> {
   const child = spawn(await build(scope), { stdio: ['pipe', 'pipe', 'inherit'], detached: true });
   scope.defer(() => child.kill('SIGKILL'));
   // A failure of the generator is reported below, when its output ends.
@@ -24,12 +34,12 @@ export async function goDriver(scope: RunScope): Promise<Driver> {
   child.stdin.on('error', () => undefined);
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
   const send = async ({ store, addresses }: Contender, job: object): Promise<Figures> => {
-    child.stdin.write(`${JSON.stringify({ store, addresses, value, ...job })}\n`);
+    child.stdin.write(`${JSON.stringify({ store, addresses, certificate, value, ...job })}\n`);
     const line = await lines.next();
     if (line.done) throw new QuorateError('INTERNAL', {}, 'the grpc-go load generator exited');
     return JSON.parse(line.value) as Figures;
   };
-  return {
+  const driver = (isPipelining: boolean): Driver => ({
     async fill(contender, firstKey, count) {
       const sequence = Array.from({ length: count }, (_none, index) => firstKey + index);
       const job = { ...workloads.put, callers: fillCallers, seconds: 0, sequence };
@@ -45,19 +55,24 @@ export async function goDriver(scope: RunScope): Promise<Driver> {
     },
     run(contender, { workload, callers, seconds, nextKey }) {
       const sequence = Array.from({ length: Math.ceil(seconds * keysDrawnPerSecond) }, nextKey);
-      return send(contender, { ...workload, callers, seconds, sequence });
+      const isPipelined = isPipelining && contender.store === 'quorate';
+      return send(contender, { ...workload, callers, seconds, sequence, isPipelined });
     },
-  };
+  });
+  return { 'grpc-go': driver(false), 'grpc-go-pipeline': driver(true) };
 }
 
 async function build({ folder, signal }: RunScope): Promise<string> {
   const program = join(folder, 'grpc-go-load');
-  const cwd = join(thisBuild, 'bench/workloads/grpc-go');
+  const go = (directory: string, ...args: readonly string[]) =>
+    promisify(execFile)('go', args, { cwd: join(thisBuild, directory), signal });
   try {
-    await promisify(execFile)('go', ['build', '-buildvcs=false', '-o', program], { cwd, signal });
+    // The generator imports the example's Pipeline client, whose stubs are not committed.
+    await go('examples/go', 'generate');
+    await go('bench/workloads/grpc-go', 'build', '-buildvcs=false', '-o', program);
     return program;
   } catch (error: unknown) {
-    const message = `cannot build the grpc-go client; install Go 1.25 or later, or use --clients node (${String(error)})`;
+    const message = `cannot build the grpc-go client; install Go 1.26 or later, or use --clients node (${String(error)})`;
     throw new QuorateError('CONFIGURATION', {}, message, { cause: error });
   }
 }

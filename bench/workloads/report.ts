@@ -14,7 +14,8 @@ export interface WorkloadSettings {
   readonly callers: readonly number[];
   readonly clients: readonly ClientName[];
   readonly workloads: readonly WorkloadName[];
-  /** Node flags of additional Quorate clusters. */
+  readonly tls: boolean;
+  /** Environment assignments and node flags of additional Quorate clusters. */
   readonly variants: readonly string[];
   /** Directories of other builds. */
   readonly baselines: readonly string[];
@@ -34,6 +35,7 @@ export interface WorkloadResult extends Scenario, Summary {
 
 export const clientTitles: Readonly<Record<ClientName, string>> = {
   'grpc-go': 'Go: grpc-go for both stores',
+  'grpc-go-pipeline': 'Go: Pipeline streams for Quorate, unary calls for etcd',
   node: 'Node.js: typed client and etcd3',
 };
 
@@ -61,8 +63,16 @@ const columns: readonly Column<WorkloadResult>[] = [
   { head: 'cluster', cell: ({ cluster }) => cluster, isText: true },
   { head: '× etcd', cell: ({ ratio }) => ratio, digits: 2 },
   { head: 'CPU µs/op', cell: ({ nodeCpuMicros }) => nodeCpuMicros },
+  { head: 'main thread µs/op', cell: ({ mainThreadCpuMicros }) => mainThreadCpuMicros },
   ...summaryColumns,
 ];
+
+const ratioNote =
+  'Each ratio is taken within a round, and the tables show the median of those ratios. A ratio can therefore differ from the quotient of the two medians in the ops/s column.';
+const tlsNote =
+  'Both stores use mutual TLS for clients and between peers, with the same P-256 certificates. etcd serves HTTP on a separate port, as its documentation recommends.';
+const pipelineNote =
+  '\n- With Pipeline, all callers share one stream per Quorate node through the `batch` package of `examples/go`. etcd receives one unary call per operation.';
 
 /** Formats one table per client, followed by the method. */
 export function formatWorkloads(
@@ -74,15 +84,18 @@ export function formatWorkloads(
     const rows = results.filter(({ client }) => client === name);
     return `## ${clientTitles[name]}\n\n${markdownTable(columns, rows)}`;
   });
-  return `${tables.join('\n\n')}
+  return `${ratioNote}
+
+${tables.join('\n\n')}
 
 ## Method
 
 - Each cluster has ${nodes} durable nodes and ${keys === 1 ? 'a single key' : `${formatCount(keys)} keys`} with ${value.length}-byte values. Clients use all nodes.
 - Flags and consistency levels are the defaults unless shown. etcd has a larger storage quota and logs only errors.
+- ${settings.tls ? tlsNote : 'Neither store uses TLS.'}${settings.clients.includes('grpc-go-pipeline') ? pipelineNote : ''}
 - put and get use uniformly random keys. The YCSB mixes use Zipfian keys (exponent 0.99): A has 50% reads and 50% writes, B 95% reads and 5% writes, and F 50% reads and 50% read-modify-writes (a get, then an unconditional put).
 - Each caller waits for its response, and every value read is checked.
-- CPU is the time of all server processes per successful operation.
+- CPU is the time of all server processes per successful operation. The main thread column is the part spent on the main threads of all Quorate nodes together, without workers and background threads.
 - Each row is measured for ${rounds} × ${seconds} s. Clusters take turns, in reverse order every second round.
 ${summaryNotes()}`;
 }

@@ -15,8 +15,17 @@ export const workloadNames = [
 ] as const;
 export type WorkloadName = (typeof workloadNames)[number];
 
-export const clientNames = ['grpc-go', 'node'] as const;
+export const clientNames = ['grpc-go', 'grpc-go-pipeline', 'node'] as const;
 export type ClientName = (typeof clientNames)[number];
+
+/** The chosen workloads that a client runs. */
+export function workloadsOf(
+  client: ClientName,
+  chosen: readonly WorkloadName[],
+): readonly WorkloadName[] {
+  if (client !== 'grpc-go-pipeline') return chosen;
+  return chosen.filter((name) => name === 'put' || name === 'get');
+}
 
 export interface Workload {
   readonly readShare: number;
@@ -55,6 +64,8 @@ export interface Contender {
   readonly addresses: readonly string[];
   readonly client: StoreClient;
   readonly pids: () => readonly number[];
+  /** The processes whose main threads are measured; absent for etcd, which has no main thread. */
+  readonly mainPids?: () => readonly number[];
 }
 
 /** Generates load with one kind of client. */

@@ -1,14 +1,16 @@
 /** Operation mixes, ratios and reports of the workload and hot-key benchmarks. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { parseVariant } from '../../bench/flags.ts';
 import { loadHotKey, sustainedRate } from '../../bench/hot-key-load.ts';
 import { markdownTable } from '../../bench/markdown-table.ts';
 import { measure } from '../../bench/measure.ts';
+import { mainThreadCpuMsOf, usageOf } from '../../bench/node-usage.ts';
 import { withRunScope } from '../../bench/run-scope.ts';
 import { drawChart } from '../../bench/workloads/chart.ts';
 import { workloadClient } from '../../bench/workloads/node-driver.ts';
-import { workloadResults } from '../../bench/workloads/report.ts';
-import { value, workloads } from '../../bench/workloads/workload.ts';
+import { formatWorkloads, workloadResults } from '../../bench/workloads/report.ts';
+import { keyWorkloadNames, value, workloads, workloadsOf } from '../../bench/workloads/workload.ts';
 import { benchKey } from '../../src/cli/bench/load.ts';
 
 describe('the workload benchmark', () => {
@@ -66,6 +68,36 @@ describe('the workload benchmark', () => {
       drawChart(results),
       /Quorate &#60;a&#62;.*width="65".*>200 \(0\.50×\)<.*width="130".*>400</s,
     );
+  });
+
+  it('runs only put and get through Pipeline', () => {
+    assert.deepEqual(workloadsOf('grpc-go-pipeline', keyWorkloadNames), ['put', 'get']);
+    assert.deepEqual(workloadsOf('grpc-go', keyWorkloadNames), keyWorkloadNames);
+  });
+
+  it('splits a variant into leading environment assignments and flags', () => {
+    assert.deepEqual(parseVariant(`A=1 NODE_OPTIONS='--b=2 --c' --workers 2 D=3`), {
+      env: { A: '1', NODE_OPTIONS: '--b=2 --c' },
+      flags: ['--workers', '2', 'D=3'],
+    });
+    assert.deepEqual(parseVariant('A='), { env: { A: '' }, flags: [] });
+    assert.deepEqual(parseVariant(''), { env: {}, flags: [] });
+  });
+
+  it('measures the main thread as part of its process', {
+    skip: process.platform !== 'linux',
+  }, () => {
+    const mainMs = mainThreadCpuMsOf([process.pid]) ?? 0;
+    assert.ok(mainMs > 0 && mainMs <= (usageOf([process.pid])?.cpuMs ?? 0));
+    assert.equal(mainThreadCpuMsOf([]), undefined);
+  });
+
+  it('explains the ratios above the tables, and states whether TLS is used', () => {
+    const sizes = { keys: 1, nodes: 3, rounds: 1, seconds: 1, callers: [1] };
+    const choices = { clients: ['node'], workloads: ['put'], variants: [], baselines: [] } as const;
+    const format = (tls: boolean) => formatWorkloads({ ...sizes, ...choices, tls }, []);
+    assert.match(format(true), /^Each ratio is taken within a round.*## Method.*mutual TLS/s);
+    assert.match(format(false), /Neither store uses TLS/);
   });
 
   it('escapes pipes in Markdown cells', () => {

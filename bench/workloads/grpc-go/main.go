@@ -1,10 +1,12 @@
-// Load generator for `npm run bench:workloads`: unary grpc-go calls spread over all nodes.
+// Load generator for `npm run bench:workloads`: grpc-go calls spread over all nodes.
 // It reads JSON jobs from stdin and writes one JSON result per line to stdout.
 package main
 
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,6 +20,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -26,6 +29,8 @@ import (
 type job struct {
 	Store           string
 	Addresses       []string
+	Certificate     string // If set, a PEM file with the key, certificate and CA certificate for mutual TLS.
+	IsPipelined     bool   // Whether callers share Pipeline streams instead of making unary calls.
 	Callers         int
 	Seconds         float64 // Zero visits each entry of Sequence once.
 	Sequence        []int   // Key numbers, repeated if the job outlasts them.
@@ -44,11 +49,13 @@ type result struct {
 	Wrong          int            `json:"wrong"`
 }
 
-// Requests set only the key and value, so both stores use their default consistency.
-var apis = map[string]struct {
+type api struct {
 	put, get   string
 	key, value protowire.Number
-}{
+}
+
+// Requests set only the key and value, so both stores use their default consistency.
+var apis = map[string]api{
 	"quorate": {"/quorate.v1.KeyValueService/Put", "/quorate.v1.KeyValueService/Get", 2, 4},
 	"etcd":    {"/etcdserverpb.KV/Put", "/etcdserverpb.KV/Range", 1, 2},
 }
@@ -70,14 +77,26 @@ func (rawCodec) Marshal(v any) ([]byte, error)   { return v.([]byte), nil }
 func (rawCodec) Unmarshal(b []byte, v any) error { *v.(*[]byte) = b; return nil }
 func (rawCodec) Name() string                    { return "proto" }
 
-func connect(addresses []string) (all []*grpc.ClientConn) {
-	for _, address := range addresses {
+func (j *job) dial(address string, options ...grpc.DialOption) *grpc.ClientConn {
+	security := insecure.NewCredentials()
+	if j.Certificate != "" {
+		pem, err := os.ReadFile(j.Certificate)
+		must(err)
+		own, err := tls.X509KeyPair(pem, pem)
+		must(err)
+		roots := x509.NewCertPool()
+		roots.AppendCertsFromPEM(pem)
+		security = credentials.NewTLS(&tls.Config{Certificates: []tls.Certificate{own}, RootCAs: roots})
+	}
+	conn, err := grpc.NewClient(address, append(options, grpc.WithNoProxy(), grpc.WithTransportCredentials(security))...)
+	must(err)
+	return conn
+}
+
+func (j *job) connect() (all []*grpc.ClientConn) {
+	for _, address := range j.Addresses {
 		for len(pool[address]) < connectionsPerNode {
-			conn, err := grpc.NewClient(address, grpc.WithNoProxy(),
-				grpc.WithTransportCredentials(insecure.NewCredentials()),
-				grpc.WithDefaultCallOptions(grpc.ForceCodec(rawCodec{})))
-			must(err)
-			pool[address] = append(pool[address], conn)
+			pool[address] = append(pool[address], j.dial(address, grpc.WithDefaultCallOptions(grpc.ForceCodec(rawCodec{}))))
 		}
 		all = append(all, pool[address]...)
 	}
@@ -88,29 +107,58 @@ func appendField(to []byte, number protowire.Number, text string) []byte {
 	return protowire.AppendString(protowire.AppendTag(to, number, protowire.BytesType), text)
 }
 
-func (j *job) operate(conn *grpc.ClientConn, key int) error {
+type store interface {
+	// holds reads a key and reports whether it has this value.
+	holds(ctx context.Context, key, value string) (bool, error)
+	put(ctx context.Context, key, value string) error
+}
+
+type unaryStore struct {
+	conn *grpc.ClientConn
+	api  api
+}
+
+func (s *unaryStore) holds(ctx context.Context, key, value string) (bool, error) {
+	var response []byte
+	err := s.conn.Invoke(ctx, s.api.get, appendField(nil, s.api.key, key), &response)
+	return bytes.Contains(response, []byte(value)), err
+}
+
+func (s *unaryStore) put(ctx context.Context, key, value string) error {
+	return s.conn.Invoke(ctx, s.api.put, appendField(appendField(nil, s.api.key, key), s.api.value, value), new([]byte))
+}
+
+// stores returns the choices for an operation, which picks one at random.
+func (j *job) stores() (all []store) {
+	if j.IsPipelined {
+		return []store{j.pipelineStore()}
+	}
+	for _, conn := range j.connect() {
+		all = append(all, &unaryStore{conn, apis[j.Store]})
+	}
+	return all
+}
+
+func (j *job) operate(target store, keyNumber int) error {
 	ctx, cancel := context.WithTimeout(context.Background(), operationTimeout)
 	defer cancel()
-	api := apis[j.Store]
-	request := appendField(nil, api.key, fmt.Sprintf("bench:%06d", key))
-	var response []byte
+	key := fmt.Sprintf("bench:%06d", keyNumber)
 	isRead := rand.Float64() < j.ReadShare
 	if isRead || j.ReadBeforeWrite {
-		if err := conn.Invoke(ctx, api.get, request, &response); err != nil {
+		if isExpected, err := target.holds(ctx, key, j.Value); err != nil {
 			return err
-		}
-		if !bytes.Contains(response, []byte(j.Value)) {
+		} else if !isExpected {
 			return errWrongValue
 		}
 	}
 	if isRead {
 		return nil
 	}
-	return conn.Invoke(ctx, api.put, appendField(request, api.value, j.Value), &response)
+	return target.put(ctx, key, j.Value)
 }
 
 func (j *job) run() result {
-	conns := connect(j.Addresses)
+	stores := j.stores()
 	total := result{Errors: map[string]int{}}
 	var latenciesMs []float64
 	var mutex sync.Mutex
@@ -128,9 +176,9 @@ func (j *job) run() result {
 	}
 	operations := make([]func(key int) error, j.Callers)
 	for caller := range operations {
-		operations[caller] = func(key int) error { return j.operate(conns[rand.N(len(conns))], key) }
+		operations[caller] = func(key int) error { return j.operate(stores[rand.N(len(stores))], key) }
 		if j.Lock != "" {
-			operations[caller] = j.locker(conns, caller)
+			operations[caller] = j.locker(j.connect(), caller)
 		}
 	}
 	begin := time.Now()

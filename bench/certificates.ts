@@ -1,0 +1,25 @@
+import { join } from 'node:path';
+import { CertificateFolder } from '../src/tls/certificate-folder.ts';
+import { host } from './free-ports.ts';
+import type { RunScope } from './run-scope.ts';
+
+/** Paths of PEM files. Node and client files hold a key, a certificate and the CA certificate. */
+export interface Certificates {
+  readonly authority: string;
+  readonly client: string;
+  readonly node: (index: number) => string;
+}
+
+/** Issues what `quorate certificates` would for the nodes `n0`, `n1`... etcd accepts the same files. */
+export function issueCertificates(scope: RunScope, nodes: number): Certificates {
+  const folder = new CertificateFolder(scope, join(scope.folder, 'certificates'), 'quorate');
+  folder.complete(
+    Array.from({ length: nodes }, (_none, index) => ({ name: `n${index}`, host, port: 0 })),
+    ['bench'],
+  );
+  return {
+    authority: folder.pathOf('authority', ''),
+    client: folder.pathOf('user', 'bench'),
+    node: (index) => folder.pathOf('node', `n${index}`),
+  };
+}
