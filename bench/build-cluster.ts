@@ -50,13 +50,19 @@ const logCharactersMax = 2_000;
 const readyMsMax = 30_000;
 const pollMs = 200;
 
-/** Starts the nodes and waits until a write reaches all replicas. @throws QuorateError */
-export async function startBuild(scope: RunScope, options: BuildOptions): Promise<BuildCluster> {
-  const program = resolve(options.directory, 'dist/src/cli/main.js');
+/** Returns the program of a checkout. @throws QuorateError if the checkout is not built. */
+export function requireBuild(directory: string): string {
+  const program = resolve(directory, 'dist/src/cli/main.js');
   if (!existsSync(program)) {
-    const message = `${options.directory} is not a built checkout: run "npm run build" there`;
+    const message = `${directory} is not a built checkout: run "npm run build" there`;
     throw new QuorateError('CONFIGURATION', {}, message);
   }
+  return program;
+}
+
+/** Starts the nodes and waits until a write reaches all replicas. @throws QuorateError */
+export async function startBuild(scope: RunScope, options: BuildOptions): Promise<BuildCluster> {
+  const program = requireBuild(options.directory);
   const folder = mkdtempSync(join(scope.folder, 'cluster-'));
   const ports = await freePorts(options.nodes);
   const lines = ports.map((port, index) => `n${index} ${host} ${port}\n`);
