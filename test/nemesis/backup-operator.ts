@@ -9,6 +9,7 @@ import { exitCodes } from '../../src/cli/framework/exit-code.ts';
 import { clockAtMs, formatVersion } from '../../src/model/version.ts';
 import { keyFromWire, spellingToWire } from '../../src/wire/key-proto.ts';
 import type { Call } from '../checkers/history.ts';
+import { serverFlags } from '../support/cluster-certificates.ts';
 import { runCli } from '../support/processes.ts';
 import { AcknowledgedWrites, type KeyState, omissionsIn } from './acknowledged-writes.ts';
 import type { NemesisCluster } from './nemesis-cluster.ts';
@@ -114,8 +115,9 @@ export class BackupOperator {
 
   /** Runs a command through a node that is healthy when the command starts. */
   async #run(words: readonly string[]): Promise<void> {
-    const server = this.#cluster.nodes.address(this.#cluster.nextHealthy());
-    const { code, stderr } = await runCli([...words, '-s', server]);
+    const { nodes } = this.#cluster;
+    const server = serverFlags(nodes.address(this.#cluster.nextHealthy()), nodes.credentials);
+    const { code, stderr } = await runCli([...words, ...server]);
     if (code === exitCodes.ok) return;
     const message = `quorate ${words[0]} exited with ${code}: ${stderr.trim()}`;
     const isTransient = code === exitCodes.retryable || code === exitCodes.uncertain;

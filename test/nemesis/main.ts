@@ -15,6 +15,7 @@ const help = `npm run nemesis -- [options]: real nodes, real faults, and a check
   --rate N       calls a second; 2000
   --plain        unary calls of single nodes instead of the published client
   --zookeeper    membership in a ZooKeeper, which is killed too
+  --tls          mutual TLS for clients and between peers
   --rolling      restart all nodes in turn before the faults
   --ring         change the ring in all ways before the faults: nodes join, leave and are replaced
   --faults-only  no imports, exports, snapshots, rebuilds or ring changes during the faults
@@ -34,6 +35,7 @@ const { values } = parseArgs({
     rate: { type: 'string', default: '2000' },
     plain: { type: 'boolean', default: false },
     zookeeper: { type: 'boolean', default: false },
+    tls: { type: 'boolean', default: false },
     rolling: { type: 'boolean', default: false },
     ring: { type: 'boolean', default: false },
     'faults-only': { type: 'boolean', default: false },
@@ -60,6 +62,7 @@ async function run(): Promise<void> {
     quietMs: [2_000, 4_000],
     client: values.plain ? 'plain' : 'typed',
     zookeeper: values.zookeeper,
+    tls: values.tls,
     rolling: values.rolling,
     ringSteps: values.ring ? allRingSteps : [],
     procedures: {

@@ -16,6 +16,8 @@ export interface NemesisClusterOptions {
   readonly isDurable: boolean;
   /** Whether ZooKeeper keeps the membership. */
   readonly zookeeper: boolean;
+  /** Whether clients and peers use mutual TLS; not by default. */
+  readonly tls?: boolean;
   readonly faults: readonly FaultKind[];
 }
 
@@ -66,6 +68,7 @@ export class NemesisCluster {
     );
     const cluster = new NemesisCluster(nodes, network, zookeeper);
     try {
+      nodes.setTls(options.tls ?? false);
       await nodes.start();
       return cluster;
     } catch (error: unknown) {

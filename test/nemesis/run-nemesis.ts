@@ -65,11 +65,14 @@ export async function runNemesis(options: NemesisOptions): Promise<Report> {
 
 async function callerOf(cluster: NemesisCluster, options: NemesisOptions): Promise<Caller> {
   const { nodes, names } = cluster;
+  const { credentials } = nodes;
   if (options.client === 'typed') {
     const addresses = names.map((name) => nodes.address(name));
-    return TypedCaller.connect(addresses, { clients: typedClients, timeoutMs });
+    return TypedCaller.connect(addresses, { clients: typedClients, timeoutMs, credentials });
   }
-  const clients = new Map(names.map((name) => [name, nodes.client(name, { timeoutMs })] as const));
+  const clients = new Map(
+    names.map((name) => [name, nodes.client(name, { ...credentials, timeoutMs })] as const),
+  );
   const coordinators = new Coordinators(new SeededRandom(options.seed + 2), clients);
   return new PlainCaller(coordinators, timeoutMs);
 }

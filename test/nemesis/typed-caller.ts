@@ -4,6 +4,7 @@ import { text } from '../../src/client/keys/codec.ts';
 import { increment } from '../../src/client/keys/increment.ts';
 import type { KeyView } from '../../src/client/keys/key-view.ts';
 import { Calls } from '../../src/client/routing/calls.ts';
+import type { Credentials } from '../../src/client/transport/credentials.ts';
 import { NodeClient } from '../../src/client/transport/node-client.ts';
 import { SystemClock } from '../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../src/runtime/system-random.ts';
@@ -13,6 +14,7 @@ export interface TypedCallerOptions {
   /** The number of clients, used round-robin. Each discovers the nodes independently. */
   readonly clients: number;
   readonly timeoutMs: number;
+  readonly credentials: Credentials;
 }
 
 interface Client {
@@ -35,7 +37,7 @@ export class TypedCaller implements Caller {
   /** @param addresses seed nodes, as `host:port`. */
   static async connect(
     addresses: readonly string[],
-    { clients, timeoutMs }: TypedCallerOptions,
+    { clients, timeoutMs, credentials }: TypedCallerOptions,
   ): Promise<TypedCaller> {
     const create = () =>
       new Calls(
@@ -43,7 +45,7 @@ export class TypedCaller implements Caller {
           clock: new SystemClock(),
           random: new SystemRandom(),
           seeds: { list: async () => addresses.map((address) => ({ address })) },
-          open: (address) => new NodeClient(address, { timeoutMs }),
+          open: (address) => new NodeClient(address, { ...credentials, timeoutMs }),
         },
         { coordinator: undefined, isPipelining: true, isHedging: true },
       );

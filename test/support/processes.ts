@@ -17,6 +17,7 @@ import { NodeClient, type NodeClientOptions } from '../../src/client/transport/n
 import { peerPortOffset } from '../../src/model/node-address.ts';
 import type { RepairMode } from '../../src/model/repair-mode.ts';
 import type { HostedCall, HostedExit } from './cli-host.ts';
+import { ClusterCertificates } from './cluster-certificates.ts';
 
 const mainPath = fileURLToPath(new URL('../../src/cli/main.js', import.meta.url));
 const host = '127.0.0.1';
@@ -319,6 +320,7 @@ export class ProcessCluster {
   readonly #ports: Map<string, number>;
   readonly #nodes = new Map<string, CliProcess>();
   readonly #clients: NodeClient[] = [];
+  #certificates: ClusterCertificates | undefined;
   /** The credentials used by this cluster's clients. */
   credentials: Credentials = {};
 
@@ -327,6 +329,12 @@ export class ProcessCluster {
     this.#ports = new Map(ports.map((port, index) => [`replica${index}`, port]));
     this.names = [...this.#ports.keys()];
     this.replicasFile = writeReplicas(this.folder.path, ports);
+  }
+
+  /** Turns mutual TLS on or off for the nodes and clients that start from now on. */
+  setTls(isOn: boolean): void {
+    this.#certificates = isOn ? new ClusterCertificates(this.folder.path) : undefined;
+    this.credentials = this.#certificates ? { certificate: this.#certificates.client() } : {};
   }
 
   /** Where a node is, as `host:port`. */
@@ -428,7 +436,7 @@ export class ProcessCluster {
     const file = this.#options.peerPort === undefined ? [] : [this.#fileOf(name)];
     const node = new CliProcess(
       ['replica', name, String(port), ...file, `--join=${this.address(through)}`, place, ...flags],
-      { env: { QUORATE_TEST_CLOCK_OFFSET_FILE: this.#clockFile(name) } },
+      { env: this.#environmentOf(name) },
     );
     this.#nodes.set(name, node);
     await node.until(`${name} is ready`, () => node.isReady, readyMsMax);
@@ -458,10 +466,15 @@ export class ProcessCluster {
     const words = ['replica', name, ...given];
     const node = new CliProcess(words, {
       program: this.#options.programOf?.(name),
-      env: { QUORATE_TEST_CLOCK_OFFSET_FILE: this.#clockFile(name), ...env },
+      env: { ...this.#environmentOf(name), ...env },
     });
     this.#nodes.set(name, node);
     await node.until(`${name} is ready`, () => node.isReady, readyMsMax);
+  }
+
+  #environmentOf(name: string): Readonly<Record<string, string>> {
+    const tls = this.#certificates && { QUORATE_CERTIFICATE: this.#certificates.node(name) };
+    return { QUORATE_TEST_CLOCK_OFFSET_FILE: this.#clockFile(name), ...tls };
   }
 
   /** A node's replicas file. All files list the same nodes, but peer ports may differ. */
