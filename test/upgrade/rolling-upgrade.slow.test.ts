@@ -1,8 +1,11 @@
-/** Real processes of release f59b9b3 and of this build in one cluster. See release-build.ts. */
+/**
+ * Real processes of an earlier release and of this build in one cluster. See release-build.ts.
+ * QUORATE_TEST_LONG runs both cases from every release, each with and without TLS.
+ */
 import assert from 'node:assert/strict';
 import { cpSync, mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
-import { after, before, describe, it } from 'node:test';
+import { after, before, describe, it, type TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { encodeText } from '../../src/base/bytes.ts';
 import { QuorateClient } from '../../src/client/index.ts';
@@ -11,153 +14,173 @@ import { SystemClock } from '../../src/runtime/system-clock.ts';
 import { SystemRandom } from '../../src/runtime/system-random.ts';
 import { programVersion } from '../../src/server/process/program-version.ts';
 import { DataDirectory } from '../../src/server/storage/directory/data-directory.ts';
-import { freePorts, ProcessCluster, runCli, until } from '../support/processes.ts';
-import { releaseProgram } from './release-build.ts';
+import { serverFlags } from '../support/cluster-certificates.ts';
+import { freePorts, runCli, until } from '../support/processes.ts';
+import { type Release, releases, UpgradeCluster } from './upgrade-cluster.ts';
 import { UpgradeTraffic } from './upgrade-traffic.ts';
 
-const oldProgram = releaseProgram('f59b9b3');
-const upgraded = new Set<string>();
-const programOf = (node: string) => (upgraded.has(node) ? undefined : oldProgram);
-const cluster = new ProcessCluster({ isDurable: true, programOf }, await freePorts(3));
 /** Keys that share token 0 with the key `0`, whose tombstone raises the GC threshold above them. */
 const [canary = '', agedCounter = '', ...crashCounters] = Array.from(
   { length: 3_000 },
   (_, index) => `aged/${index}`,
 ).filter((key) => hashPartitioner.tokenOf(encodeText(key)) === 0);
-const clientOf = (node: string) => cluster.client(node, { timeoutMs: 5_000 });
 
-describe('a rolling upgrade from f59b9b3', () => {
-  before(startAgedCluster);
-  after(() => cluster.stop());
+const isLong = process.env['QUORATE_TEST_LONG'] !== undefined;
 
-  it('serves old and new clients throughout, with one rollback', async (t) => {
-    const old: { QuorateClient: typeof QuorateClient } = await import(
-      new URL('../client/typed/index.js', pathToFileURL(oldProgram)).href
-    );
-    const target = `quorate://${cluster.names.map((node) => cluster.address(node)).join()}`;
-    const clients = await Promise.all(
-      [QuorateClient, old.QuorateClient].map((each) => each.connect(target, { timeoutMs: 10_000 })),
-    );
-    const traffic = new UpgradeTraffic(clients, agedCounter);
-    t.after(async () => {
-      await traffic.stop();
-      await Promise.all(clients.map((client) => client.close()));
-    });
-    await traffic.progress();
-    const steps = [
-      ['replica0', 'new'],
-      ['replica1', 'new'],
-      ['replica1', 'old'],
-      ['replica1', 'new'],
-      ['replica2', 'new'],
-    ] as const;
-    for (const [index, [node, release]] of steps.entries()) {
-      traffic.phase = `step ${index + 1}: ${node} to ${release}`;
-      assert.equal((await cluster.stopNode(node)).code, 0);
-      await traffic.progress();
-      await start(node, release);
-      await cluster.untilMet();
-      await assertVersions();
-      await untilTransportMatches();
-      await traffic.progress();
-    }
-    traffic.phase = 'upgraded';
-    await traffic.progress();
-    await traffic.verify();
-    t.diagnostic(
-      `rounds ${JSON.stringify([...traffic.attempts])}, ${traffic.failures.length} failed`,
-    );
-    t.diagnostic([...new Set(traffic.failures.map(({ kind, code }) => `${kind} ${code}`))].join());
-    // The known defect: replicas of f59b9b3 reject conditional writes below the GC threshold.
-    const unexpected = traffic.failures.filter(
-      ({ kind, phase }) => kind !== 'aged' || phase === 'upgraded',
-    );
-    assert.deepEqual(unexpected, []);
-  });
-
-  it('keeps acknowledged writes when nodes roll back with proposals below the GC threshold', async (t) => {
-    // Only two nodes get the increments, and both crash right after acknowledging them.
-    const pair = ['replica0', 'replica1'];
-    await Promise.all(pair.filter((node) => !upgraded.has(node)).map((node) => start(node, 'new')));
-    await cluster.stopNode('replica2');
-    const client = clientOf('replica0');
-    const increment = (key: string) => client.increment(key, 1n);
-    const [busy, quiet] = [crashCounters.slice(0, 4), crashCounters.slice(4)];
-    const acknowledged = new Map<string, string>();
-    const count = async (key: string) => acknowledged.set(key, (await increment(key)).version);
-    let pending = 0;
-    for (let attempt = 0; pending === 0; attempt++) {
-      assert.ok(attempt < 10, 'no crash left a pending proposal');
-      if (attempt > 0) await Promise.all(pair.map((node) => start(node, 'new')));
-      await cluster.untilMet(pair);
-      await client.connect();
-      await Promise.all(busy.map(count));
-      const inFlight = Promise.allSettled(
-        busy.map(async (key) => {
-          for (;;) await count(key);
-        }),
-      );
-      await Promise.all(quiet.map(count));
-      await Promise.all([inFlight, ...pair.map((node) => cluster.kill(node))]);
-      pending = await countProposals('replica0');
-    }
-    t.diagnostic(`${pending} proposals pending at the rollback`);
-    await Promise.all([start('replica0', 'old'), start('replica2', 'new')]);
-    // f59b9b3 does not finish comparing clocks while a node is down, so untilMet would time out.
-    await cluster.untilSeen('replica2', 'replica0', 'up');
-    await assertNotStale(acknowledged, 'may fail');
-    await start('replica1', 'old');
-    await cluster.untilMet();
-    await assertNotStale(acknowledged, 'may fail');
-    await Promise.all(pair.map((node) => start(node, 'new')));
-    await cluster.untilMet();
-    await assertNotStale(acknowledged, 'must succeed');
-    await Promise.all(crashCounters.map((key) => clientOf('replica2').increment(key, 1n)));
-  });
-});
-
-function start(node: string, release: 'old' | 'new'): Promise<void> {
-  if (release === 'new') upgraded.add(node);
-  else upgraded.delete(node);
-  return cluster.restart(node);
+for (const release of isLong ? releases : releases.slice(0, 1)) {
+  for (const isUpgradeSecure of isLong ? [true, false] : [true])
+    describeUpgrade(release, isUpgradeSecure);
 }
 
-/** Leaves the old release running with default flags and with counters below the GC threshold. */
-async function startAgedCluster(): Promise<void> {
+/** The cases share a cluster, because aging its keys is slow. Exactly one of them uses TLS. */
+function describeUpgrade(release: Release, isUpgradeSecure: boolean): void {
+  describe(`a rolling upgrade from ${release.commit}`, () => {
+    const label = (isSecure: boolean) => (isSecure ? 'with TLS' : 'without TLS');
+    let cluster: UpgradeCluster;
+    before(async () => {
+      cluster = new UpgradeCluster(release, await freePorts(3));
+      await ageCluster(cluster);
+    });
+    after(() => cluster?.stop());
+
+    it(`serves old and new clients throughout, with one rollback, ${label(isUpgradeSecure)}`, async (t) => {
+      await cluster.stopNodes();
+      cluster.setTls(isUpgradeSecure);
+      await upgradeUnderTraffic(cluster, t);
+    });
+
+    it(`keeps acknowledged writes when nodes roll back with proposals below the GC threshold, ${label(!isUpgradeSecure)}`, async (t) => {
+      await cluster.stopNodes();
+      cluster.setTls(!isUpgradeSecure);
+      await rollBackWithProposals(cluster, t);
+    });
+  });
+}
+
+async function upgradeUnderTraffic(cluster: UpgradeCluster, t: TestContext): Promise<void> {
+  await cluster.start();
+  const old: { QuorateClient: typeof QuorateClient } = await import(
+    new URL(cluster.release.client, pathToFileURL(cluster.oldProgram)).href
+  );
+  const target = `quorate://${cluster.names.map((node) => cluster.address(node)).join()}`;
+  const clients = await Promise.all(
+    [QuorateClient, old.QuorateClient].map((each) =>
+      each.connect(target, { ...cluster.credentials, timeoutMs: 10_000 }),
+    ),
+  );
+  const traffic = new UpgradeTraffic(clients, agedCounter);
+  t.after(async () => {
+    await traffic.stop();
+    await Promise.all(clients.map((client) => client.close()));
+  });
+  await traffic.progress();
+  const steps = [
+    ['replica0', 'new'],
+    ['replica1', 'new'],
+    ['replica1', 'old'],
+    ['replica1', 'new'],
+    ['replica2', 'new'],
+  ] as const;
+  for (const [index, [node, release]] of steps.entries()) {
+    traffic.phase = `step ${index + 1}: ${node} to ${release}`;
+    assert.equal((await cluster.stopNode(node)).code, 0);
+    await traffic.progress();
+    await cluster.restartAs(node, release);
+    await cluster.untilMet();
+    await assertVersions(cluster);
+    await untilTransportMatches(cluster);
+    await traffic.progress();
+  }
+  traffic.phase = 'upgraded';
+  await traffic.progress();
+  await traffic.verify();
+  t.diagnostic(
+    `rounds ${JSON.stringify([...traffic.attempts])}, ${traffic.failures.length} failed`,
+  );
+  t.diagnostic([...new Set(traffic.failures.map(({ kind, code }) => `${kind} ${code}`))].join());
+  const unexpected = traffic.failures.filter(
+    ({ kind, phase }) =>
+      !cluster.release.rejectsAgedKeys || kind !== 'aged' || phase === 'upgraded',
+  );
+  assert.deepEqual(unexpected, []);
+}
+
+async function rollBackWithProposals(cluster: UpgradeCluster, t: TestContext): Promise<void> {
+  // Only two nodes get the increments, and both crash right after acknowledging them.
+  const pair = ['replica0', 'replica1'];
+  const client = cluster.clientOf('replica0');
+  const increment = (key: string) => client.increment(key, 1n);
+  const [busy, quiet] = [crashCounters.slice(0, 4), crashCounters.slice(4)];
+  const acknowledged = new Map<string, string>();
+  const count = async (key: string) => acknowledged.set(key, (await increment(key)).version);
+  let pending = 0;
+  for (let attempt = 0; pending === 0; attempt++) {
+    assert.ok(attempt < 10, 'no crash left a pending proposal');
+    await Promise.all(pair.map((node) => cluster.restartAs(node, 'new')));
+    await cluster.untilMet(pair);
+    await client.connect();
+    await Promise.all(busy.map(count));
+    const inFlight = Promise.allSettled(
+      busy.map(async (key) => {
+        for (;;) await count(key);
+      }),
+    );
+    await Promise.all(quiet.map(count));
+    await Promise.all([inFlight, ...pair.map((node) => cluster.kill(node))]);
+    pending = await countProposals(cluster, 'replica0');
+  }
+  t.diagnostic(`${pending} proposals pending at the rollback`);
+  await Promise.all([cluster.restartAs('replica0', 'old'), cluster.restartAs('replica2', 'new')]);
+  // f59b9b3 does not finish comparing clocks while a node is down, so untilMet would time out.
+  await cluster.untilSeen('replica2', 'replica0', 'up');
+  await assertNotStale(cluster, acknowledged, 'may fail');
+  await cluster.restartAs('replica1', 'old');
+  await cluster.untilMet();
+  await assertNotStale(cluster, acknowledged, 'may fail');
+  await Promise.all(pair.map((node) => cluster.restartAs(node, 'new')));
+  await cluster.untilMet();
+  await assertNotStale(cluster, acknowledged, 'must succeed');
+  await Promise.all(crashCounters.map((key) => cluster.clientOf('replica2').increment(key, 1n)));
+}
+
+/** Runs the old release until its counters are below the GC threshold. */
+async function ageCluster(cluster: UpgradeCluster): Promise<void> {
   for (const node of cluster.names) cluster.skew(node, -600_000);
   await Promise.all(cluster.names.map((node) => cluster.restart(node, '--tombstone-age=1s')));
   await cluster.untilMet();
-  const client = clientOf('replica0');
+  const client = cluster.clientOf('replica0');
   const counters = [canary, agedCounter, ...crashCounters];
   await Promise.all(counters.map((key) => client.increment(key, 0n)));
   await client.delete('0', { consistency: 'ALL' });
   for (const node of cluster.names) cluster.skew(node, 0);
   const isCollected = (node: string) => cluster.node(node).stderr.includes('old tombstones');
   await until('the tombstone is collected', () => cluster.names.every(isCollected), 90_000);
-  await assert.rejects(client.increment(canary, 1n), { code: 'REPLICA_FAILURE' });
-  await Promise.all(cluster.names.map((node) => cluster.stopNode(node)));
-  await cluster.start();
+  if (cluster.release.rejectsAgedKeys)
+    await assert.rejects(client.increment(canary, 1n), { code: 'REPLICA_FAILURE' });
 }
 
-async function assertVersions(): Promise<void> {
-  const versionOf = (node: string) => (upgraded.has(node) ? programVersion() : '0.1.0');
-  const address = cluster.address('replica0');
-  const { nodes } = await clientOf('replica0').describeCluster();
+async function assertVersions(cluster: UpgradeCluster): Promise<void> {
+  const versionOf = (node: string) =>
+    cluster.isUpgraded(node) ? programVersion() : cluster.release.version;
+  const { nodes } = await cluster.clientOf('replica0').describeCluster();
   assert.deepEqual(
     nodes.map(({ version }) => version),
     cluster.names.map(versionOf),
   );
-  const metrics = await (await fetch(`http://${address}/metrics`)).text();
+  const metrics = await cluster.metrics('replica0');
   assert.ok(
     metrics.includes(`quorate_peer_info{peer="replica1",version="${versionOf('replica1')}"} 1`),
   );
-  const { stdout, stderr } = await runCli(['status', '-s', address]);
+  const { stdout, stderr } = await runCli([
+    'status',
+    ...serverFlags(cluster.address('replica0'), cluster.credentials),
+  ]);
   assert.match(stdout + stderr, new RegExp(`${versionOf('replica2')} on (all nodes|.*replica2)`));
 }
 
 /** The link from replica0 to replica1 uses a socket exactly while replica1 is upgraded. */
-function untilTransportMatches(): Promise<void> {
-  const expected = upgraded.has('replica1') ? 'socket' : 'gRPC';
+function untilTransportMatches(cluster: UpgradeCluster): Promise<void> {
+  const expected = cluster.isUpgraded('replica1') ? 'socket' : 'gRPC';
   return until(`the link uses ${expected}`, () => {
     const changes = cluster.node('replica0').stderr.matchAll(/"replica1","transport":"(\w+)"/g);
     return [...changes].at(-1)?.[1] === expected;
@@ -165,7 +188,7 @@ function untilTransportMatches(): Promise<void> {
 }
 
 /** Counts in a copy, because opening a directory replays its journal. */
-async function countProposals(node: string): Promise<number> {
+async function countProposals(cluster: UpgradeCluster, node: string): Promise<number> {
   const copy = mkdtempSync(join(cluster.folder.path, 'copy-'));
   cpSync(cluster.directory(node), copy, {
     recursive: true,
@@ -184,10 +207,11 @@ async function countProposals(node: string): Promise<number> {
 
 /** No read may be older than an acknowledged write or an earlier read. */
 async function assertNotStale(
+  cluster: UpgradeCluster,
   versions: Map<string, string>,
   reads: 'may fail' | 'must succeed',
 ): Promise<void> {
-  const client = clientOf('replica2');
+  const client = cluster.clientOf('replica2');
   const check = async ([key, known]: readonly [string, string]) => {
     const untilMs = performance.now() + (reads === 'may fail' ? 1_000 : Infinity);
     await until(`${key} is readable`, async () => {
