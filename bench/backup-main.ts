@@ -138,7 +138,7 @@ async function measureStep(
   }[step];
   const counted = countFields[step];
   const flags = ['-s', cluster.addresses.join(), ...(counted ? ['-o', 'json'] : [])];
-  const args = ['--max-old-space-size=256', join(build, 'bin/quorate.js'), ...words, ...flags];
+  const args = ['--max-old-space-size=256', requireBuild(build), ...words, ...flags];
   const what = `${step} of ${keys} keys with ${nameOf(build)}`;
   say(`bench: round ${round}: ${what}`);
   const serverCpuMs = () => usageOf(cluster.pids())?.cpuMs ?? Number.NaN;
