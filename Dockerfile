@@ -3,7 +3,6 @@ ARG NODE_IMAGE=node:24-bookworm-slim
 FROM ${NODE_IMAGE} AS build
 USER 1000:1000
 COPY --chown=1000:1000 package.json package-lock.json .npmrc /opt/build/
-COPY --chown=1000:1000 third_party /opt/build/third_party
 WORKDIR /opt/build
 RUN npm ci --ignore-scripts
 COPY --chown=1000:1000 . /opt/build

@@ -280,7 +280,7 @@ function lockFile(files: readonly SourceFile[]): Findings {
     findLines(
       file,
       file.text,
-      /^\s*"resolved": "(?!third_party\/)/,
+      /^\s*"resolved": /,
       () => 'names a registry: run npm install with the .npmrc of this repository',
     ),
   );

@@ -4,7 +4,6 @@ import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { after, afterEach, before, beforeEach, describe, it } from 'node:test';
-import keyvTestSuite, { keyvIteratorTests } from '@keyv/test-suite';
 import express from 'express';
 import { rateLimit } from 'express-rate-limit';
 import session from 'express-session';
@@ -18,6 +17,7 @@ import { runCoordinator } from '../../src/client/adapters/node-cron.ts';
 import { unstorageDriver } from '../../src/client/adapters/unstorage.ts';
 import type { QuorateClient } from '../../src/client/index.ts';
 import { TestCluster } from '../../src/testing/index.ts';
+import { loadKeyvSuite } from '../support/keyv-suite.ts';
 import { nextUncaught } from '../support/uncaught.ts';
 
 declare module 'express-session' {
@@ -25,6 +25,8 @@ declare module 'express-session' {
     visits: number;
   }
 }
+
+const { default: keyvTestSuite, keyvIteratorTests } = await loadKeyvSuite();
 
 let cluster: TestCluster;
 let client: QuorateClient;
@@ -189,7 +191,7 @@ describe('a store of Keyv', () => {
     afterEach,
     it: (name: string, run: (context: { expect: typeof expect }) => unknown) =>
       it(name, async () => void (await run({ expect }))),
-  } as unknown as Parameters<typeof keyvTestSuite>[0];
+  };
   keyvTestSuite(test, Keyv, () => keyvStore(client));
   keyvIteratorTests(test, Keyv, () => keyvStore(client));
 
