@@ -1,7 +1,7 @@
 /** Tests the published package from a project that has installed it. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { fileURLToPath } from 'node:url';
@@ -116,6 +116,15 @@ describe('the package', () => {
     assert.deepEqual(packages.filter((name) => !name.startsWith('node:')).sort(), known);
     assert.ok(files.length > 40, 'the walk goes on');
     assert.ok(!files.some((file) => file.endsWith('wire/descriptors.js')));
+  });
+
+  it('ships exactly the benchmark modules that `quorate bench` runs', () => {
+    const bench = join(library, 'dist', 'bench');
+    const needed = ['own-main.js', 'load-main.js', 'echo-main.js']
+      .flatMap((entry) => importsOf(join(bench, entry)).files)
+      .map((file) => relative(bench, file))
+      .filter((file) => !file.startsWith('..'));
+    assert.deepEqual(new Set(readdirSync(bench)), new Set(needed));
   });
 
   /** Compiles an example and runs its test. */
