@@ -13,12 +13,14 @@ const interned: InternedName[] = [];
 /** Well above the usual ring size. Further names are converted without caching. */
 const internedMax = 64;
 
+/** Starts the name that an import derives from a record. Each is different, so none is interned. */
+export const importedPrefix = 'imported.';
+
 /** Decodes the node name between two offsets. */
 export function nodeNameAt(bytes: Uint8Array, start: number, end: number): string {
   for (const known of interned) if (isAt(bytes, start, end, known.bytes)) return known.name;
   const name = asBuffer(bytes).toString('utf8', start, end);
-  if (interned.length < internedMax)
-    interned.push({ name, bytes: Uint8Array.from(bytes.subarray(start, end)) });
+  intern(name, bytes, start, end);
   return name;
 }
 
@@ -26,8 +28,13 @@ export function nodeNameAt(bytes: Uint8Array, start: number, end: number): strin
 export function nodeNameBytes(name: string): Uint8Array {
   for (const known of interned) if (known.name === name) return known.bytes;
   const bytes = Buffer.from(name);
-  if (interned.length < internedMax) interned.push({ name, bytes });
+  intern(name, bytes, 0, bytes.length);
   return bytes;
+}
+
+function intern(name: string, bytes: Uint8Array, start: number, end: number): void {
+  if (interned.length === internedMax || name.startsWith(importedPrefix)) return;
+  interned.push({ name, bytes: Uint8Array.from(bytes.subarray(start, end)) });
 }
 
 function isAt(bytes: Uint8Array, start: number, end: number, name: Uint8Array): boolean {

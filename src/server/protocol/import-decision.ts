@@ -1,6 +1,7 @@
 /** Decides what an import does with an exported record, given the record that the cluster holds. */
-import { compareBytes, encodeText } from '../../base/bytes.ts';
+import { compareBytes } from '../../base/bytes.ts';
 import { murmur3 } from '../../model/murmur3.ts';
+import { importedPrefix } from '../../model/node-names.ts';
 import { clockToMs, compareVersions, isThresholdVersion, laterClock } from '../../model/version.ts';
 import { madeAt, type Value, type VersionedValue } from '../../model/versioned-value.ts';
 
@@ -44,8 +45,8 @@ export function asPlainRecord(record: VersionedValue): VersionedValue {
   if (version.number === undefined) return record;
   const position = version.number.toString(16);
   const content = value && `${value.kind} ${value.expireTimeMs} ${murmur3(value.bytes)}`;
-  const hash = (murmur3(encodeText(content ?? '')) >>> 0).toString(16);
-  const node = `imported.${position.length.toString(16)}${position}.${hash}`;
+  const hash = (murmur3(Buffer.from(content ?? '')) >>> 0).toString(16);
+  const node = `${importedPrefix}${position.length.toString(16)}${position}.${hash}`;
   return { version: { clock: laterClock(madeAt(record), version.clock + 1n), node }, value };
 }
 
