@@ -1,16 +1,42 @@
-import type { Server, ServerDuplexStream, UntypedServiceImplementation } from '@grpc/grpc-js';
-import { ReflectionService } from '@grpc/reflection';
+import { createRequire } from 'node:module';
+import type {
+  MethodDefinition,
+  Server,
+  ServerDuplexStream,
+  UntypedHandleCall,
+  UntypedServiceImplementation,
+} from '@grpc/grpc-js';
+import type { ReflectionService } from '@grpc/reflection';
+import { assert } from '../../../base/assert.ts';
 import { fileDescriptors } from '../../../wire/descriptors.ts';
 
-let service: ReflectionService | undefined;
+/** The only method of each version of the service. */
+const methodName = 'ServerReflectionInfo';
+const paths = ['v1', 'v1alpha'].map(
+  (version) => `/grpc.reflection.${version}.ServerReflection/${methodName}`,
+);
+
+interface LoadedMethod {
+  readonly definition: MethodDefinition<unknown, unknown>;
+  readonly handle: UntypedHandleCall;
+}
+
+let loaded: readonly LoadedMethod[] | undefined;
 
 /**
  * Reflection v1 and v1alpha from the descriptors that buf wrote. (Descriptors that proto-loader
- * rebuilds have lost their imports and comments, and grpcurl then finds no service.)
+ * rebuilds have lost their imports and comments, and grpcurl then finds no service.) The library is
+ * imported on the first call, because it is slow to load and most nodes never need it.
  */
-export function reflectionService(): ReflectionService {
-  service ??= createService();
-  return service;
+export function reflectionService(): Pick<ReflectionService, 'addToServer'> {
+  return {
+    addToServer(server) {
+      for (const path of paths) {
+        const handle = (call: unknown) => (methodAt(path).handle as (call: unknown) => void)(call);
+        server.addService({ [methodName]: definitionAt(path) }, { [methodName]: handle });
+      }
+    },
+  };
 }
 
 /** Adds gRPC reflection with backpressure; the library alone buffers responses without limit. */
@@ -38,16 +64,51 @@ function withBackpressure(handle: UntypedServiceImplementation[string]) {
   };
 }
 
+function definitionAt(path: string): MethodDefinition<unknown, unknown> {
+  return {
+    path,
+    requestStream: true,
+    responseStream: true,
+    requestSerialize: (request) => methodAt(path).definition.requestSerialize(request),
+    requestDeserialize: (bytes) => methodAt(path).definition.requestDeserialize(bytes),
+    responseSerialize: (response) => methodAt(path).definition.responseSerialize(response),
+    responseDeserialize: (bytes) => methodAt(path).definition.responseDeserialize(bytes),
+  };
+}
+
+function methodAt(path: string): LoadedMethod {
+  loaded ??= loadMethods();
+  const method = loaded.find(({ definition }) => definition.path === path);
+  assert(method !== undefined, 'the library implements both versions of reflection');
+  return method;
+}
+
+function loadMethods(): readonly LoadedMethod[] {
+  const methods: LoadedMethod[] = [];
+  createService().addToServer({
+    addService: ({ [methodName]: definition }, { [methodName]: handle }) => {
+      if (definition !== undefined && handle !== undefined) methods.push({ definition, handle });
+    },
+  });
+  return methods;
+}
+
 function createService(): ReflectionService {
+  const library: { ReflectionService: typeof ReflectionService } = createRequire(import.meta.url)(
+    '@grpc/reflection',
+  );
   // The service reads only these bytes from a package definition.
   const type = { format: 'proto', type: {}, fileDescriptorProtos: [...fileDescriptors()] };
   const definition: unknown = { quorate: type };
-  return new ReflectionService(definition as ConstructorParameters<typeof ReflectionService>[0], {
-    services: [
-      'quorate.v1.KeyValueService',
-      'quorate.v1.LockService',
-      'quorate.v1.ClusterService',
-      'grpc.health.v1.Health',
-    ],
-  });
+  return new library.ReflectionService(
+    definition as ConstructorParameters<typeof ReflectionService>[0],
+    {
+      services: [
+        'quorate.v1.KeyValueService',
+        'quorate.v1.LockService',
+        'quorate.v1.ClusterService',
+        'grpc.health.v1.Health',
+      ],
+    },
+  );
 }
