@@ -37,6 +37,7 @@ export const listMutants: readonly Mutant[] = [
   },
   {
     name: 'omits keys that the source replica missed from a list',
+    firstSeed: 4,
     edits: [
       {
         file: core,

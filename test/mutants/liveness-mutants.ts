@@ -26,6 +26,7 @@ export const livenessMutants: readonly Mutant[] = [
   },
   {
     name: 'trusts a clock only if a majority of the other nodes agrees',
+    firstSeed: 1,
     mode: 'liveness',
     edits: [
       {
@@ -52,14 +53,14 @@ export const livenessMutants: readonly Mutant[] = [
   {
     name: 'lets a lease be taken over by the wall clock',
     mode: 'liveness',
-    firstSeed: 8,
+    firstSeed: 12,
     edits: [{ file: voter, find: 'leases.isRunning(key, record)', replace: 'undefined' }],
     profile: {},
   },
   {
     name: 'forgets the timers of leases when it restarts',
     mode: 'liveness',
-    firstSeed: 8,
+    firstSeed: 12,
     edits: [{ file: leaseTimers, find: 'if (!isLasting(bytes))', replace: 'if (false)' }],
     profile: {},
   },

@@ -103,7 +103,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'skips the write-back of a version that only one replica holds',
-    firstSeed: 4,
+    firstSeed: 8,
     edits: [
       {
         file: read,
@@ -115,7 +115,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'counts stale replicas as holding the newest version',
-    firstSeed: 4,
+    firstSeed: 8,
     edits: [
       {
         file: read,
@@ -127,6 +127,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'writes at QUORUM without asking for versions first',
+    firstSeed: 1,
     edits: [
       {
         file: write,
@@ -154,7 +155,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'counts a hint as an acknowledgement',
-    firstSeed: 18,
+    firstSeed: 21,
     edits: [
       {
         file: write,
@@ -224,7 +225,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'acknowledges a superseded write before the newer version is durable',
-    firstSeed: 8,
+    firstSeed: 12,
     edits: [
       {
         file: 'src/server/storage/records/record-writer.js',
@@ -258,7 +259,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'changes a record whose transaction has begun',
-    firstSeed: 4,
+    firstSeed: 8,
     edits: [
       {
         file: 'src/server/storage/records/record-writer.js',
@@ -270,7 +271,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'reports the timestamp of the last write instead of the highest',
-    firstSeed: 24,
+    firstSeed: 25,
     edits: [
       {
         file: 'src/server/storage/records/newest-clock.js',
@@ -305,7 +306,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'ignores a failed flush',
-    firstSeed: 51,
+    firstSeed: 53,
     edits: [
       {
         file: 'src/server/storage/tables/group-commit.js',
@@ -414,7 +415,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'ignores versions in anti-entropy digests',
-    firstSeed: 847,
+    firstSeed: 852,
     edits: [
       {
         file: 'src/server/storage/records/version-sums.js',
@@ -426,7 +427,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'serves reads from a node that lost its disk',
-    firstSeed: 34,
+    firstSeed: 35,
     edits: [
       {
         file: 'src/server/repair/rebuild.js',
@@ -471,6 +472,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'overruns the deadline of a write',
+    firstSeed: 2,
     edits: [
       {
         file: write,
@@ -532,6 +534,7 @@ export const paxosMutants: readonly Mutant[] = [
   },
   {
     name: 'rebases a retry although the first attempt may still apply',
+    firstSeed: 4,
     edits: [
       {
         file: conditional,
@@ -554,6 +557,7 @@ export const paxosMutants: readonly Mutant[] = [
   },
   {
     name: 'rejects a conditional write from a result cached before it arrived',
+    firstSeed: 1,
     edits: [
       {
         file: 'src/server/coordinator/cas/reject-from-last-write.js',
@@ -565,6 +569,7 @@ export const paxosMutants: readonly Mutant[] = [
   },
   {
     name: 'does not complete an inherited proposal first',
+    firstSeed: 2,
     edits: [
       {
         file: prepare,
@@ -576,12 +581,13 @@ export const paxosMutants: readonly Mutant[] = [
   },
   {
     name: 'accepts under a ballot below the one it has promised',
-    firstSeed: 6,
+    firstSeed: 8,
     edits: [{ file: voter, find: 'if (!mayAccept(promised, ballot))', replace: 'if (false)' }],
     profile: votingWithCuts,
   },
   {
     name: 'exposes uncommitted proposals to reads',
+    firstSeed: 1,
     edits: [
       {
         file: 'src/server/replica/replica-reads.js',
@@ -594,7 +600,7 @@ export const paxosMutants: readonly Mutant[] = [
   },
   {
     name: 'accepts a proposal older than its stored record',
-    firstSeed: 297,
+    firstSeed: 355,
     edits: [
       {
         file: voter,
@@ -606,6 +612,7 @@ export const paxosMutants: readonly Mutant[] = [
   },
   {
     name: 'assumes an earlier attempt failed because a newer record exists',
+    firstSeed: 4,
     edits: [
       {
         file: prepare,
@@ -629,7 +636,7 @@ export const paxosMutants: readonly Mutant[] = [
   },
   {
     name: 'evaluates conditions after a restart that may have lost a visible write',
-    firstSeed: 77,
+    firstSeed: 82,
     edits: [
       { file: voter, find: 'if (condition && storage.isDoubted(key))', replace: 'if (false)' },
     ],
@@ -637,7 +644,7 @@ export const paxosMutants: readonly Mutant[] = [
   },
   {
     name: 'trusts its records after a restart without Paxos repair',
-    firstSeed: 34,
+    firstSeed: 67,
     edits: [
       {
         file: 'src/server/repair/paxos-repair.js',

@@ -80,6 +80,7 @@ export const storageMutants: readonly Mutant[] = [
   },
   {
     name: 'lets the memtable overwrite a commit that bypasses the journal',
+    firstSeed: 3,
     edits: [
       { file: journaledTables, find: '...changes, ...others,', replace: '...others, ...changes,' },
     ],

@@ -33,6 +33,7 @@ const watched: Partial<Profile> = {
 export const watchMutants: readonly Mutant[] = [
   {
     name: 'emits watch events only for plain stores',
+    firstSeed: 1,
     edits: [
       {
         file: 'src/server/replica/replica-writes.js',

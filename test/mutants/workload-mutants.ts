@@ -83,7 +83,7 @@ export const workloadMutants: readonly Mutant[] = [
   },
   {
     name: 'derives the holder ID of a lock from the waiter ID',
-    firstSeed: 6,
+    firstSeed: 16,
     edits: [
       {
         file: 'src/locks/lock-contender.js',
