@@ -1,7 +1,7 @@
 /**
  * The install matrix: npm installs Quorate outside the checkout by each supported route, and the
- * result is used from each module system. Needs the npm registry. The global git install repeats
- * the whole build, so it runs only with QUORATE_TEST_LONG.
+ * result is used from each module system. Needs the npm registry. The git and global routes repeat
+ * the build or the download of every dependency, so they run only with QUORATE_TEST_LONG.
  */
 import assert from 'node:assert/strict';
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
@@ -66,7 +66,6 @@ describe('installation', () => {
   before(async () => {
     const pack = ['npm', 'pack', '--silent', '--pack-destination', folder.path] as const;
     tarball = join(folder.path, await outputOf(checkout, pack));
-    await commitWorkingTree();
     // TypeScript 7, which builds Quorate, no longer has node10 resolution.
     await outputOf(tools, [...install, 'jest@30.5.2', 'typescript@5.9.3']);
     cluster = await TestCluster.start({ nodes: 3 });
@@ -81,20 +80,22 @@ describe('installation', () => {
     await assertServerWorks(binOf(projects.quorate, 'quorate'), projects.quorate);
   });
 
-  it('runs a cluster and the client from a git URL', async () => {
-    const project = createProject('from-git', consumerPrograms('quorate'));
-    await outputOf(project, [...install, '--omit=dev', gitUrl]);
-    await assertServerWorks(binOf(project, 'quorate'), project);
-    assert.equal(await runIn(project, 'service.mjs'), 'done');
-  });
-
-  it('runs a cluster from a globally installed tarball', async () => {
-    const prefix = createProject('global-tarball');
-    await outputOf(prefix, [...install, '--global', '--prefix', prefix, tarball]);
-    await assertServerWorks(join(prefix, 'bin/quorate'), prefix);
-  });
-
   if (process.env['QUORATE_TEST_LONG'] !== undefined) {
+    before(commitWorkingTree);
+
+    it('runs a cluster and the client from a git URL', async () => {
+      const project = createProject('from-git', consumerPrograms('quorate'));
+      await outputOf(project, [...install, '--omit=dev', gitUrl]);
+      await assertServerWorks(binOf(project, 'quorate'), project);
+      assert.equal(await runIn(project, 'service.mjs'), 'done');
+    });
+
+    it('runs a cluster from a globally installed tarball', async () => {
+      const prefix = createProject('global-tarball');
+      await outputOf(prefix, [...install, '--global', '--prefix', prefix, tarball]);
+      await assertServerWorks(join(prefix, 'bin/quorate'), prefix);
+    });
+
     it('runs a cluster from a git URL that is packed and then installed globally', async () => {
       const prefix = createProject('global-git');
       const packed = await outputOf(prefix, ['npm', 'pack', '--silent', gitUrl]);

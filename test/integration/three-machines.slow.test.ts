@@ -1,4 +1,8 @@
-/** Runs the `sh` samples of the deployment pages verbatim, as one operator's session. */
+/**
+ * Runs the `sh` samples of the deployment pages verbatim, as one operator's session. Other tests
+ * cover the commands that the maintenance recipes use, so those recipes run only with
+ * QUORATE_TEST_LONG.
+ */
 import assert from 'node:assert/strict';
 import { after, before, it } from 'node:test';
 import { canMakeMachines, Machines } from '../support/machines.ts';
@@ -7,7 +11,7 @@ import { deploymentPages, readPages } from '../support/pages.ts';
 
 const skip = canMakeMachines ? false : 'NOT TESTED: this process may not make namespaces';
 
-/** Samples that have not run yet. */
+/** Samples that no recipe includes yet. */
 const pending = new Set(
   readPages()
     .filter(({ path }) => deploymentPages.includes(path))
@@ -30,6 +34,17 @@ function script(...headings: readonly string[]): string {
     .join('\n');
 }
 
+const recipes = {
+  install: script('Create certificates and users', 'Install the nodes', 'Connect and load data'),
+  addUser: script('Add a user'),
+  export: script('Export', 'Schedule exports', 'Restore deleted keys'),
+  rebuild: script('Rebuild a lost disk'),
+  takeSnapshots: script('Take snapshots'),
+  restoreSnapshots: script('Restore snapshots'),
+  addNode: script('Add a node'),
+  restart: script('Rolling restart', 'Renew certificates'),
+};
+
 let machines: Machines;
 before(async () => {
   if (skip === false) machines = await Machines.start(['db1', 'db2', 'db3', 'db4']);
@@ -44,55 +59,55 @@ function asOperator(commands: string): Promise<string> {
 const greeting = /^hello from three machines$/m;
 
 it('secures three nodes and imports a CSV file', { skip }, async () => {
-  const output = await machines.run(
-    script('Create certificates and users', 'Install the nodes', 'Connect and load data'),
-  );
+  const output = await machines.run(recipes.install);
   assert.match(output, /All is well: any one node may fail/);
   assert.match(output, greeting);
 });
 
 it('adds a user with an API token', { skip }, async () => {
-  assert.match(await asOperator(script('Add a user')), /^4$/m);
+  assert.match(await asOperator(recipes.addUser), /^4$/m);
 });
 
-it('exports the cluster and restores a deleted key', { skip }, async () => {
-  const output = await asOperator(script('Export', 'Schedule exports', 'Restore deleted keys'));
-  assert.match(output, /^jsonl +2 +0 +yes$/m);
-  assert.match(output, /^\d{4}-\d\d-\d\d-\d{6}\.ndjson$/m);
-  assert.match(output, greeting);
-});
+if (process.env['QUORATE_TEST_LONG'] !== undefined) {
+  it('exports the cluster and restores a deleted key', { skip }, async () => {
+    const output = await asOperator(recipes.export);
+    assert.match(output, /^jsonl +2 +0 +yes$/m);
+    assert.match(output, /^\d{4}-\d\d-\d\d-\d{6}\.ndjson$/m);
+    assert.match(output, greeting);
+  });
 
-it('serves without a lost disk, and rebuilds it', { skip }, async () => {
-  await machines.replace('db2');
-  assert.match(await asOperator('quorate get greeting'), greeting);
-  await asOperator(script('Rebuild a lost disk'));
-  assert.match(
-    await machines.run("ssh root@db2 'cat /var/lib/quorate.log'"),
-    /rebuilt: serving reads again/,
-  );
-  assert.match(await asOperator('quorate entries -s 10.0.0.2:9090'), /greeting.*price:tea/s);
-});
+  it('serves without a lost disk, and rebuilds it', { skip }, async () => {
+    await machines.replace('db2');
+    assert.match(await asOperator('quorate get greeting'), greeting);
+    await asOperator(recipes.rebuild);
+    assert.match(
+      await machines.run("ssh root@db2 'cat /var/lib/quorate.log'"),
+      /rebuilt: serving reads again/,
+    );
+    assert.match(await asOperator('quorate entries -s 10.0.0.2:9090'), /greeting.*price:tea/s);
+  });
 
-it('restores the cluster from snapshots', { skip }, async () => {
-  await asOperator(`${script('Take snapshots')}quorate put greeting overwritten`);
-  assert.match(await asOperator(`${script('Restore snapshots')}quorate get greeting`), greeting);
-});
+  it('restores the cluster from snapshots', { skip }, async () => {
+    await asOperator(`${recipes.takeSnapshots}quorate put greeting overwritten`);
+    assert.match(await asOperator(`${recipes.restoreSnapshots}quorate get greeting`), greeting);
+  });
 
-it('adds a node that restarts without --join', { skip }, async () => {
-  const plan = await asOperator(script('Add a node'));
-  const [commit] = /quorate ring join db4 --commit \S+/.exec(plan) ?? assert.fail(plan);
-  const restart = "ssh root@db4 'systemctl restart quorate'";
-  const wait = 'until quorate ping -s 10.0.0.4:9090; do sleep 1; done';
-  await asOperator(`${restart}; ${wait}; ${commit}; quorate ring status --watch`);
-  const { ranges } = JSON.parse(await asOperator('quorate ring -o json'));
-  assert.ok(ranges.some(({ owner }: { owner: string }) => owner === 'db4'));
-});
+  it('adds a node that restarts without --join', { skip }, async () => {
+    const plan = await asOperator(recipes.addNode);
+    const [commit] = /quorate ring join db4 --commit \S+/.exec(plan) ?? assert.fail(plan);
+    const restart = "ssh root@db4 'systemctl restart quorate'";
+    const wait = 'until quorate ping -s 10.0.0.4:9090; do sleep 1; done';
+    await asOperator(`${restart}; ${wait}; ${commit}; quorate ring status --watch`);
+    const { ranges } = JSON.parse(await asOperator('quorate ring -o json'));
+    assert.ok(ranges.some(({ owner }: { owner: string }) => owner === 'db4'));
+  });
 
-it('restarts the nodes in turn and renews certificates', { skip }, async () => {
-  await asOperator(script('Rolling restart', 'Renew certificates'));
-  assert.match(await asOperator('quorate status'), /All is well/);
-});
+  it('restarts the nodes in turn and renews certificates', { skip }, async () => {
+    await asOperator(recipes.restart);
+    assert.match(await asOperator('quorate status'), /All is well/);
+  });
+}
 
-it('has run every sample', { skip }, () => {
+it('has a recipe for every sample', () => {
   assert.deepEqual([...pending], []);
 });
