@@ -8,11 +8,12 @@ const keptSeeds = [117, 131, 145, 447, 502, 3052, 3166, 50_278];
 
 describe('a cluster of real engines in virtual time', () => {
   it('upholds every guarantee under random faults', (context) =>
-    checkSeeds([...keptSeeds, ...seedsFrom(10_000, 20)], context));
+    checkSeeds([...keptSeeds, ...seedsFrom(10_005, 15)], context));
 
-  it('is deterministic for a given seed', async () => {
+  it('upholds every guarantee and is deterministic for a given seed', async () => {
     for (const seed of seedsFrom(10_000, 5)) {
       const [one, again] = [await runSeed({ seed }), await runSeed({ seed })];
+      assert.deepEqual(one.problems, [], `npm run simulate -- --from ${seed} --seeds 1`);
       assert.equal(again.hash, one.hash, `seed ${seed}`);
     }
   });

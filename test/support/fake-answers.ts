@@ -6,7 +6,8 @@ export class FakeAnswers<Request, Answer> implements AsyncIterable<Answer> {
   /** The number of responses that the caller has consumed. */
   taken = 0;
   isCancelled = false;
-  readonly #waiting: Answer[] = [];
+  /** Read by index, because `shift` takes linear time on a large array. */
+  readonly #sent: Answer[] = [];
   #end: (() => void) | undefined;
   #wake: () => void = () => undefined;
 
@@ -19,7 +20,7 @@ export class FakeAnswers<Request, Answer> implements AsyncIterable<Answer> {
   }
 
   send(...answers: readonly Answer[]): void {
-    this.#waiting.push(...answers);
+    this.#sent.push(...answers);
     this.#wake();
   }
 
@@ -38,7 +39,7 @@ export class FakeAnswers<Request, Answer> implements AsyncIterable<Answer> {
   async *[Symbol.asyncIterator](): AsyncGenerator<Answer> {
     try {
       for (;;) {
-        const next = this.isCancelled ? undefined : this.#waiting.shift();
+        const next = this.isCancelled ? undefined : this.#sent[this.taken];
         if (next !== undefined) {
           this.taken++;
           yield next;
