@@ -96,6 +96,8 @@ async function runFiles(files) {
   // Source maps cost every process a fifth more CPU time, so whole suites run without them.
   if (filters.length > 0)
     process.env.NODE_OPTIONS = `${process.env.NODE_OPTIONS ?? ''} --enable-source-maps`.trim();
+  // Parsing extra CA certificates costs every process 0.1 s, and the fast suite downloads nothing.
+  if (suite === 'fast') delete process.env.NODE_EXTRA_CA_CERTS;
   // node:test adds process listeners for every file.
   process.setMaxListeners(0);
   const interrupt = new AbortController();
@@ -134,7 +136,9 @@ async function runFiles(files) {
     await worker(exclusive);
     await worker(background);
   };
-  await Promise.all([runAll(), worker(background, runTestFileInBackground)]);
+  // One background worker per core, since real nodes often leave both cores idle.
+  const runInBackground = () => worker(background, runTestFileInBackground);
+  await Promise.all([runAll(), runInBackground(), runInBackground()]);
   clearInterval(progress);
   return results;
 }
