@@ -241,9 +241,11 @@ describe('a storage of unstorage', () => {
   });
 
   it('expires a value after its TTL', async () => {
+    const beforeMs = Date.now();
     await storage.setItem('short', 1, { ttl: 60 });
+    const afterMs = Date.now();
     const { expireTimeMs = 0 } = await client.getEntry('storage:short');
-    assert.ok(Math.abs(expireTimeMs - Date.now() - 60_000) < 5_000);
+    assert.ok(expireTimeMs > beforeMs + 59_000 && expireTimeMs < afterMs + 61_000);
   });
 
   it('reports changes', async () => {

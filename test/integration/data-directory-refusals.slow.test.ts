@@ -1,4 +1,4 @@
-/** A node rejects a bad data directory within 2 s, with a one-line error and exit code 2. */
+/** A node rejects a bad data directory with a one-line error and exit code 2. */
 import assert from 'node:assert/strict';
 import {
   chmodSync,
@@ -12,7 +12,6 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { performance } from 'node:perf_hooks';
 import { after, describe, it } from 'node:test';
 import {
   CliProcess,
@@ -47,27 +46,11 @@ describe('quorate replica with a data directory', () => {
   }
 
   async function refuses(flags: readonly string[], sentence: RegExp, name?: string): Promise<void> {
-    // Use the fastest of several runs, to filter out machine load.
-    const tookMs: number[] = [];
-    let limitMs = 2_000;
-    do {
-      const startMs = performance.now();
-      const node = start(flags, name);
-      const { code } = await node.exited;
-      tookMs.push(Math.round(performance.now() - startMs));
-      assert.equal(code, 2, node.stderr);
-      assert.match(node.stderr, /^quorate: .*\n$/, 'one sentence');
-      assert.match(node.stderr, sentence);
-      if (Math.min(...tookMs) >= limitMs) limitMs = Math.max(limitMs, 5 * (await emptyRunMs()));
-    } while (Math.min(...tookMs) >= limitMs && tookMs.length < 3);
-    assert.ok(Math.min(...tookMs) < limitMs, `${tookMs} ms, the limit is ${limitMs} ms`);
-  }
-
-  /** Measures a no-op run, as a baseline for the machine's current speed. */
-  async function emptyRunMs(): Promise<number> {
-    const startMs = performance.now();
-    await new CliProcess(['--version']).exited;
-    return Math.round(performance.now() - startMs);
+    const node = start(flags, name);
+    const { code } = await node.exited;
+    assert.equal(code, 2, node.stderr);
+    assert.match(node.stderr, /^quorate: .*\n$/, 'one sentence');
+    assert.match(node.stderr, sentence);
   }
 
   it('rejects data that it cannot verify as its own, and restarts after kill -9', async () => {

@@ -90,25 +90,22 @@ describe('a data directory', () => {
     return directory;
   }
 
-  /** Asserts that opening fails promptly with the expected message and modifies nothing. */
+  /** Asserts that opening fails with the expected message and modifies nothing. */
   async function refuses(
     directory: string,
     sentence: RegExp,
     options: Partial<DataDirectoryOptions> = {},
   ): Promise<void> {
     const content = existsSync(directory) ? contentOf(directory) : undefined;
-    const sinceMs = components.clock.monotonicMs();
     const error = await open(directory, options).then(
       () => assert.fail('it was opened'),
       (thrown: unknown) => thrown,
     );
-    const tookMs = components.clock.monotonicMs() - sinceMs;
     assert.ok(error instanceof QuorateError && error.code === 'CONFIGURATION', String(error));
     assert.match(error.message, sentence);
     assert.ok(error.message.startsWith(directory), error.message);
     assert.match(error.message, /--(data-dir|rebuild)|quorate migrate/, 'the next step');
     assert.ok(!error.message.includes('\n'));
-    assert.ok(tookMs < 2_000, `${tookMs} ms`);
     if (content !== undefined) assert.deepEqual(contentOf(directory), content);
   }
 

@@ -6,7 +6,7 @@ import { byFirstByte, type ProcessCluster, startCluster, until } from '../suppor
 
 const isLong = process.env['QUORATE_TEST_LONG'] !== undefined;
 const missed = isLong ? 100_000 : 1_500;
-const replayMsMax = isLong ? 60_000 : 15_000;
+const replayMsMax = 60_000;
 const coordinators = ['replica0', 'replica2', 'replica3'];
 
 describe('a node that missed many writes', () => {

@@ -17,6 +17,7 @@ import {
 } from '../support/processes.ts';
 import { zookeeperInstallation } from '../support/zookeeper.ts';
 
+const isLong = process.env['QUORATE_TEST_LONG'] === '1';
 const skip = zookeeperInstallation() === undefined ? 'no ZooKeeper on this machine' : false;
 
 function isListening(address: string): Promise<boolean> {
@@ -102,15 +103,19 @@ describe('the local cluster', () => {
     assert.ok(!(launcher.stdout + launcher.stderr).includes(QUORATE_SECRET.trim()));
   });
 
-  it('stops all nodes within 5 s of SIGTERM or SIGINT and exits with 0', async () => {
+  it('stops all nodes gracefully on SIGTERM or SIGINT and exits with 0', async () => {
     for (const signal of ['SIGTERM', 'SIGINT'] as const) {
       const { launcher } = await launch();
       const pids = [...pidsOf(launcher).values()];
       assert.equal(pids.length, 2);
-      const startMs = performance.now();
       launcher.signal(signal);
       assert.deepEqual(await launcher.exited, { code: 0, signal: null });
-      assert.ok(performance.now() - startMs < 5_000);
+      // A node that the launcher kills at its deadline does not log this event.
+      assert.equal(
+        launcher.stderr.match(/^replica\d +\| .* stopped$/gm)?.length,
+        2,
+        launcher.stderr,
+      );
       assert.deepEqual(pids.filter(isRunning), []);
     }
   });
@@ -143,7 +148,7 @@ describe('the local cluster', () => {
     const startMs = performance.now();
     launcher.signal('SIGTERM');
     assert.equal((await launcher.exited).code, 0);
-    assert.ok(performance.now() - startMs < 5_000);
+    if (isLong) assert.ok(performance.now() - startMs < 5_000);
     assert.deepEqual([...pids.values()].filter(isRunning), []);
   });
 

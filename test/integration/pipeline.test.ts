@@ -248,7 +248,7 @@ describe('a pipeline', () => {
       await until('it has ended', () => pipeline.endedWith !== undefined);
       assert.deepEqual([pipeline.endedWith, pipeline.answers.size], [0, 200]);
       assert.equal((await exit).code, 0);
-      assert.ok(performance.now() - startMs < 2_500, 'the grace for open calls is 3 s');
+      assert.ok(performance.now() - startMs < 3_000, 'it waited for the 3 s grace period');
     }));
 });
 

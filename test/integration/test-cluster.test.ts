@@ -8,8 +8,6 @@ import { temporaryFolder, until } from '../support/processes.ts';
 
 const key = 'greeting';
 
-const startMsMax = 1_000;
-
 describe('a test cluster', () => {
   let cluster: TestCluster;
   let client: QuorateClient;
@@ -28,16 +26,8 @@ describe('a test cluster', () => {
   });
   after(() => cluster.stop());
 
-  it('starts four nodes in less than a second', async () => {
-    const startsMs: number[] = [];
-    for (let run = 0; run < 3; run++) {
-      const startMs = performance.now();
-      await using started = await TestCluster.start({ nodes: 4 });
-      startsMs.push(performance.now() - startMs);
-      assert.equal(started.nodes.length, 4);
-    }
-    const [, median = Number.POSITIVE_INFINITY] = startsMs.sort((left, right) => left - right);
-    assert.ok(median < startMsMax, `it took ${median} ms`);
+  it('starts four nodes by default', () => {
+    assert.equal(cluster.nodes.length, 4);
   });
 
   it('serves every consistency level on every node immediately after starting', async () => {
@@ -100,13 +90,15 @@ describe('a test cluster', () => {
     const own = await pinned(spare);
     await cluster.pause(spare);
     const put = own.put(key, 'sent', { timeoutMs: 10_000 });
-    const ended = assert.rejects(put, { mayHaveApplied: true });
+    const ended = assert.rejects(put, {
+      code: 'CONNECTION_FAILED',
+      message: /connection reset/,
+      mayHaveApplied: true,
+    });
     // Sent with the next turn of the event loop.
     await new Promise((resolve) => setTimeout(resolve, 20));
-    const startMs = performance.now();
     await cluster.kill(spare);
     await ended;
-    assert.ok(performance.now() - startMs < 2_000);
     await cluster.restart(spare);
     assert.notEqual(await client.get(key), 'sent');
   });

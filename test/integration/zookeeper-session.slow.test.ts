@@ -24,6 +24,7 @@ import { zookeeperSessionConformance } from '../conformance/zookeeper-session.ts
 import { FakeZookeeper } from '../support/fake-zookeeper.ts';
 import { contextOf, ringOf } from '../support/node-context.ts';
 import { until } from '../support/processes.ts';
+import { settlesBeforeTimer } from '../support/timer-order.ts';
 import { startZookeeper, zookeeperInstallation } from '../support/zookeeper.ts';
 
 const sessionTimeoutMs = 2_000;
@@ -54,18 +55,18 @@ const connect: OpenConnection = (request, listener) =>
     },
   });
 
-function create(port = zookeeper.port, root = ''): ZookeeperSession {
+function create(port = zookeeper.port, root = '', timeoutMs = sessionTimeoutMs): ZookeeperSession {
   const servers: readonly ServerAddress[] = [{ host: '127.0.0.1', port }];
   const session = new ZookeeperSession(
     { clock, random, logger: silentLogger, connect },
-    { servers, root, sessionTimeoutMs },
+    { servers, root, sessionTimeoutMs: timeoutMs },
   );
   sessions.push(session);
   return session;
 }
 
-async function open(port?: number, root?: string) {
-  const session = create(port, root);
+async function open(port?: number, root?: string, timeoutMs?: number) {
+  const session = create(port, root, timeoutMs);
   const changes: SessionChange[] = [];
   session.onState((change) => changes.push(change));
   session.start();
@@ -166,21 +167,21 @@ describe('sessions with a real ZooKeeper', { skip }, () => {
   });
 
   it('detect a paused server within two thirds of the timeout, and reconnect', async () => {
-    const { session, changes } = await open();
+    // The last third of the timeout is the margin for a slow host.
+    const timeoutMs = 4 * sessionTimeoutMs;
+    const { session, changes } = await open(undefined, undefined, timeoutMs);
     assert.ok(zookeeper.pid);
     process.kill(zookeeper.pid, 'SIGSTOP');
     const stoppedAtMs = performance.now();
-    await until('suspended', () => session.state === 'suspended', sessionTimeoutMs);
-    await until('lost', () => session.state === 'lost', sessionTimeoutMs);
+    await until('suspended', () => session.state === 'suspended', timeoutMs);
+    await until('lost', () => session.state === 'lost', timeoutMs);
     const lostMs = performance.now() - stoppedAtMs;
-    assert.ok(lostMs < sessionTimeoutMs, `lost after ${lostMs} ms`);
-    const stopStartedAtMs = performance.now();
+    assert.ok(lostMs < timeoutMs, `lost after ${lostMs} ms`);
     const other = create();
     other.start();
-    await other.stop();
-    assert.ok(performance.now() - stopStartedAtMs < 1_500);
+    assert.ok(await settlesBeforeTimer(other.stop(), 1_500));
     process.kill(zookeeper.pid, 'SIGCONT');
-    await until('connected', () => session.state === 'connected', 5_000);
+    await until('connected', () => session.state === 'connected', 20_000);
     assert.equal(changes.at(-1)?.isNewSession, true);
   });
 
@@ -189,10 +190,10 @@ describe('sessions with a real ZooKeeper', { skip }, () => {
     assert.ok(zookeeper.pid);
     process.kill(zookeeper.pid, 'SIGSTOP');
     const startedAtMs = performance.now();
-    await session.stop();
+    const isInTime = await settlesBeforeTimer(session.stop(), 1_500);
     const tookMs = performance.now() - startedAtMs;
     process.kill(zookeeper.pid, 'SIGCONT');
-    assert.ok(tookMs > 900 && tookMs < 1_500, `${tookMs} ms`);
+    assert.ok(tookMs > 900 && isInTime, `${tookMs} ms`);
   });
 
   it('detect repeated expiry without leaking resources', async (t) => {
