@@ -3,15 +3,24 @@ import { describe, it } from 'node:test';
 import { rarePaths, takeReachedPaths } from '../../src/base/rare-paths.ts';
 import { checkSeeds } from './check-seeds.ts';
 
+const seedGroups = [
+  ['safety', [1, 17, 21, 38, 10_001]],
+  ['liveness', [0, 8]],
+  ['procedures', [5, 44, 63]],
+  // These groups run only while a path is missing, since a change to the server can alter any run.
+  ['safety', [10_009, 10_033]],
+  ['liveness', [17, 33]],
+  ['procedures', [1, 6, 16]],
+] as const;
+
 describe('the simulator', () => {
   it('reaches every rare path with default profiles', async (context) => {
-    await checkSeeds([1, 17, 21, 38, 10_001, 10_009, 10_033], context, 'safety');
-    await checkSeeds([0, 8, 17, 33], context, 'liveness');
-    await checkSeeds([1, 5, 6, 16, 44, 63], context, 'procedures');
-    const reached = takeReachedPaths();
-    assert.deepEqual(
-      rarePaths.filter((path) => !reached.has(path)),
-      [],
-    );
+    const missing = new Set(rarePaths);
+    for (const [mode, seeds] of seedGroups) {
+      if (missing.size === 0) break;
+      await checkSeeds(seeds, context, mode);
+      for (const path of takeReachedPaths().keys()) missing.delete(path);
+    }
+    assert.deepEqual([...missing], []);
   });
 });
