@@ -50,7 +50,7 @@ describe('a node that comes back', { skip }, () => {
         },
         2 * expiryMsMax,
       );
-      const client = cluster.client('replica0');
+      const client = cluster.nodes.client('replica0', { timeoutMs: 10_000 });
       const keys = Array.from({ length: missedKeys }, (_, index) => `\u0001${round}/${index}`);
       await Promise.all(keys.map((key) => client.put(key, { kind: 'text', text: key })));
       assert.ok((await hintsFor(cluster, 'replica2')) >= missedKeys);
