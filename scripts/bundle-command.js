@@ -1,17 +1,29 @@
 /**
- * Bundles the CLI, because most of its startup time goes to loading small ES modules. Two packages
- * that consist of many such modules are bundled too. The other packages stay external, so that they
- * find their native code and users can update them, and are loaded with the faster `require`.
+ * Bundles the CLI, because loading hundreds of small modules adds about 50% to startup time. npm
+ * packages stay external, and are loaded with the faster `require` unless they are ES modules only.
  */
-import { writeFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { dirname, join, relative } from 'node:path';
 import { build } from 'esbuild';
-import { licensesOf } from './bundled-licenses.js';
-import { root } from './process.js';
 import { rewriteModuleUrls } from './rewrite-module-urls.js';
 
-const bundledPackages = /^(yargs|@bufbuild\/protobuf)(\/|$)/;
+const namespace = 'required';
+
+/** An esbuild plugin that turns the imports of packages into `require` calls. */
+const requirePackages = {
+  name: 'require packages',
+  setup({ onResolve, onLoad }) {
+    onResolve({ filter: /.*/, namespace }, () => ({ external: true }));
+    onResolve({ filter: /^[@a-z]/, namespace: 'file' }, ({ path, kind }) =>
+      kind === 'entry-point' || isBuiltin(path) || path.startsWith('yargs')
+        ? undefined
+        : { path, namespace },
+    );
+    onLoad({ filter: /.*/, namespace }, ({ path }) => ({
+      contents: `module.exports = require(${JSON.stringify(path)});`,
+    }));
+  },
+};
 
 /**
  * Replaces the compiled entry point with the bundle.
@@ -21,55 +33,29 @@ const bundledPackages = /^(yargs|@bufbuild\/protobuf)(\/|$)/;
  */
 export async function bundleCommand(compiled) {
   const entry = join(compiled, 'src/cli/main.js');
-  const outdir = dirname(entry);
-  const originalUrl = (path) => {
-    // Yargs locates its messages relative to its own files.
-    const [, inYargs] = /node_modules[\\/]yargs[\\/](.+)/.exec(path) ?? [];
-    return inYargs === undefined
-      ? `new URL(${JSON.stringify(relative(outdir, path))}, import.meta.url).href`
-      : `new URL(${JSON.stringify(inYargs)}, import.meta.resolve('yargs')).href`;
-  };
-  const result = await build({
-    absWorkingDir: root,
-    // Yargs gets its own chunk, because test/support/cli-host.ts evaluates main.js for every command.
-    entryPoints: { main: entry, yargs: 'yargs' },
-    outdir,
-    allowOverwrite: true,
-    bundle: true,
-    // Each command loads only the chunks it needs.
-    splitting: true,
-    format: 'esm',
-    platform: 'node',
-    banner: {
-      js: `import { createRequire as createBundleRequire } from 'node:module';
+  const originalUrl = (path) =>
+    `new URL(${JSON.stringify(relative(dirname(entry), path))}, import.meta.url).href`;
+  try {
+    await build({
+      entryPoints: [entry],
+      outdir: dirname(entry),
+      allowOverwrite: true,
+      bundle: true,
+      // Each command loads only the chunks it needs.
+      splitting: true,
+      format: 'esm',
+      platform: 'node',
+      packages: 'external',
+      sourcemap: true,
+      logLevel: 'error',
+      banner: {
+        js: `import { createRequire as createBundleRequire } from 'node:module';
 const require = createBundleRequire(import.meta.url);`,
-    },
-    sourcemap: true,
-    metafile: true,
-    logLevel: 'error',
-    plugins: [requireExternalPackages(join(compiled, '/')), rewriteModuleUrls(originalUrl)],
-  }).catch(() => undefined);
-  if (result === undefined) return false;
-  const inputs = Object.keys(result.metafile.inputs);
-  writeFileSync(join(outdir, 'bundled-licenses.txt'), licensesOf(inputs));
-  return true;
-}
-
-/** An esbuild plugin that turns the package imports of modules in `folder` into `require` calls. */
-function requireExternalPackages(folder) {
-  const namespace = 'external';
-  return {
-    name: 'require external packages',
-    setup({ onResolve, onLoad }) {
-      onResolve({ filter: /.*/, namespace }, () => ({ external: true }));
-      onResolve({ filter: /^[^.]/, namespace: 'file' }, ({ path, importer }) =>
-        importer.startsWith(folder) && !isBuiltin(path) && !bundledPackages.test(path)
-          ? { path, namespace }
-          : undefined,
-      );
-      onLoad({ filter: /.*/, namespace }, ({ path }) => ({
-        contents: `module.exports = require(${JSON.stringify(path)});`,
-      }));
-    },
-  };
+      },
+      plugins: [requirePackages, rewriteModuleUrls(originalUrl)],
+    });
+    return true;
+  } catch {
+    return false;
+  }
 }

@@ -10,7 +10,7 @@ export function rewriteModuleUrls(expressionFor) {
   return {
     name: 'rewrite module URLs',
     setup: ({ onLoad }) =>
-      onLoad({ filter: /\.m?js$/ }, ({ path }) => {
+      onLoad({ filter: /\.js$/ }, ({ path }) => {
         const text = readFileSync(path, 'utf8');
         if (!text.includes('import.meta.url')) return undefined;
         return { contents: text.replaceAll('import.meta.url', expressionFor(path)), loader: 'js' };
