@@ -25,7 +25,7 @@ export function keyFromWire(form: KeyForm | undefined): Uint8Array {
   }
   switch (form.$case) {
     case 'key':
-      return encodeText(String(form.value));
+      return Buffer.from(String(form.value));
     case 'textKey':
       return checkKeyLength('text_key', Buffer.from(form.value));
     case 'rawKey':

@@ -219,7 +219,7 @@ export class Operator {
     if (current.length === 0) return Promise.reject(new QuorateError('NODE_NOT_READY'));
     const defaults = { node: '', replaced: '', first: 0, last: 0, planId: '', without: '' };
     const request = { ...defaults, ...parameters, action: ringActions[action] };
-    return this.#cluster.ask(this.#random.pick(current), (handlers) =>
+    return this.#cluster.ask(this.#cluster.random.pick(current), (handlers) =>
       handlers.changeRing(request, { timeoutMs: 15_000 }),
     );
   }

@@ -77,7 +77,10 @@ class ProceduresRun {
   readonly problems: string[] = [];
   readonly #options: RunOptions;
   readonly #profile: Profile;
+  /** For timing and workloads. How often it is used depends on the server's behavior. */
   readonly #random: SeededRandom;
+  /** For the choice of procedures, so that a seed keeps them when the server changes. */
+  readonly #choices: SeededRandom;
   readonly #trace = new TraceHash();
   readonly #planned: Fault[] = [];
   readonly #histories: Call[][] = [];
@@ -86,19 +89,22 @@ class ProceduresRun {
   constructor(options: RunOptions) {
     this.#options = options;
     this.#profile = proceduresProfileOf(options.seed, options.profile);
-    this.#random = new SeededRandom(options.seed * 2 + 22);
+    this.#choices = new SeededRandom(options.seed * 2 + 22);
+    this.#random = new SeededRandom(this.#choices.below(1e9));
   }
 
   async run(): Promise<void> {
-    const random = this.#random;
+    const choices = this.#choices;
+    const peak = choices.pick([2, 2, 3, 3, 3, 3, 3, 4, 4, 4, 5, 5, 5, 6, 8]);
+    const sizes = [peak, choices.pick([1, 1, 2, 3, peak])];
+    const restore = choices.pick(['none', 'none', 'export', 'snapshots', 'snapshots']);
+    const losesSnapshot = choices.fraction() < 0.6;
     const site = this.#start(this.#newCluster(this.#profile), this.#profile);
-    const peak = random.pick([2, 2, 3, 3, 3, 3, 3, 4, 4, 4, 5, 5, 5, 6, 8]);
-    const backups = await this.#operate(site, [peak, random.pick([1, 1, 2, 3, peak])]);
-    const restore = random.pick(['none', 'none', 'export', 'snapshots', 'snapshots']);
+    const backups = await this.#operate(site, sizes);
     if (this.problems.length > 0 || restore === 'none') return;
     const restored = await (restore === 'export'
       ? this.#restoreExport(site, backups)
-      : this.#restoreSnapshots(site, backups));
+      : this.#restoreSnapshots(site, backups, losesSnapshot));
     await this.#operate(restored, [restored.cluster.names.length]);
   }
 
@@ -151,7 +157,8 @@ class ProceduresRun {
       cluster.time.at(cluster.time.nowMs + superviseEveryMs, supervise);
     };
     cluster.time.at(cluster.time.nowMs + superviseEveryMs, supervise);
-    const site = { cluster, faults, profile, operator: new Operator(cluster, random, faults) };
+    const operator = new Operator(cluster, new SeededRandom(this.#choices.below(1e9)), faults);
+    const site = { cluster, faults, profile, operator };
     this.#sites.push(site);
     this.#injectFaults(site);
     return site;
@@ -192,7 +199,7 @@ class ProceduresRun {
 
   async #steps(site: Site, sizes: readonly number[], clients: Clients): Promise<void> {
     const { cluster, operator, profile } = site;
-    const random = this.#random;
+    const random = this.#choices;
     const step = async (procedure: () => Promise<void>) => {
       this.#injectFaults(site);
       const listers = new Listers(cluster, random.below(1e6), profile, clients.recorder.calls);
@@ -221,7 +228,7 @@ class ProceduresRun {
 
   #injectFaults({ cluster, faults, profile }: Site): void {
     const { keptFaults } = this.#options;
-    const planned = planFaults(this.#random.below(1e9), cluster.names, profile);
+    const planned = planFaults(this.#choices.below(1e9), cluster.names, profile);
     const first = this.#planned.length;
     this.#planned.push(
       ...planned.map((fault) => ({ ...fault, atMs: cluster.time.nowMs + fault.atMs })),
@@ -235,14 +242,14 @@ class ProceduresRun {
       () => backups.lastExport,
       () => backups.export(),
     );
-    const profile = { ...this.#restoredProfile(), nodes: this.#random.pick([1, 3, 4]) };
+    const profile = { ...this.#restoredProfile(), nodes: this.#choices.pick([1, 3, 4]) };
     const site = this.#start(this.#newCluster(profile), profile);
     await site.cluster.time.settle(importExport(site.cluster, backup), lifeMsMax);
     await this.#checkRestored(old, site, backup.acknowledged);
     return site;
   }
 
-  async #restoreSnapshots(old: Site, backups: Backups): Promise<Site> {
+  async #restoreSnapshots(old: Site, backups: Backups, losesOne: boolean): Promise<Site> {
     const backup = await this.#untilBackedUp(
       old,
       () => backups.lastSnapshots,
@@ -250,8 +257,8 @@ class ProceduresRun {
     );
     const profile = this.#restoredProfile();
     const cluster = this.#newCluster(profile);
-    const isMissing = backup.isRedundant && this.#random.fraction() < 0.6;
-    const missing = isMissing ? this.#random.pick([...backup.snapshots.keys()]) : undefined;
+    const isMissing = backup.isRedundant && losesOne;
+    const missing = isMissing ? this.#choices.pick([...backup.snapshots.keys()]) : undefined;
     placeSnapshots(cluster, backup, missing);
     const site = this.#start(cluster, profile);
     site.operator.log.push(

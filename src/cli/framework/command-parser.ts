@@ -128,7 +128,9 @@ export function describeCommand(command: Command, program: string): Promise<stri
   for (const [name, { letter, describe: meaning }] of Object.entries(flags)) {
     help.option(kebab(name), { describe: meaning, ...(letter && { alias: letter }) });
   }
-  for (const [line, meaning] of examples) help.example(line.replaceAll('$0 ', program), meaning);
+  // Beside a description, a long command would be wrapped and could not be copied.
+  for (const [line, meaning] of examples)
+    help.example(`# ${meaning}`, '').example(line.replaceAll('$0 ', program), '');
   return help.getHelp();
 }
 

@@ -4,6 +4,7 @@ import { ImportEntriesResponse_Outcome as Outcome } from '../../../generated/quo
 import { requestsInFlightMax } from '../../../src/base/limits.ts';
 import { QuorateError } from '../../../src/base/quorate-error.ts';
 import { clockAtMs } from '../../../src/model/version.ts';
+import { noResult } from '../../../src/server/coordinator/batch/batch-writer.ts';
 import { entryToWire } from '../../../src/wire/entry-proto.ts';
 import { textRecord } from '../../model/samples.ts';
 import { handlersOf } from '../../support/cluster-handlers.ts';
@@ -13,6 +14,8 @@ async function prepare() {
   const cluster = await SimulatedCluster.start();
   const { coordinator, ring } = cluster.engine('replica0');
   const { importEntries } = handlersOf(cluster, 'replica0');
+  // The single-key path, as during an outage.
+  coordinator.writeBatch = async () => noResult;
   const start = async (count: number, asNew = true) => {
     const record = textRecord({
       clock: clockAtMs(cluster.host('replica0').realtimeMs()),
