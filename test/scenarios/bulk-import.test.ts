@@ -67,7 +67,6 @@ const never = () => new Promise(() => undefined);
 describe('a bulk import', () => {
   for (const [name, mode] of Object.entries({
     'new values': { asNew: true },
-    'new values with overwrite': { asNew: true, overwrite: true },
     'an export': {},
   })) {
     it(`stores ${name} on every replica without single-key writes`, async (context) => {
@@ -159,6 +158,54 @@ describe('a bulk import', () => {
     await cluster.time.advance(60_000);
     assert.equal(await textAt('c'), 'imported 2');
     assert.equal(cluster.engine('replica1').storage.proposalCount(), 0);
+  });
+
+  it('counts a key as written if a client has already replaced its value', async (context) => {
+    const { cluster, run, textAt } = await setUp();
+    let put: Promise<unknown> | undefined;
+    intercept(context, { operation: 'spread-batch', at: nodes }, () => {
+      put ??= cluster.startWrite('replica1', 'b'.charCodeAt(0), textValue('client'), 'ALL', 2_000);
+      return put;
+    });
+    assert.deepEqual(await run(keys), Array(3).fill(Outcome.STORED));
+    assert.equal(await textAt('b'), 'client');
+  });
+
+  it('writes each overwrite exactly once, as a put', async (context) => {
+    const { engine, run } = await setUp();
+    const [puts, batches] = (['write', 'writeBatch'] as const).map(
+      (name) => context.mock.method(engine.coordinator, name).mock,
+    );
+    assert.deepEqual(
+      await run(keys, { asNew: true, overwrite: true }),
+      Array(3).fill(Outcome.STORED),
+    );
+    assert.deepEqual([puts?.callCount(), batches?.callCount()], [3, 0]);
+  });
+
+  it('reports failing reads while a crash has left its keys in doubt, and soon resolves them', async (context) => {
+    const { cluster, start } = await setUp();
+    intercept(context, { operation: 'spread-batch', at: nodes }, never);
+    const many = Array.from({ length: 600 }, (_, index) => `key${index}`);
+    start(many).catch(() => undefined);
+    await cluster.time.advance(500);
+    for (const node of nodes) cluster.kill(node);
+    let resume = (): void => undefined;
+    const paused = new Promise<void>((resolve) => {
+      resume = resolve;
+    });
+    intercept(context, { operation: 'prepare', at: nodes }, () => paused);
+    await cluster.time.settle(Promise.all(nodes.map((node) => cluster.boot(node))));
+    const { healthMonitor, storage } = cluster.engine('replica1');
+    const state = () => ({
+      doubted: storage.doubtedKeys().length,
+      failing: healthMonitor.report().failing.find(({ kind }) => kind === 'get')?.code,
+    });
+    assert.deepEqual(state(), { doubted: 600, failing: 'REPLICA_FAILURE' });
+    resume();
+    await cluster.time.advance(2_000);
+    assert.deepEqual(state(), { doubted: 0, failing: undefined });
+    assert.equal(storage.entryCount(), 600);
   });
 
   it('reports that records may be stored if the replicas fail after accepting', async (context) => {

@@ -34,7 +34,7 @@ const additionalNodesMax = 7;
 /** How long an idempotent batch waits for an additional node before it goes to the first node. */
 const responseMsMax = 2_000;
 const repeatWarning =
-  'a node failed and its batch was sent again, so keys that it had written count as already there';
+  'a batch was sent again after an error, so keys that it had already written count as already there';
 
 export class CoordinatorPool {
   readonly #components: PoolComponents;

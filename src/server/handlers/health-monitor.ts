@@ -24,6 +24,7 @@ import { RecentFailures } from '../status/recent-failures.ts';
 interface HealthContext extends NodeContext {
   readonly clocks: { readonly monitor: ClockMonitor; readonly versionLeadMs: number };
   readonly disk: { measure(): Promise<DiskStats | undefined> };
+  readonly storage: { doubtedKeys(): readonly Uint8Array[] };
   readonly watchdog: { readonly problem: StorageProblem | undefined };
   readonly links: Pick<LinkSet, 'isLive' | 'linkTo' | 'replicaStatusOf'>;
 }
@@ -31,6 +32,8 @@ interface HealthContext extends NodeContext {
 const checkEveryMs = 1_000;
 const measureEveryMs = 5_000;
 const warnedLeadMsMin = 60_000;
+/** Paxos repair resolves fewer keys than this before the next heartbeat. */
+const reportedDoubtsMin = 64;
 const readKinds: readonly RequestKind[] = ['get', 'list', 'watch'];
 
 /**
@@ -130,8 +133,11 @@ export class HealthMonitor implements StorageHealth {
     const failing: NodeHealth['failing'] = [];
     const stats = this.#diskStats;
     const { problem } = this.#context.watchdog;
+    // After a crash, this replica refuses reads of keys in doubt, and other replicas may too.
+    const hasDoubts = this.#context.storage.doubtedKeys().length >= reportedDoubtsMin;
     for (const kind of requestKinds) {
-      const code = predict(kind) ?? this.#failures.codeOf(kind, nowMs);
+      const doubtCode = hasDoubts && readKinds.includes(kind) ? 'REPLICA_FAILURE' : undefined;
+      const code = predict(kind) ?? this.#failures.codeOf(kind, nowMs) ?? doubtCode;
       if (code !== undefined) failing.push({ kind, code });
     }
     return {

@@ -121,7 +121,8 @@ async function importAsNew(
   }
   const progress = progressOf(records.map((keyed) => (isGone(keyed) ? Outcome.GONE : undefined)));
   const pending = pendingOf(records, progress, (record) => record);
-  if (!hasRepeats) {
+  // An overwrite that followed a partly successful create could apply its value twice.
+  if (!hasRepeats && !batch.request.overwrite) {
     await writeInBulk(batch, pending, progress, (writer, part) =>
       writer.create(part.map(newValueOf)),
     );

@@ -188,7 +188,14 @@ function createClusterParts(
   });
   const replicas = new NodeReplicaDirectory(context.node, replica, links);
   const watchdog = new StorageWatchdog(context, disk);
-  const healthMonitor = new HealthMonitor({ ...context, clocks, disk, links, watchdog });
+  const healthMonitor = new HealthMonitor({
+    ...context,
+    clocks,
+    disk,
+    links,
+    storage: disk.storage,
+    watchdog,
+  });
   const ringChanges = new RingChanges({ ...context, ring, replicas });
   const baselineRollback = new BaselineRollback({ ...context, ring, links, ringChanges });
   return { links, replicas, watchdog, healthMonitor, ringChanges, baselineRollback };

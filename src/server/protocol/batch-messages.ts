@@ -15,7 +15,7 @@ export type BatchRequest =
       readonly records: readonly KeyedRecord[];
     }
   | {
-      /** Succeeds for a key if the replica then holds exactly the record's version. */
+      /** Succeeds for a key if the replica then holds the record or a newer one. */
       readonly operation: 'spread-batch';
       readonly records: readonly KeyedRecord[];
     };

@@ -2,6 +2,7 @@ import { bytesToMapKey } from '../../base/bytes.ts';
 import { requestLifeMsMax } from '../../base/limits.ts';
 import { TokenSet } from '../../model/token-set.ts';
 import { compareVersions, formatVersion, type Version } from '../../model/version.ts';
+import { recordBytes } from '../../model/versioned-value.ts';
 import type { Timer } from '../../runtime/clock.ts';
 import type { RepairBacklog } from '../hinted-handoff/repair-backlog.ts';
 import type { NodeContext } from '../protocol/node-context.ts';
@@ -26,6 +27,9 @@ const inDoubtIntervalMs = 100;
 const pageSize = 256;
 /** Each repair may fetch a 1 MiB value from every replica. */
 const concurrency = 8;
+/** Small creates replace no value, and an interrupted import leaves thousands of them. */
+const createConcurrency = 256;
+const smallBytesMax = 16 * 1024;
 
 /**
  * Completes conditional writes whose coordinator failed between the accept and commit phases. The
@@ -81,16 +85,45 @@ export class PaxosRepair {
     const { logger, storage } = this.#context;
     const doubted = storage.doubtedKeys();
     const due = doubted.length > 0 ? doubted : this.#findAbandoned();
-    let finished = 0;
-    for (let from = 0; from < due.length && !this.#isStopped; from += concurrency) {
-      const batch = due.slice(from, from + concurrency);
-      const areDone = await Promise.all(batch.map((key) => this.#finish(key)));
-      finished += areDone.filter(Boolean).length;
-    }
+    const creates =
+      due.length > createConcurrency ? due.filter((key) => this.#isSmallCreate(key)) : [];
+    const isCreate = new Set(creates);
+    const others = due.filter((key) => !isCreate.has(key));
+    const finished =
+      (await this.#finishAll(others, concurrency)) +
+      (await this.#finishAll(this.#fromOwnShare(creates), createConcurrency));
     if (finished === 0) return;
     logger.info('unfinished conditional writes resolved', {
       writes: finished,
     });
+  }
+
+  /** @returns how many keys were resolved. */
+  async #finishAll(keys: readonly Uint8Array[], batchSize: number): Promise<number> {
+    let finished = 0;
+    for (let from = 0; from < keys.length && !this.#isStopped; from += batchSize) {
+      const batch = keys.slice(from, from + batchSize);
+      const areDone = await Promise.all(batch.map((key) => this.#finish(key)));
+      finished += areDone.filter(Boolean).length;
+    }
+    return finished;
+  }
+
+  #isSmallCreate(key: Uint8Array): boolean {
+    try {
+      const record = this.#context.storage.proposalOf(key)?.record;
+      return record?.origin?.restsOn !== undefined && recordBytes(key, record) <= smallBytesMax;
+    } catch {
+      // CorruptionRepair handles corrupt proposals.
+      return false;
+    }
+  }
+
+  /** Each node starts at a different key, so that the nodes rarely preempt each other. */
+  #fromOwnShare(keys: readonly Uint8Array[]): readonly Uint8Array[] {
+    const { nodes } = this.#context.ring.current;
+    const start = Math.floor((keys.length * nodes.indexOf(this.#context.node)) / nodes.length);
+    return [...keys.slice(start), ...keys.slice(0, start)];
   }
 
   /** The keys of proposals that have outlived their requests. */

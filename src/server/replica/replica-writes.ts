@@ -110,9 +110,7 @@ export class ReplicaWrites {
     if (stores.length === 0) return batch;
     return new Promise((resolve) => {
       const respond = (position: number, reply: ReplicaReply) => {
-        const held = reply.outcome === 'ok' ? reply.version : undefined;
-        const isStored = compareVersions(held, stores[position]?.record.version) === 0;
-        batch.succeeded[indexes[position] ?? 0] = Number(isStored);
+        batch.succeeded[indexes[position] ?? 0] = Number(reply.outcome === 'ok');
         if (position === stores.length - 1) resolve(batch);
       };
       this.apply(stores, respond, true);

@@ -21,7 +21,7 @@ export interface NewValue {
 
 /** What a batch achieved. */
 export interface BatchResult {
-  /** For each input, whether all its replicas have stored it. */
+  /** For each input, whether all its replicas have stored it or a newer record. */
   readonly isStored: readonly (true | undefined)[];
   /** Whether any record was sent. */
   readonly mayHaveApplied: boolean;
