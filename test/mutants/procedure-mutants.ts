@@ -8,7 +8,7 @@ export const procedureMutants: readonly Mutant[] = [
   {
     ...procedures,
     name: 'moves the version baseline during an import',
-    firstSeed: 16,
+    firstSeed: 2,
     edits: [
       {
         file: 'src/server/handlers/import-handler.js',
@@ -28,7 +28,7 @@ export const procedureMutants: readonly Mutant[] = [
   {
     ...procedures,
     name: 'founds a second cluster when its first node rebuilds',
-    firstSeed: 9,
+    firstSeed: 1,
     edits: [
       {
         file: 'src/server/node/open-node-storage.js',
@@ -50,7 +50,7 @@ export const procedureMutants: readonly Mutant[] = [
   {
     ...procedures,
     name: 'shrinks a preference list without streaming',
-    firstSeed: 18,
+    firstSeed: 77,
     edits: [
       {
         file: 'src/server/ring/ring-change.js',
@@ -62,7 +62,7 @@ export const procedureMutants: readonly Mutant[] = [
   {
     ...procedures,
     name: 'serves from an empty directory after a restore',
-    firstSeed: 24,
+    firstSeed: 145,
     edits: [
       {
         file: 'src/server/repair/rebuild.js',
@@ -84,7 +84,7 @@ export const procedureMutants: readonly Mutant[] = [
   {
     ...procedures,
     name: 'has no baseline on a node that is restored without a snapshot',
-    firstSeed: 24,
+    firstSeed: 145,
     edits: [
       {
         file: 'src/server/peers/cluster-joining.js',

@@ -184,7 +184,7 @@ describe('a bulk import', () => {
   });
 
   it('reports failing reads while a crash has left its keys in doubt, and soon resolves them', async (context) => {
-    const { cluster, start } = await setUp();
+    const { cluster, start } = await setUp({ isDurable: true });
     intercept(context, { operation: 'spread-batch', at: nodes }, never);
     const many = Array.from({ length: 600 }, (_, index) => `key${index}`);
     start(many).catch(() => undefined);

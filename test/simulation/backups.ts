@@ -125,7 +125,8 @@ export class Backups {
         true,
       );
     } catch (error: unknown) {
-      if (error instanceof QuorateError) mayHaveApplied = error.mayHaveApplied;
+      if (error instanceof QuorateError && error.code !== 'CONNECTION_FAILED')
+        mayHaveApplied = error.mayHaveApplied;
       throw error;
     } finally {
       const winners = await Promise.all(races);

@@ -203,7 +203,8 @@ export class Operator {
   #control(action: RingAction, parameters: Parameters = {}): Promise<void> {
     this.#note(`ring ${action} ${parameters.without ?? ''}`);
     return this.#retry(`ring ${action}`, async () => {
-      if (this.#cluster.ring.change === undefined) return;
+      // The ring is unknown while every node is down.
+      if (this.#cluster.ring.change === undefined && this.#cluster.joined.length > 0) return;
       await this.#send(action, parameters).catch((error: unknown) => {
         if (!/all tokens have moved/.test(String(error))) throw error;
       });

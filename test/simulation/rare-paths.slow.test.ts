@@ -6,11 +6,11 @@ import { checkSeeds } from './check-seeds.ts';
 const seedGroups = [
   ['safety', [1, 17, 21, 38, 10_001]],
   ['liveness', [0, 8]],
-  ['procedures', [5, 44, 63]],
+  ['procedures', [13, 30, 41, 49]],
   // These groups run only while a path is missing, since a change to the server can alter any run.
   ['safety', [10_009, 10_033]],
   ['liveness', [17, 33]],
-  ['procedures', [1, 6, 16]],
+  ['procedures', [1, 5, 6, 47]],
 ] as const;
 
 describe('the simulator', () => {
