@@ -36,7 +36,7 @@ describe('a key on the wire', () => {
     for (const form of spellings)
       assert.deepEqual(Buffer.from(keyFromWire(form)), Buffer.from('42'));
     const largest = keyFromWire({ $case: 'key', value: 0xffff_ffff });
-    assert.deepEqual(largest, encodeText('4294967295'));
+    assert.deepEqual([...largest], [...encodeText('4294967295')]);
     assert.deepEqual([...keyFromWire({ $case: 'textKey', value: 'é' })], [0xc3, 0xa9]);
   });
 
