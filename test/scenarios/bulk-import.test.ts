@@ -92,7 +92,8 @@ describe('a bulk import', () => {
   }
 
   it('keeps a value that one replica has missed, whatever its version', async () => {
-    const { cluster, run, textAt } = await setUp();
+    // A create would start its chain at the baseline, above this record.
+    const { cluster, run, textAt } = await setUp({ versionBaseline: 1_000n });
     const record = { version: { clock: 1n, node: 'replica9' }, value: textValue('old') };
     for (const node of ['replica1', 'replica2']) await cluster.give(node, encodeText('b'), record);
     assert.deepEqual(await run(keys), [Outcome.STORED, Outcome.KEPT, Outcome.STORED]);
