@@ -170,7 +170,7 @@ export class KeyAcceptor {
       if (storage.newestVersionOf(key) !== undefined || storage.proposalOf(key) !== undefined)
         continue;
       if (!mayPromise(promises.of(key), ballot)) continue;
-      void promises.promise(key, ballot);
+      this.#promiseInBatch(key, ballot);
       succeeded[index] = 1;
     }
     const reply = { outcome: 'batch', succeeded, floors: floors.durable.toBytes() } as const;
@@ -197,7 +197,7 @@ export class KeyAcceptor {
       if (token === undefined || accepted.length >= room) continue;
       if (isTooFarAhead(newestClockOf(proposal), timeMs)) continue;
       if (this.#refusalOf(token, key, proposal) !== undefined) continue;
-      void promises.promise(key, ballot);
+      this.#promiseInBatch(key, ballot);
       accepted.push(proposal);
       succeeded[index] = 1;
     }
@@ -206,6 +206,11 @@ export class KeyAcceptor {
       storage.proposeAll(accepted),
     ];
     return Promise.all(durable || []).then(() => ({ outcome: 'batch', succeeded }), failure);
+  }
+
+  /** The batch awaits the flush once for all its keys, and reports a failure itself. */
+  #promiseInBatch(key: Uint8Array, ballot: Version): void {
+    this.#context.promises.promise(key, ballot)?.catch(() => undefined);
   }
 
   /** Why the rules of Paxos or of tombstone GC forbid accepting a proposal, if they do. */
